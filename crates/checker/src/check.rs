@@ -6,7 +6,6 @@ use crate::facts::Context;
 use crate::facts::availability;
 use crate::facts::counts;
 use crate::facts::faults::FaultTimeline;
-use crate::facts::index::KeyIndex;
 use crate::facts::promises::Promises;
 use crate::general;
 use crate::judgement::cases::{CASES_MAX, by_case};
@@ -16,8 +15,11 @@ use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
 use crate::judgement::{Judge, conclude, record};
 use crate::options::{Model, Options};
-use crate::report::{ContractReport, RealtimeLag, Report, RuleReport, SCHEMA, Verdict};
-use crate::rules::{RULES, cycles};
+use crate::peers::{Exchange, ExchangeError, Peers};
+use crate::report::{
+    Availability, ContractReport, RealtimeLag, Report, RuleReport, SCHEMA, Verdict,
+};
+use crate::rules::{Found, RULES, cycles};
 use perjury_history::{History, SHRUNK_FROM};
 use perjury_linear::{Budget, Limits};
 use std::collections::BTreeMap;
@@ -34,15 +36,36 @@ pub fn check(history: &History, options: &Options) -> Report {
 /// Checks a history; searches that may grow without bound ask `budget` at every step, so that a caller can limit them in
 /// time. All else is near-linear in the history and asks nobody.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
-    check_tables(history, options, budget, None)
+    check_among(history, options, budget, &Peers::default())
 }
 
-/// The same, from tables of all rows that were made before.
-pub(crate) fn check_tables(
+/// Checks one of the [shards](History::shards) of a history while the others are checked elsewhere, with the same options. Each
+/// gets the report that [`check`] gives on the whole.
+///
+/// # Errors
+/// When the others cannot be reached, or are not the other shards of this history.
+pub fn check_shard(
+    shard: &History,
+    options: &Options,
+    budget: &mut dyn Budget,
+    exchange: &dyn Exchange,
+) -> Result<Report, ExchangeError> {
+    let own = shard.header.shard.ok_or_else(|| ExchangeError("this history is no shard".into()))?;
+    let name = |number| format!("shard {number} of {} with {} events", own.of, shard.len());
+    let all = exchange.all_gather(name(own.number))?;
+    if !all.iter().cloned().eq((0..own.of.get()).map(name)) {
+        return Err(ExchangeError(format!("they are {}", all.join(", "))));
+    }
+    let peers = Peers::new(exchange);
+    let report = check_among(shard, options, budget, &peers);
+    peers.failure().map_or(Ok(report), Err)
+}
+
+fn check_among(
     history: &History,
     options: &Options,
     budget: &mut dyn Budget,
-    tables: Option<Vec<KeyIndex>>,
+    peers: &Peers<'_>,
 ) -> Report {
     let (asked, options) = (&options.rules, &fitted(options, history));
     let around = FaultTimeline::read(history);
@@ -51,6 +74,8 @@ pub(crate) fn check_tables(
     let unknown = general::unknown_functions(history, model);
     // Sends and polls are judged for themselves; nothing else can be where something unknown may have happened.
     let judged = unknown.is_none() || (model == Model::Kafka && history.mops_len() > 0);
+    let lone = coverage::lone_shard(history).filter(|_| peers.is_alone());
+    let (judged, unknown) = (judged && lone.is_none(), lone.or(unknown));
     let mut gate = coverage::gate(history, &around, options, model == Model::Kafka && judged);
     if let Some(reason) = unknown {
         gate.reason(&reason.code, reason.message);
@@ -64,16 +89,7 @@ pub(crate) fn check_tables(
     let mut report = blank(history, &judge);
     report.model = model.as_str().into();
     gate.notes.extend(asked.note());
-    let measured = guarded(&mut gate, "availability", || availability::measure(history, &around));
-    report.availability = measured.unwrap_or_default();
-    if gate.time_reversed {
-        report.availability = crate::report::Availability {
-            formation_ms: around.formation_ms,
-            leader_changes: around.leaders.len() as u64,
-            ..crate::report::Availability::default()
-        };
-        gate.notes.push("Time goes back in this history: nothing was measured in it.".into());
-    }
+    report.availability = measured(history, &around, &mut gate);
     if model != Model::Kafka && judged {
         gate.notes.extend(general::numbers_as_text(history));
     }
@@ -84,8 +100,8 @@ pub(crate) fn check_tables(
             report.contract.rules.clear();
         }
         Model::Kafka => {
-            let given = Given { history, around: &around, promises: &promises, options };
-            kafka(given, tables, budget, &mut report, &mut gate);
+            let given = Given { history, around: &around, promises: &promises, options, peers };
+            kafka(given, budget, &mut report, &mut gate);
         }
         Model::Transactions(workload) => {
             let open = guarded(&mut gate, workload.as_str(), || {
@@ -107,6 +123,20 @@ pub(crate) fn check_tables(
     conclude(report, gate, &SummaryWriter { around: &around, rules: asked })
 }
 
+/// What clients felt, as far as their times tell it.
+fn measured(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) -> Availability {
+    if !gate.time_reversed {
+        return guarded(gate, "availability", || availability::measure(history, around))
+            .unwrap_or_default();
+    }
+    gate.notes.push("Time goes back in this history: nothing was measured in it.".into());
+    Availability {
+        formation_ms: around.formation_ms,
+        leader_changes: around.leaders.len() as u64,
+        ..Availability::default()
+    }
+}
+
 /// The options for this history. Removing operations makes anomalies, so that only those of the whole count in one that was shrunk.
 fn fitted(options: &Options, history: &History) -> Options {
     let of_whole = history.header.other.get(SHRUNK_FROM).and_then(|of| of["anomalies"].as_array());
@@ -121,23 +151,18 @@ struct Given<'a> {
     around: &'a FaultTimeline,
     promises: &'a Promises,
     options: &'a Options,
+    peers: &'a Peers<'a>,
 }
 
 /// Runs all analyses of Kafka histories.
-fn kafka(
-    given: Given<'_>,
-    tables: Option<Vec<KeyIndex>>,
-    budget: &mut dyn Budget,
-    report: &mut Report,
-    gate: &mut CoverageCheck,
-) {
-    let Given { history, around, promises, options } = given;
+fn kafka(given: Given<'_>, budget: &mut dyn Budget, report: &mut Report, gate: &mut CoverageCheck) {
+    let Given { history, around, promises, options, peers } = given;
     let availability = report.availability.clone();
     // Where cases are judged one by one, all of them are wanted.
     let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
     let wide = Options { examples_max, ..options.clone() };
     let context = guarded(gate, "index", || {
-        Context::new(history, around, &availability, promises, &wide, tables)
+        Context::new(history, around, &availability, promises, &wide, peers)
     });
     match context {
         Some(context) => {
@@ -206,7 +231,7 @@ fn blank(history: &History, judge: &Judge<'_>) -> Report {
         analyses: BTreeMap::new(),
         counts: crate::report::Counts::default(),
         coverage: crate::report::Coverage::default(),
-        availability: crate::report::Availability::default(),
+        availability: Availability::default(),
         contract: ContractReport {
             name: judge.options.contract.as_str().into(),
             config: judge.promises.config.clone(),
@@ -239,9 +264,23 @@ fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) ->
 
 fn analyse(ctx: &Context<'_>, options: &Options, report: &mut Report, gate: &mut CoverageCheck) {
     let judge = Judge { promises: ctx.promises, options };
-    for (entry, run) in RULES.iter().filter(|(e, _)| ctx.options.rules.looks_for(e.name)) {
-        let verdict = match guarded(gate, entry.name, || run(ctx)) {
-            None => Verdict::Unknown,
+    let rules = || RULES.iter().filter(|(e, _)| ctx.options.rules.looks_for(e.name));
+    let own: Vec<_> = rules().map(|(entry, run)| guarded(gate, entry.name, || run(ctx))).collect();
+    let shards = guarded(gate, "shards", || ctx.peers.gather(own)).unwrap_or_default();
+    let mut shards: Vec<_> = shards.into_iter().map(Vec::into_iter).collect();
+    for (entry, _) in rules() {
+        let all = shards.iter_mut().map(|shard| shard.next().flatten());
+        let merge = |one: Option<Found>, other: Option<Found>| {
+            Some(one?.merge(other?, ctx.options.examples_max))
+        };
+        let verdict = match all.reduce(merge).flatten() {
+            None => {
+                gate.reason(
+                    "checker-panic",
+                    format!("The analysis {} panicked in another shard.", entry.name),
+                );
+                Verdict::Unknown
+            }
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
                 record(&judge, report, entry, entry.name, found)
@@ -268,18 +307,15 @@ fn analyse(ctx: &Context<'_>, options: &Options, report: &mut Report, gate: &mut
         .map(|a| a.count)
         .sum();
     let (counts, kills) = (&report.counts, gate.coverage.leader_kills);
-    let clusters = confidence::clusters(ctx);
+    let clusters = guarded(gate, "confidence", || confidence::clusters(ctx)).unwrap_or_default();
     report.confidence =
         confidence::state(counts.acknowledged, counts.unseen, kills, lost, &clusters);
 }
 
 /// Values must be unique for a key: what several operations sent proves nothing about the cluster.
 fn repeated_values(ctx: &Context<'_>, gate: &mut CoverageCheck) {
-    let repeated = ctx.index.keys().find_map(|(id, key)| {
-        let slot = key.slots().find(|s| key.was_sent_again(*s))?;
-        Some((ctx.key(id), ctx.value(key, slot)))
-    });
-    let Some((key, value)) = repeated else { return };
+    let Some((key, value)) = &ctx.overall.repeated else { return };
+    let key = ctx.key(*key);
     let message =
         format!("Several operations sent {value} to {key}: values must be unique for a key.");
     if coverage::is_native(ctx.history) {

@@ -259,7 +259,8 @@ pub(crate) fn decide(
             let rule =
                 format!("{} was asked for, not linearizability.", capital(&words::list(asked)));
             found.sound = 0;
-            found.excuses = vec![Some(Excuse::unspecified(rule)); found.examples.len()];
+            let excuse = Some(Excuse::unspecified(rule));
+            found.cases.iter_mut().for_each(|case| case.excuse.clone_from(&excuse));
             verdict = verdict.and(Verdict::Unknown);
         }
         verdict = verdict.and(record(judge, report, entry, "linearizability", found));
@@ -463,8 +464,9 @@ fn transaction_example(example: GeneralExample) -> Example {
 fn found(history: &History, outcome: &Outcome, examples_max: usize) -> Found {
     let count = outcome.violations().count() as u64;
     let shown = outcome.violations().take(examples_max);
-    let examples = shown.map(|(object, violation)| example(history, object, violation)).collect();
-    Found { count, sound: count, examples, ..Found::default() }
+    let cases =
+        shown.map(|(object, violation)| example(history, object, violation).into()).collect();
+    Found { count, sound: count, cases, ..Found::default() }
 }
 
 /// How much of the longest linearizable prefix a report names: its end, where the trouble is.

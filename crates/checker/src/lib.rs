@@ -50,7 +50,7 @@
 //! enough. Imports go this way only; `cargo xtask tidy` fails on others.
 //!
 //! # In pieces
-//! [`slices`] summarises parts of a history apart; [`Stream`] takes a history event by event and says at any time what is
+//! [`check_shard`] is what each of several machines does with one history; [`Stream`] takes a history event by event and says at any time what is
 //! definitely broken; [`shrink()`] cuts an invalid history down to the operations that matter.
 //!
 //! # Purity
@@ -70,18 +70,19 @@ mod judgement;
 pub mod linearizable;
 mod options;
 mod par;
+mod peers;
 pub mod render;
 pub mod report;
 mod rules;
 mod shrink;
-pub mod slices;
 mod stream;
 mod words;
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
-pub use check::{check, check_within};
+pub use check::{check, check_shard, check_within};
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use options::{Budgets, Contract, Model, Options};
+pub use peers::{Exchange, ExchangeError};
 pub use perjury_linear::{Budget, Exhausted, Limits};
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
 pub use shrink::{Progress, ShrinkError, Shrunk, shrink};

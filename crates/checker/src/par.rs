@@ -3,13 +3,14 @@
 //! Which thread does what never shows in a result: every item is worked on by one thread alone, and results are put
 //! back by the item's number. A panic in a worker goes on in the caller.
 
+use perjury_history::KeyId;
 use std::panic::resume_unwind;
 use std::thread;
 
 /// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they give: item `i` of the
 /// result is item `i / shards` of shard `i % shards`. Each shard must give one item for every number below `len` that
 /// it owns.
-pub(crate) fn shards<T: Send>(
+fn shards<T: Send>(
     len: usize,
     threads: usize,
     work: impl Fn(usize, usize) -> Vec<T> + Sync,
@@ -28,11 +29,41 @@ pub(crate) fn shards<T: Send>(
     (0..len).filter_map(|i| parts[i % shards].next()).collect()
 }
 
-/// The position of item `i` among those of a shard, if it is one of them.
-#[inline]
-pub(crate) fn place(i: usize, shard: usize, shards: usize) -> Option<usize> {
-    // Most work is done by one thread, and a division takes longer than all else that is asked of a record.
-    if shards == 1 { Some(i) } else { (i % shards == shard).then_some(i / shards) }
+/// The keys that one thread works on.
+pub(crate) struct Keys {
+    ids: Vec<KeyId>,
+    /// For every key its position among them.
+    places: Vec<Option<u32>>,
+}
+
+impl Keys {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = KeyId> {
+        self.ids.iter().copied()
+    }
+
+    /// The position of a key, if it is one of them.
+    #[inline]
+    pub(crate) fn place(&self, key: KeyId) -> Option<usize> {
+        self.places[key.index()].map(|place| place as usize)
+    }
+}
+
+/// Deals the wanted keys out to threads, each of which gives one item for each of its own. The result has one for every key.
+pub(crate) fn by_key<T: Send + Default>(
+    wanted: &[bool],
+    threads: usize,
+    work: impl Fn(&Keys) -> Vec<T> + Sync,
+) -> Vec<T> {
+    let all: Vec<KeyId> =
+        (0..).zip(wanted).filter(|(_, is)| **is).map(|(id, _)| KeyId(id)).collect();
+    let done = shards(all.len(), threads, |shard, shards| {
+        let ids: Vec<KeyId> = all.iter().copied().skip(shard).step_by(shards).collect();
+        let mut places = vec![None; wanted.len()];
+        (0..).zip(&ids).for_each(|(place, id)| places[id.index()] = Some(place));
+        work(&Keys { ids, places })
+    });
+    let mut done = done.into_iter();
+    wanted.iter().map(|is| is.then(|| done.next()).flatten().unwrap_or_default()).collect()
 }
 
 /// Calls `work` for every number below `len` on at most `threads` threads; the results are in order.

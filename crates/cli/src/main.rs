@@ -11,7 +11,9 @@ mod exit;
 mod known;
 mod memory;
 mod output;
+mod progress;
 mod signals;
+mod spark;
 mod stores;
 
 use clap::{Parser, Subcommand};
@@ -91,6 +93,9 @@ enum Command {
     /// Ends the processes of a cluster when the perjury that started them dies.
     #[command(hide = true)]
     Guard,
+    /// Deals a history out by topic-partition, for the tasks of a check on Spark.
+    #[command(hide = true)]
+    Shard(spark::ShardArgs),
 }
 
 fn main() -> ExitCode {
@@ -111,7 +116,7 @@ fn main() -> ExitCode {
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
         Command::Check(check) => commands::check::run(&check, args.quiet),
         Command::Shrink(shrink) => commands::shrink::run(&shrink, args.quiet),
-        Command::Convert(convert) => commands::convert::run(&convert),
+        Command::Convert(convert) => commands::convert::run(&convert, args.quiet),
         Command::Demo(demo) => commands::demo::run(&demo, args.quiet),
         Command::Doctor(doctor) => commands::doctor::run(&doctor, args.quiet),
         Command::Evidence(evidence) => commands::evidence::run(&evidence, args.quiet),
@@ -119,7 +124,7 @@ fn main() -> ExitCode {
         Command::Ticket(ticket) => commands::ticket::run(&ticket, args.quiet),
         Command::Verify(verify) => commands::verify::run(&verify),
         Command::Findings(findings) => commands::findings::run(&findings),
-        Command::Generate(generate) => commands::generate::run(&generate),
+        Command::Generate(generate) => commands::generate::run(&generate, args.quiet),
         Command::Serve(serve) => commands::serve::run(&serve),
         Command::Campaign(campaign) => commands::campaign::run(campaign, args.quiet),
         Command::Replay(replay) => commands::store::replay(&replay, args.quiet),
@@ -127,6 +132,7 @@ fn main() -> ExitCode {
         Command::Prune(prune) => commands::store::prune(&prune),
         Command::Token(token) => commands::token::run(&token),
         Command::Testbed(testbed) => commands::testbed::run(testbed),
+        Command::Shard(shard) => spark::shard(&shard),
         Command::Guard => commands::guard(),
     };
     match result {

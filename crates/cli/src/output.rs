@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use perjury_checker::render::Origin;
 use perjury_checker::{Report, render};
+use perjury_history::Header;
 use perjury_history::jsonl::{self, ReadOptions};
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
@@ -28,16 +29,21 @@ pub(crate) enum Output {
     Github,
 }
 
-/// Prints a report to stdout.
-pub(crate) fn print(output: Output, report: &Report, path: &Path, timings: Value) -> Result<()> {
+/// Prints a report to stdout. The header of its history is read from the path unless it is given.
+pub(crate) fn print(
+    output: Output,
+    report: &Report,
+    (path, header): (&Path, Option<&Header>),
+    timings: Value,
+) -> Result<()> {
     let text = match output {
         Output::Text => render::text(report),
-        Output::Markdown => render::markdown_from(report, &origin(path)),
-        Output::Jira => render::jira(report, &origin(path)),
-        Output::Junit => render::junit_from(report, &origin(path)),
-        Output::Sarif => render::sarif_from(report, &origin(path)),
+        Output::Markdown => render::markdown_from(report, &origin(path, header)),
+        Output::Jira => render::jira(report, &origin(path, header)),
+        Output::Junit => render::junit_from(report, &origin(path, header)),
+        Output::Sarif => render::sarif_from(report, &origin(path, header)),
         Output::Github => {
-            summarise(&render::markdown_from(report, &origin(path)))?;
+            summarise(&render::markdown_from(report, &origin(path, header)))?;
             render::annotations(report)
         }
         Output::Json => {
@@ -64,8 +70,9 @@ pub(crate) fn write(text: &str) -> Result<()> {
 }
 
 /// What the history at this path says of its run; nothing for one from elsewhere.
-fn origin(path: &Path) -> Origin {
-    let header = File::open(path).ok().and_then(|file| {
+fn origin(path: &Path, header: Option<&Header>) -> Origin {
+    let header = header.filter(|own| own.workload.is_some()).cloned().or_else(|| {
+        let file = File::open(path).ok()?;
         let name = path.display().to_string();
         jsonl::read_header(BufReader::new(file), &name, &ReadOptions::default()).ok()
     });

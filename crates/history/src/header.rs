@@ -1,5 +1,6 @@
 //! The first line of a native history.
 
+use crate::columns::Shard;
 use crate::config::Configuration;
 use crate::parts::Part;
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,9 @@ pub struct Header {
     /// Which part of a longer history this is; absent in a whole one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
+    /// Which topic-partitions it has the records of; absent where it has all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Shard>,
     /// Fields that this version does not know.
     #[serde(flatten)]
     pub other: serde_json::Map<String, serde_json::Value>,
@@ -75,6 +79,7 @@ impl Default for Header {
             cluster: serde_json::Value::Null,
             versions: serde_json::Map::new(),
             part: None,
+            shard: None,
             other: serde_json::Map::new(),
         }
     }

@@ -2,9 +2,10 @@
 
 use crate::event::Scalar;
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
 /// A key of one history: an index into its key table, dense from 0 in order of first appearance.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyId(pub u32);
 
 impl KeyId {
@@ -122,15 +123,12 @@ impl ValueTable {
         }
     }
 
-    /// The values that are numbered, in the order of their numbers.
-    pub(crate) fn numbered(&self) -> &[Scalar] {
-        self.others.scalars()
-    }
-
-    /// The number of a value; `None` when it stands for itself.
-    pub(crate) fn number(id: ValueId) -> Option<usize> {
-        let number = id.0.checked_sub(i64::MIN).filter(|_| id.0 < FIRST_PLAIN)?;
-        usize::try_from(number).ok()
+    /// The code of this value, if it stands for itself or was seen.
+    pub(crate) fn get(&self, value: &Scalar) -> Option<ValueId> {
+        match value {
+            Scalar::Int(i) if Self::is_plain(*i) => Some(ValueId(*i)),
+            other => Some(ValueId(i64::MIN + i64::from(self.others.get(other)?))),
+        }
     }
 
     /// Whether this integer stands for itself.

@@ -41,6 +41,7 @@ mod weight;
 
 pub use columns::{
     Extra, ExtraId, History, HistoryBuilder, MopRef, PROCESS_MAX, Place, PollRef, RecordsRef, Row,
+    Shard,
 };
 pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
 pub use event::{

@@ -5,9 +5,15 @@
 use crate::IntakeError;
 use perjury_history::parts::{SEGMENTS, segment_names};
 use perjury_history::{History, Parts, ReadOptions, jsonl, parquet};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufReader};
+use std::panic::resume_unwind;
 use std::path::Path;
+use std::thread;
+
+/// So many segments at most are read while one is appended: appending does not keep up with more.
+const AHEAD_MAX: usize = 4;
 
 /// Reads the whole history of the run whose `history.jsonl` has this path. `name` is for messages.
 ///
@@ -30,9 +36,17 @@ pub fn whole(last: History, path: &Path, name: &str) -> Result<History, IntakeEr
         return Ok(last);
     }
     let mut parts = Parts::default();
-    for number in 0..before {
-        parts.push(read_segment(folder, number)?, &segment_names(number)[0])?;
-    }
+    let ahead = thread::available_parallelism().map_or(1, |cores| cores.get().min(AHEAD_MAX));
+    thread::scope(|scope| {
+        let mut unread = (0..before).map(|n| (n, scope.spawn(move || read_segment(folder, n))));
+        let mut reading: VecDeque<_> = unread.by_ref().take(ahead).collect();
+        while let Some((number, segment)) = reading.pop_front() {
+            let segment = segment.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+            reading.extend(unread.next());
+            parts.push(segment, &segment_names(number)[0])?;
+        }
+        Ok::<(), IntakeError>(())
+    })?;
     parts.push(last, name)?;
     Ok(parts.finish())
 }

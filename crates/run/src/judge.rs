@@ -65,9 +65,14 @@ impl Judging {
     /// Checks a history.
     #[must_use]
     pub fn check(&self, history: &History) -> Report {
+        check_within(history, &self.options, &mut self.budget())
+    }
+
+    /// What the searches of a check that begins now may take.
+    #[must_use]
+    pub fn budget(&self) -> impl Budget + use<> {
         let limits = Limits::new(self.options.search_steps, self.options.search_bytes);
-        let deadline = Instant::now() + self.search_time;
-        check_within(history, &self.options, &mut Clocked { limits, deadline, steps: 0 })
+        Clocked { limits, deadline: Instant::now() + self.search_time, steps: 0 }
     }
 
     /// Reads the history of the run whose `history.jsonl` has this path, with its segments, and checks it.

@@ -4,22 +4,32 @@
 //! the process lets go of the mapped pages: the system keeps them as it keeps any file, writes them to disk when others need the
 //! memory, and brings them back when they are touched. So whatever works in memory works on disk, and as fast as it goes through its
 //! data in order.
+//!
+//! Whoever uses the processor is interrupted every few milliseconds, and lets go of the pages itself. A thread that watched from the
+//! side would fall behind: pages come back faster than they go.
 
-#![expect(unsafe_code, reason = "jemalloc is given functions that make its memory")]
+#![expect(
+    unsafe_code,
+    reason = "jemalloc is given functions that make its memory, and a timer one that lets go of it"
+)]
 
+use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate, open};
+use nix::libc;
 use nix::sys::mman::{MapFlags, MmapAdvise, ProtFlags, madvise, mmap};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use nix::sys::stat::Mode;
 use nix::sys::statfs::{TMPFS_MAGIC, fstatfs};
 use std::ffi::{CString, c_uint, c_void};
+use std::fs::File;
 use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
-use std::time::Duration;
 use tikv_jemalloc_sys::{extent_hooks_t, mallctl};
 
 /// The address space that is set aside: more than any disk of today's machines.
@@ -28,8 +38,8 @@ const SPACE: usize = 1 << 43;
 const STEP: usize = 1 << 28;
 /// The exit code of a program that failed itself.
 const FAILED: i32 = 255;
-/// How often the memory in use is looked at.
-const EVERY: Duration = Duration::from_millis(10);
+/// After how much processor time the memory in use is looked at again.
+const EVERY: libc::timeval = libc::timeval { tv_sec: 0, tv_usec: 2_000 };
 
 /// Why memory cannot stand on disk.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +50,10 @@ pub enum SpillError {
     /// The system refuses something.
     #[error("{0}: {1}; TMPDIR names the folder")]
     Refused(PathBuf, io::Error),
-    /// The allocator does.
+    /// The memory in use cannot be looked at.
+    #[error("the memory in use cannot be watched: {0}")]
+    Unwatched(io::Error),
+    /// The allocator refuses.
     #[error("the allocator refuses ({0})")]
     Allocator(i32),
 }
@@ -55,8 +68,8 @@ struct Space {
     claimed: Mutex<usize>,
     /// How many bytes may be held in memory.
     limit: usize,
-    /// Up to where it was given out when the pages were let go of last.
-    seen: AtomicUsize,
+    /// Says how many pages of so many bytes the process holds.
+    statm: (File, usize),
 }
 
 static SPILL: OnceLock<Space> = OnceLock::new();
@@ -91,31 +104,40 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     // SAFETY: the place is chosen by the system, and nobody else has the file.
     let base = unsafe { mmap(None, length, rights, flags, &file, 0) }.map_err(refused)?;
     let base = base.as_ptr() as usize;
+    let statm = File::open("/proc/self/statm").map_err(SpillError::Unwatched)?;
+    // SAFETY: it only asks.
+    let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
     let space = Space {
         file,
         base,
         next: AtomicUsize::new(base),
         claimed: Mutex::new(0),
         limit,
-        seen: AtomicUsize::new(base),
+        statm: (statm, usize::try_from(page).unwrap_or(1 << 12)),
     };
     if SPILL.set(space).is_err() {
         return Ok(());
     }
     take_over()?;
-    let watch = move || {
-        loop {
-            if resident().is_none_or(|bytes| bytes > limit / 2) {
-                SPILL.get().into_iter().for_each(Space::let_go);
-            }
-            std::thread::sleep(EVERY);
-        }
-    };
-    std::thread::Builder::new()
-        .name("spill".into())
-        .spawn(watch)
-        .map_err(|error| SpillError::Refused(folder.to_owned(), error))?;
-    Ok(())
+    watch().map_err(|error| SpillError::Unwatched(error.into()))
+}
+
+fn watch() -> nix::Result<()> {
+    extern "C" fn look(_: libc::c_int) {
+        let errno = Errno::last_raw();
+        // The other half is for what comes back until the next look.
+        let is_full = |space: &&Space| space.resident().is_none_or(|bytes| bytes > space.limit / 2);
+        SPILL.get().filter(is_full).into_iter().for_each(Space::let_go);
+        Errno::set_raw(errno);
+    }
+    let action = SigAction::new(SigHandler::Handler(look), SaFlags::SA_RESTART, SigSet::empty());
+    let timer = libc::itimerval { it_interval: EVERY, it_value: EVERY };
+    // SAFETY: the handler makes two system calls, and neither allocates nor locks. Children do not inherit the timer.
+    unsafe {
+        sigaction(Signal::SIGPROF, &action)?;
+        Errno::result(libc::setitimer(libc::ITIMER_PROF, &raw const timer, ptr::null_mut()))
+            .map(drop)
+    }
 }
 
 /// Makes all arenas take their memory from the file.
@@ -148,18 +170,18 @@ fn take_over() -> Result<(), SpillError> {
     Ok(())
 }
 
-/// How many bytes this process holds in memory.
-fn resident() -> Option<usize> {
-    let pages = std::fs::read_to_string("/proc/self/statm").ok()?;
-    let pages: usize = pages.split(' ').nth(1)?.parse().ok()?;
-    Some(pages << 12)
-}
-
 impl Space {
+    /// How many bytes this process holds in memory.
+    fn resident(&self) -> Option<usize> {
+        let mut text = [0; 128];
+        let length = self.statm.0.read_at(&mut text, 0).ok()?;
+        let pages: usize = str::from_utf8(&text[..length]).ok()?.split(' ').nth(1)?.parse().ok()?;
+        Some(pages * self.statm.1)
+    }
+
     /// Lets go of all mapped pages. Whoever touches one gets it back as it was.
     fn let_go(&self) {
         let next = self.next.load(Ordering::Relaxed);
-        self.seen.store(next, Ordering::Relaxed);
         if let Some(base) = NonNull::new(ptr::without_provenance_mut::<c_void>(self.base)) {
             // SAFETY: the pages are those of a shared file, which keeps what they hold.
             let _ = unsafe { madvise(base, next - self.base, MmapAdvise::MADV_DONTNEED) };
@@ -178,10 +200,6 @@ impl Space {
             place(next).map(|(_, end)| end)
         });
         let (first, end) = place(taken.ok()?)?;
-        // Memory may grow faster than the watching thread has its turns.
-        if end.saturating_sub(self.seen.load(Ordering::Relaxed)) > self.limit / 4 {
-            self.let_go();
-        }
         self.claim(end - self.base).then_some(first)
     }
 
@@ -206,7 +224,7 @@ impl Space {
         ];
         parts.iter().for_each(|part| drop(io::stderr().write_all(part)));
         // SAFETY: it ends the process at once, and runs nothing that could need memory.
-        unsafe { nix::libc::_exit(FAILED) }
+        unsafe { libc::_exit(FAILED) }
     }
 
     fn allocate(&self, how: FallocateFlags, from: usize, length: usize) -> nix::Result<()> {

@@ -11,14 +11,14 @@ const SOURCES: &str = "crates/checker/src";
 
 /// The modules of each layer, from the ground up. A module imports from its own layer and from those before it.
 const LAYERS: [(&str, &[&str]); 8] = [
-    ("the catalogue", &["catalogue", "finding", "report", "par", "words"]),
+    ("the catalogue", &["catalogue", "finding", "report", "par", "peers", "words"]),
     ("the algorithms", &["calls", "elle", "graph", "linearizable"]),
     ("the options", &["options"]),
     ("the facts", &["facts"]),
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
-    ("the checks", &["check", "general", "render", "shrink", "slices", "stream"]),
+    ("the checks", &["check", "general", "render", "shrink", "stream"]),
 ];
 
 /// What is wrong with the imports of this file; nothing for files outside of the checker, and for its root, which names all.

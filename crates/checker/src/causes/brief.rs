@@ -1,5 +1,10 @@
 //! The causes in the few words that a headline has room for.
 
+use serde::de::{Deserialize, Deserializer, Error};
+
+/// The name of a cause.
+pub(super) type Cause = &'static str;
+
 /// Each cause, as the end of "33 acknowledged records lost: …".
 const BRIEF: [(&str, &str); 39] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
@@ -46,4 +51,11 @@ const BRIEF: [(&str, &str); 39] = [
 /// What a headline says of this cause.
 pub(crate) fn brief(cause: &str) -> Option<&'static str> {
     BRIEF.iter().find(|(name, _)| *name == cause).map(|(_, brief)| *brief)
+}
+
+/// Reads the name of a cause that another shard proved.
+pub(super) fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
+    let cause = String::deserialize(from)?;
+    let known = BRIEF.iter().map(|(name, _)| *name).find(|name| *name == cause);
+    known.ok_or_else(|| D::Error::custom(format!("no cause is called {cause}")))
 }

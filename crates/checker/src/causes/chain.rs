@@ -8,7 +8,7 @@ use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{F, MopRef, Note, Process, ReplicaStep};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same story.
 const SAME_STORY_NS: i64 = 60_000_000_000;
@@ -34,12 +34,12 @@ pub(super) fn operation(
 
 /// The operations that prove an example, as they stand.
 pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    let rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
     let link = |row: usize| {
         let reads = *ctx.history.f(row) == F::Poll;
         let step = if reads { Step::Read } else { Step::Acknowledged };
         let ended = if ctx.is_ok(row) { "" } else { ", not acknowledged" };
-        let (op, done) = (ctx.op(row), done(ctx, row));
+        let described = ctx.described.get().and_then(|all| all.get(&row).cloned());
+        let (op, done) = (ctx.op(row), described.unwrap_or_else(|| done(&by_key(ctx, row))));
         let text = match done.as_str() {
             "nothing" if reads => format!("{} was given nothing{ended}.", words::capital(&op)),
             "nothing" => format!("{}{ended}.", words::capital(&op)),
@@ -47,45 +47,79 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
         };
         operation(ctx, step, row, None, format!("{op}{ended}"), text)
     };
-    rows.take(6).map(link).collect()
+    rows(example).map(link).collect()
 }
 
-/// What an operation sent and what it was given: "sent 3 records to orders-0 and read orders-2 (offsets 20–31)".
-fn done(ctx: &Context<'_>, row: usize) -> String {
+/// The rows of an example that a chain tells of.
+fn rows(example: &Example) -> impl Iterator<Item = usize> {
+    example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
+}
+
+/// Shards tell each other what the operations of these examples did.
+pub(super) fn describe_together<'e>(
+    ctx: &Context<'_>,
+    examples: impl Iterator<Item = &'e Example>,
+) {
+    if ctx.peers.is_alone() {
+        return;
+    }
+    let rows: BTreeSet<usize> = examples.flat_map(rows).collect();
+    let mut all: BTreeMap<usize, ByKey> = BTreeMap::new();
+    for (row, of_shard) in
+        ctx.peers.union(rows.into_iter().map(|row| (row, by_key(ctx, row))).collect())
+    {
+        all.entry(row).or_default().iter_mut().zip(of_shard).for_each(|(all, one)| all.extend(one));
+    }
+    ctx.described.get_or_init(|| all.iter().map(|(row, keys)| (*row, done(keys))).collect());
+}
+
+/// What an operation sent and what it was given, in words, by topic-partition.
+type ByKey = [BTreeMap<String, String>; 2];
+
+fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
     let name = |key| ctx.history.key(key).to_string();
     let mut sent: BTreeMap<String, u64> = BTreeMap::new();
     let mut read: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for mop in ctx.history.mops(row) {
         match mop {
-            MopRef::Send { key, .. } => *sent.entry(name(key)).or_default() += 1,
+            MopRef::Send { key, .. } if ctx.index.owns(key) => {
+                *sent.entry(name(key)).or_default() += 1
+            }
             MopRef::Poll(Some(poll)) => {
-                for records in poll.groups().filter(|records| !records.is_empty()) {
+                for records in
+                    poll.groups().filter(|one| !one.is_empty() && ctx.index.owns(one.key))
+                {
                     let offsets = (0..records.len()).filter_map(|i| records.offset(i));
                     read.entry(name(records.key)).or_default().extend(offsets);
                 }
             }
-            MopRef::Poll(None) => {}
+            _ => {}
         }
     }
-    let sends: Vec<String> = sent
-        .iter()
-        .map(|(key, n)| format!("{} to {key}", words::counted(*n, "record", "records")))
-        .collect();
-    let reads: Vec<String> = read
-        .iter_mut()
-        .map(|(key, offsets)| {
-            offsets.sort_unstable();
-            if offsets.is_empty() {
-                key.clone()
-            } else {
-                format!("{key} ({})", words::offsets(offsets, 3))
-            }
+    let sends = sent.into_iter().map(|(key, n)| {
+        let words = format!("{} to {key}", words::counted(n, "record", "records"));
+        (key, words)
+    });
+    let reads = read.into_iter().map(|(key, mut offsets)| {
+        offsets.sort_unstable();
+        let words = if offsets.is_empty() {
+            key.clone()
+        } else {
+            format!("{key} ({})", words::offsets(&offsets, 3))
+        };
+        (key, words)
+    });
+    [sends.collect(), reads.collect()]
+}
+
+/// The same as a phrase: "sent 3 records to orders-0 and read orders-2 (offsets 20–31)".
+fn done(keys: &ByKey) -> String {
+    let told = ["sent", "read"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
+    let told: Vec<String> = told
+        .map(|(verb, all)| {
+            format!("{verb} {}", words::list_some(&Vec::from_iter(all.values()), KEYS_MAX))
         })
         .collect();
-    let parts = [("sent", sends), ("read", reads)];
-    let told = parts.iter().filter(|(_, all)| !all.is_empty());
-    let told: Vec<String> =
-        told.map(|(verb, all)| format!("{verb} {}", words::list_some(all, KEYS_MAX))).collect();
     words::list(&told)
 }
 

@@ -69,7 +69,7 @@ fn prove_before(
     let row = acknowledged.or(there.polled)?;
     let name = ctx.key(key);
     let replicas = ctx.around.nodes.of(&name)?;
-    let time = ctx.answered_at(row, ctx.index.key(key), slot)?.min(before);
+    let time = ctx.answered_at(row, key, slot)?.min(before);
     let record =
         Record { key, name, offset, slot, row, time, acknowledged: acknowledged.is_some() };
     let place = replicas.term_of(offset, time)?;

@@ -25,14 +25,16 @@ use crate::finding::{Finding, Link};
 use crate::report::{Anomaly, Example, Judgement, Report};
 use crate::rules::observe::Observations;
 use perjury_history::{KeyId, SHRUNK_FROM, Scalar};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a proof comes to.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct Proof {
     /// The mechanism's name.
-    cause: &'static str,
+    #[serde(deserialize_with = "brief::known")]
+    cause: brief::Cause,
     /// The mechanism in this case, as a sentence.
     why: String,
     /// The topic-partition.
@@ -81,14 +83,11 @@ impl Group<'_> {
 /// The findings of a report, the worst first: one for every violation, and for what is allowed where its cause is proved.
 pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
     let anomalies = report.by_severity();
-    let places = anomalies.iter().flat_map(|(_, a)| &a.examples).flat_map(|e| places(ctx, e));
-    let seen = Observations::collect(ctx, places);
+    let mut proofs = proofs(ctx, report);
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut open = Vec::new();
     for (name, anomaly) in anomalies {
-        let proofs =
-            anomaly.told_examples().iter().filter_map(|e| prove(ctx, report, &seen, name, e));
-        let Some(proof) = most_common(proofs.collect()) else {
+        let Some(proof) = proofs.remove(name).and_then(most_common) else {
             open.push((name, anomaly));
             continue;
         };
@@ -122,6 +121,29 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
     }
     groups.sort_by_key(|group| group.anomalies.first().map(rank));
     groups.into_iter().filter_map(|group| finding(ctx, group)).collect()
+}
+
+/// The causes that are proved for the examples of each anomaly, in their order: each by the shard that has its records.
+fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
+    let examples = || report.anomalies.values().flat_map(|anomaly| &anomaly.examples);
+    chain::describe_together(ctx, examples());
+    let is_own =
+        |example: &Example| example.key.as_ref().is_some_and(|key| ctx.at_named(0, key).is_some());
+    let seen =
+        Observations::collect(ctx, examples().filter(|e| is_own(e)).flat_map(|e| places(ctx, e)));
+    let mut own = Vec::new();
+    for (name, anomaly) in &report.anomalies {
+        for (at, example) in anomaly.told_examples().iter().enumerate().filter(|(_, e)| is_own(e)) {
+            own.extend(
+                prove(ctx, report, &seen, name, example).map(|proof| ((name.clone(), at), proof)),
+            );
+        }
+    }
+    let mut all: BTreeMap<String, Vec<Proof>> = BTreeMap::new();
+    for ((name, _), proof) in ctx.peers.union(own).collect::<BTreeMap<_, _>>() {
+        all.entry(name).or_default().push(proof);
+    }
+    all
 }
 
 fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Finding> {

@@ -13,6 +13,7 @@ use crate::facts::walk::Gap;
 use crate::finding::Step;
 use crate::words::capital;
 use perjury_history::{F, KeyId, Process, ReplicaStep};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// How long brokers hold a fetch back for which there is nothing new: `fetch.max.wait.ms` is 500 by default.
@@ -35,6 +36,7 @@ pub(super) const PASSED_OVER: [&str; 6] = [
 ];
 
 /// A record that was acknowledged and read, and that a poll went past while its leader had it.
+#[derive(Serialize, Deserialize)]
 struct Case {
     key: KeyId,
     offset: i64,
@@ -54,7 +56,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
         last.is_some_and(|row| sent < *row)
     };
-    let is_scattered = is_scattered(ctx);
+    let is_scattered = ctx.peers.any(is_scattered(ctx));
     if let Some(case) = passed_over(ctx, is_old) {
         if is_scattered {
             return None;
@@ -112,12 +114,13 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
 
 /// The first record that was passed over and whose send and poll are as meant.
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
-    let passages = ctx.index.keys().zip(&ctx.walk.passages);
-    let mut ranges = passages.flat_map(|((key, _), of_key)| of_key.iter().map(move |r| (key, *r)));
-    ranges.find_map(|(key, range)| {
+    let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
+    let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
+    let own = ranges.find_map(|(key, range)| {
         let end = range.end.min(range.first.saturating_add(PLACES_MAX));
         (range.first..end).find_map(|place| case(ctx, (key, place), range, &is_meant))
-    })
+    });
+    ctx.peers.gather(own).into_iter().flatten().min_by_key(|case| case.key)
 }
 
 fn case(
@@ -136,7 +139,7 @@ fn case(
     if *ctx.history.f(sent) != F::Send || !was_read || !stands_once || may_be_gone() {
         return None;
     }
-    let (offset, written) = (table.offset_at(place), ctx.answered_at(sent, table, slot)?);
+    let (offset, written) = (table.offset_at(place), ctx.answered_at(sent, key, slot)?);
     let replicas = ctx.around.nodes.of(&ctx.key(key))?;
     let term = &replicas.terms[replicas.term_of(offset, written)?];
     let lost = |step: &ReplicaStep| match step {

@@ -19,11 +19,16 @@ struct Sends {
     waiting: Option<i64>,
     /// Sends that have yet to complete.
     open: u64,
+    /// The last row that was taken.
+    row: Option<u32>,
 }
 
 impl Sends {
-    /// Takes one row of the history.
+    /// Takes one row of the history, once however many records it has.
     fn note(&mut self, row: u32, kind: Kind, time: Option<i64>) {
+        if self.row.replace(row) == Some(row) {
+            return;
+        }
         match kind {
             Kind::Invoke => {
                 self.last_try = self.last_try.max(time);

@@ -1,10 +1,11 @@
 //! What is counted: outcomes, errors, values by key, unread values over time.
 
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, is_client};
+use crate::facts::index::{KeyIndex, is_client, own};
 use crate::report::{Counts, KeyCounts, UnseenPoint};
 use perjury_history::{F, History, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
+use std::collections::BTreeMap;
 
 /// How many keys are listed.
 const KEYS_MAX: usize = 256;
@@ -13,7 +14,7 @@ const POINTS_MAX: usize = 256;
 
 /// Counts what needs no index: outcomes, records and errors.
 pub(crate) fn rows(history: &History) -> Counts {
-    let mut counts = Counts::default();
+    let (mut counts, own) = (Counts::default(), own(history));
     for i in 0..history.len() {
         if !is_client(history, i) {
             continue;
@@ -30,7 +31,8 @@ pub(crate) fn rows(history: &History) -> Counts {
             Kind::Ok => outcomes.ok += 1,
             Kind::Fail => outcomes.fail += 1,
         }
-        counts.polled_records += history.polled(i).map(|group| group.len() as u64).sum::<u64>();
+        let polled = history.polled(i).filter(|group| own[group.key.index()]);
+        counts.polled_records += polled.map(|group| group.len() as u64).sum::<u64>();
         if history.kind(i) != Kind::Ok
             && let Some(error) = history.error(i)
         {
@@ -52,10 +54,17 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     for (key, ..) in ctx.lost_tails() {
         *lost.entry(*key).or_default() += 1;
     }
-    let mut keys: Vec<KeyCounts> = ctx.index.map_keys(ctx.options.threads, |id, key| {
+    let own = ctx.index.map_keys(ctx.options.threads, |id, key| {
         let lost = lost.get(&id).copied().unwrap_or(0);
-        of_key(ctx.key(id), key, lost)
+        (id, of_key(ctx.key(id), key, lost))
     });
+    let (mut keys, mut change) = (BTreeMap::new(), vec![0; POINTS_MAX]);
+    for shard in ctx.peers.gather((own, std::mem::take(&mut counts.polled_records), changes(ctx))) {
+        keys.extend(shard.0);
+        counts.polled_records += shard.1;
+        change.iter_mut().zip(shard.2).for_each(|(all, one)| *all += one);
+    }
+    let mut keys: Vec<KeyCounts> = keys.into_values().collect();
     counts.keys_total = keys.len() as u64;
     counts.acknowledged = keys.iter().map(|k| k.acknowledged).sum();
     counts.unseen = keys.iter().map(|k| k.unseen).sum();
@@ -66,7 +75,7 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     }
     keys.sort_by_cached_key(|k| natural(&k.key));
     counts.keys = keys;
-    counts.unseen_series = series(ctx);
+    counts.unseen_series = series(ctx, change);
 }
 
 /// Sorts `orders-2` before `orders-10`.
@@ -89,15 +98,10 @@ fn of_key(name: String, key: &KeyIndex, lost: u64) -> KeyCounts {
     KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset }
 }
 
-/// Acknowledged values that no ok operation had polled, at up to 256 rows spread evenly over the history.
-fn series(ctx: &Context<'_>) -> Vec<UnseenPoint> {
-    let rows = ctx.history.len();
-    let points = rows.min(POINTS_MAX);
-    if points == 0 {
-        return Vec::new();
-    }
-    let width = rows.div_ceil(points);
-    let mut change = vec![0i64; points];
+/// By how many the acknowledged values that no ok operation had polled grew up to each of 256 rows, spread evenly over the history.
+fn changes(ctx: &Context<'_>) -> Vec<i64> {
+    let width = ctx.history.len().div_ceil(POINTS_MAX);
+    let mut change = vec![0i64; POINTS_MAX];
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|s| key.was_sent(*s, Kind::Ok)) {
             let Some(sent) = key.writer(slot) else { continue };
@@ -111,9 +115,16 @@ fn series(ctx: &Context<'_>) -> Vec<UnseenPoint> {
             }
         }
     }
+    change
+}
+
+/// How many they were at these rows.
+fn series(ctx: &Context<'_>, change: Vec<i64>) -> Vec<UnseenPoint> {
+    let rows = ctx.history.len();
+    let width = rows.div_ceil(POINTS_MAX);
     let mut unseen = 0i64;
     let mut all = Vec::new();
-    for (i, change) in change.into_iter().enumerate() {
+    for (i, change) in change.into_iter().take(rows).enumerate() {
         unseen += change;
         let row = ((i + 1) * width - 1).min(rows - 1);
         if let Some(time) = ctx.history.time(row) {

@@ -10,8 +10,9 @@
 //! The phase of an operation that only sends is its invocation, that of one that only polls its completion. A history
 //! of plain sends and polls then has no edge against the phases but a poll that saw a record before it was sent.
 
-use crate::facts::index::{Index, KeyIndex};
-use crate::graph::{Findings, Options, Reason, Rel, Source, Span};
+use crate::facts::index::{Index, KeyIndex, Slot};
+use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
+use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind};
 use perjury_linear::Budget;
 
@@ -26,7 +27,7 @@ pub struct KafkaOptions {
 
 /// Finds the cycles of a Kafka history. Vertices are the rows of completed sends, polls and txns.
 pub fn find_kafka(history: &History, options: &KafkaOptions, budget: &mut dyn Budget) -> Findings {
-    find_indexed(&Index::build(history, 1), options, budget)
+    find_indexed(&Index::build(history, 1), options, budget, &Peers::default())
 }
 
 /// [`find_kafka`] on tables that exist already.
@@ -34,12 +35,17 @@ pub(crate) fn find_indexed(
     index: &Index<'_>,
     options: &KafkaOptions,
     budget: &mut dyn Budget,
+    peers: &Peers<'_>,
 ) -> Findings {
     let graph = Kafka { index, history: index.history, ww: options.ww };
-    if graph.is_in_order() {
+    if graph.is_in_order(peers) {
         return Findings::default();
     }
-    crate::graph::find(&graph, &options.search, budget)
+    let mut findings = graph::find_among(&graph, &options.search, budget, peers);
+    if findings.components > 0 && !peers.is_alone() {
+        graph.explain_together(&mut findings.cycles, peers);
+    }
+    findings
 }
 
 struct Kafka<'i, 'h> {
@@ -55,7 +61,7 @@ fn small(row: usize) -> u32 {
 impl Kafka<'_, '_> {
     /// Whether these are plain sends and polls, and records were polled, none of them before it was sent: then no edge goes against
     /// the phases.
-    fn is_in_order(&self) -> bool {
+    fn is_in_order(&self, peers: &Peers<'_>) -> bool {
         if self.ww || self.history.has(|f| *f == F::Txn) {
             return false;
         }
@@ -67,14 +73,18 @@ impl Kafka<'_, '_> {
                 ends.is_none_or(|(sent, read)| self.phase(small(sent)) < self.phase(small(read)))
             })
         };
-        self.index.keys().all(&mut is_in_order) && was_polled
+        let is_in_order = self.index.keys().all(&mut is_in_order);
+        let shards = peers.gather((is_in_order, was_polled));
+        shards.iter().all(|shard| shard.0) && shards.iter().any(|shard| shard.1)
     }
 
-    /// The first value of a key that `from` sent and `to` polled.
-    fn polled_of(&self, from: u32, to: u32) -> Option<(KeyId, crate::facts::index::Slot)> {
+    /// The first value of the least key that `from` sent and `to` polled.
+    fn polled_of(&self, from: u32, to: u32) -> Option<(KeyId, Slot)> {
         let mut found = None;
         self.index.for_each_read(to as usize, |key, slot, _| {
-            if found.is_none() && self.index.key(key).writer(slot) == Some(from as usize) {
+            if found.is_none_or(|(least, _)| key < least)
+                && self.index.key(key).writer(slot) == Some(from as usize)
+            {
                 found = Some((key, slot));
             }
         });
@@ -82,24 +92,68 @@ impl Kafka<'_, '_> {
     }
 
     /// The first value that `to` sent directly after one that `from` sent.
-    fn sent_after(
-        &self,
-        from: u32,
-        to: u32,
-    ) -> Option<(KeyId, crate::facts::index::Slot, crate::facts::index::Slot)> {
+    fn sent_after(&self, from: u32, to: u32) -> Option<(KeyId, Slot, Slot)> {
         let mut found = None;
         self.index.for_each_write(to as usize, |key, slot, _| {
             let table = self.index.key(key);
             let before = table.index(slot).and_then(|i| i.checked_sub(1));
             let Some(before) = before.map(|i| table.picked_at(i)) else { return };
-            if found.is_none() && table.writer(before) == Some(from as usize) {
+            if found.is_none_or(|(least, _, _)| key < least)
+                && table.writer(before) == Some(from as usize)
+            {
                 found = Some((key, before, slot));
             }
         });
         found
     }
 
-    fn show(&self, key: KeyId, slot: crate::facts::index::Slot) -> String {
+    /// What an edge rests on in this shard, and in which key.
+    fn reason(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Option<(KeyId, Reason)> {
+        if rel == Rel::Wr {
+            let (id, slot) = self.polled_of(from, to)?;
+            let (value, key) = (self.show(id, slot), self.history.key(id).to_string());
+            let text = format!("{b} polled {value} from key {key}, which {a} sent");
+            return Some((id, Reason { key: Some(key), value: Some(value), next: None, text }));
+        }
+        let (id, before, slot) = self.sent_after(from, to)?;
+        let (value, next) = (self.show(id, before), self.show(id, slot));
+        let key = self.history.key(id).to_string();
+        let text = format!(
+            "{a} sent {value} to key {key}, and {b} sent {next}, which stands directly after it"
+        );
+        Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
+    }
+
+    /// Lets the shard that has the records of a step say what it rests on.
+    fn explain_together(&self, cycles: &mut [Cycle], peers: &Peers<'_>) {
+        let vertex = |event: u64| u32::try_from(event - self.history.first()).unwrap_or(u32::MAX);
+        let edges = |cycle: &Cycle| -> Vec<_> {
+            let steps = cycle.steps.iter().enumerate();
+            steps
+                .map(|(n, step)| {
+                    (
+                        vertex(step.from),
+                        vertex(step.to),
+                        step.rel,
+                        graph::ends(n, cycle.steps.len()),
+                    )
+                })
+                .collect()
+        };
+        let asked = cycles.iter().flat_map(edges).filter(|edge| edge.2 != Rel::Realtime);
+        let reasons = peers
+            .ask(asked.collect(), |(from, to, rel, (a, b))| self.reason(*from, *to, *rel, a, b));
+        for cycle in cycles {
+            for (edge, step) in edges(cycle).iter().zip(&mut cycle.steps) {
+                if let Some((_, reason)) = reasons.get(edge) {
+                    step.reason.clone_from(reason);
+                }
+            }
+            cycle.sentence = graph::sentence(&cycle.ops, &cycle.steps);
+        }
+    }
+
+    fn show(&self, key: KeyId, slot: Slot) -> String {
         self.history.value(self.index.key(key).value(slot)).to_string()
     }
 }
@@ -160,27 +214,6 @@ impl Source for Kafka<'_, '_> {
     }
 
     fn explain(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Reason {
-        let name = |key: KeyId| self.history.key(key).to_string();
-        match rel {
-            Rel::Wr => match self.polled_of(from, to) {
-                Some((key, slot)) => {
-                    let (value, key) = (self.show(key, slot), name(key));
-                    let text = format!("{b} polled {value} from key {key}, which {a} sent");
-                    Reason { key: Some(key), value: Some(value), next: None, text }
-                }
-                None => Reason { text: format!("{b} polled what {a} sent"), ..Reason::default() },
-            },
-            _ => match self.sent_after(from, to) {
-                Some((key, before, slot)) => {
-                    let (value, next) = (self.show(key, before), self.show(key, slot));
-                    let key = name(key);
-                    let text = format!(
-                        "{a} sent {value} to key {key}, and {b} sent {next}, which stands directly after it"
-                    );
-                    Reason { key: Some(key), value: Some(value), next: Some(next), text }
-                }
-                None => Reason { text: format!("{b} sent after {a}"), ..Reason::default() },
-            },
-        }
+        self.reason(from, to, rel, a, b).map(|(_, reason)| reason).unwrap_or_default()
     }
 }

@@ -150,8 +150,6 @@ struct End<'a> {
     reached: i64,
     /// Whether every offset up to there was read.
     whole: OnceCell<bool>,
-    /// Whether anybody was given any record at all: else that the end was reached shows nothing of what stands before it.
-    has_reads: bool,
     /// The highest offset of each topic-partition that anybody was given since it began.
     highest: &'a OnceCell<Vec<Option<i64>>>,
 }
@@ -169,7 +167,7 @@ impl End<'_> {
             let is_back = || highest()[self.id.index()] >= offset;
             is_beyond && ctx.options.contract == Contract::Kafka && !is_back()
         } else if offset.is_some() {
-            is_beyond || (self.has_reads && sees_all(ctx) && !self.may_be_gone(slot))
+            is_beyond || (ctx.overall.has_reads && sees_all(ctx) && !self.may_be_gone(slot))
         } else {
             *self.whole.get_or_init(|| was_read_whole(key, self.reached)) && !self.may_be_gone(slot)
         };
@@ -252,8 +250,6 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
     let lost: rustc_hash::FxHashSet<(KeyId, Slot)> =
         ctx.lost().iter().map(|l| (l.key, l.slot)).collect();
     let highest = OnceCell::new();
-    let is_read = |(_, key): (KeyId, &KeyIndex)| key.slots().any(|s| key.first_read(s).is_some());
-    let has_reads = ctx.index.keys().any(is_read);
     for (id, key) in ctx.index.keys() {
         let name = ctx.key(id);
         let (Some(target), Some(reached)) = (read.targets.get(&name), read.reached.get(&name))
@@ -270,7 +266,6 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
             read,
             reached: *reached,
             whole: OnceCell::new(),
-            has_reads,
             highest: &highest,
         };
         let missing = key.slots().filter_map(|slot| Some((id, slot, *reached, end.lacks(slot)?)));

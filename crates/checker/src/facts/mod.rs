@@ -11,6 +11,7 @@ pub(crate) mod in_force;
 pub(crate) mod index;
 pub(crate) mod losses;
 pub(crate) mod observed;
+mod overall;
 pub(crate) mod passed_over;
 pub(crate) mod promises;
 pub(crate) mod removals;
@@ -24,18 +25,22 @@ use self::faults::FaultTimeline;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
 use self::losses::{Lost, LostTail};
 use self::observed::Observed;
+use self::overall::Overall;
 use self::passed_over::Passed;
 use self::promises::{Promises, is_printed};
 use self::removals::Removals;
 use self::retention::Beginnings;
-use self::walk::{Keep, Walk};
+use self::tally::At;
+use self::walk::{Keep, Lag, Walk};
 use crate::options::{Contract, Options};
+use crate::peers::Peers;
 use crate::report::{Availability, Example};
 use crate::words;
 use perjury_history::{
     Acks, F, History, KeyId, Kind, MopRef, OpError, RecordMeta, Scalar, ValueId,
 };
 use serde_json::Map;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 /// What every analysis is given.
@@ -56,6 +61,12 @@ pub(crate) struct Context<'a> {
     pub(crate) promises: &'a Promises,
     /// What the caller chose.
     pub(crate) options: &'a Options,
+    /// The checks of the other shards.
+    pub(crate) peers: &'a Peers<'a>,
+    /// What all shards show together.
+    pub(crate) overall: Overall,
+    /// What operations that examples name did in all shards, in words, by row. A whole history tells that when it is asked.
+    pub(crate) described: OnceLock<BTreeMap<usize, String>>,
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
     passed: OnceLock<Vec<Passed>>,
@@ -73,17 +84,16 @@ pub(crate) struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Builds the shared tables, or completes those that are given, and walks the history.
+    /// Builds the shared tables and walks the history.
     pub(crate) fn new(
         history: &'a History,
         around: &'a FaultTimeline,
         availability: &'a Availability,
         promises: &'a Promises,
         options: &'a Options,
-        tables: Option<Vec<KeyIndex>>,
+        peers: &'a Peers<'a>,
     ) -> Self {
-        let mut tables =
-            tables.unwrap_or_else(|| Index::tables(history, 0..history.len(), options.threads));
+        let mut tables = Index::tables(history, options.threads);
         // The reference takes every offset that was named for a place.
         let mut misnamed = match options.contract {
             Contract::Kafka => index::take_out(history, around, promises, &mut tables),
@@ -96,12 +106,13 @@ impl<'a> Context<'a> {
                 misnamed.retain(|case| case.key != id);
             }
         }
-        let index = Index::complete(history, tables, options.threads);
+        let index = Index::complete(history, tables, options.threads, peers);
+        let overall = Overall::find(&index, peers);
         let mut observed = Observed::read(history, |row| index.taken_by(row));
         observed.forget(|key| around.is_recreated(key));
         let may_be_compacted = options.contract == Contract::Kafka
             && promises.says_nothing_of_topics()
-            && removals::names_keys(history);
+            && overall.names_keys;
         let is_removing = options.contract == Contract::Kafka
             && (promises.removes_records()
                 || may_be_compacted
@@ -119,7 +130,8 @@ impl<'a> Context<'a> {
             may_be_moved: is_removing && promises.config.from_beginning != Some(true),
             as_reference: options.contract == Contract::Jepsen,
         };
-        let walk = Walk::run(&index, options.threads, keep);
+        let mut walk = Walk::run(&index, options.threads, keep);
+        walk.lag = peers.gather(walk.lag).into_iter().fold(None, Lag::longer);
         Context {
             history,
             index,
@@ -129,6 +141,9 @@ impl<'a> Context<'a> {
             availability,
             promises,
             options,
+            peers,
+            overall,
+            described: OnceLock::new(),
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),
             passed: OnceLock::new(),
@@ -140,6 +155,18 @@ impl<'a> Context<'a> {
             beginnings: OnceLock::new(),
             deliveries: OnceLock::new(),
         }
+    }
+
+    /// Where a case is, if this shard counts it. The first counts those that are about no topic-partition with records.
+    pub(crate) fn at(&self, row: usize, key: impl Into<Option<KeyId>>) -> At {
+        let key = key.into();
+        let is_first = || self.history.header.shard.is_none_or(|shard| shard.number == 0);
+        key.map_or_else(is_first, |key| self.index.owns(key)).then_some((row, key))
+    }
+
+    /// The same by the name of the topic-partition.
+    pub(crate) fn at_named(&self, row: usize, name: &str) -> At {
+        self.at(row, self.key_named(name))
     }
 
     /// All lost writes, found once.
@@ -337,15 +364,13 @@ impl<'a> Context<'a> {
 
     /// When the operation at `row` was told that this record was acknowledged, in nanoseconds. Records that were handed over
     /// together are answered one after the other, and the operation completes with the last.
-    pub(crate) fn answered_at(&self, row: usize, key: &KeyIndex, slot: Slot) -> Option<i64> {
-        let recorded = self.history.extra(row).and_then(|extra| extra.ext.get("answered_at"));
-        let runs: Option<Vec<(usize, i64)>> =
-            recorded.and_then(|runs| serde_json::from_value(runs.clone()).ok());
-        let sends = self.history.mops(row).filter_map(|mop| match mop {
-            MopRef::Send { value, done: true, .. } => Some(value),
+    pub(crate) fn answered_at(&self, row: usize, id: KeyId, slot: Slot) -> Option<i64> {
+        let runs = self.history.answered_at(row);
+        let mut sends = self.history.mops(row).filter_map(|mop| match mop {
+            MopRef::Send { key, value, done: true, .. } => Some((key, value)),
             _ => None,
         });
-        let place = sends.into_iter().position(|value| value == key.value(slot));
+        let place = sends.position(|sent| sent == (id, self.index.key(id).value(slot)));
         let mut answered = 0;
         let run = runs.unwrap_or_default().into_iter().find(|(count, _)| {
             answered += count;

@@ -313,7 +313,7 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
     let mut old = FxHashSet::default();
     let Some(age) = ctx.promises.retention.age.map(|ns| ns / NS_PER_MS) else { return old };
     let times = || ctx.history.record_metas().filter_map(|meta| meta.ts);
-    let newest = times().max().unwrap_or_default();
+    let newest = ctx.overall.newest.unwrap_or_default();
     let is_old = |ts: i64| newest.saturating_sub(ts) >= age;
     // Most histories have none, and some have millions of records.
     if !times().any(is_old) {

@@ -1,9 +1,11 @@
 //! Exact counts with a bounded list of the most telling cases.
 
 use crate::report::Judgement;
+use perjury_history::KeyId;
+use serde::{Deserialize, Serialize};
 
 /// Why a case is no violation of our own contract although the configuration prohibits the anomaly.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Excuse {
     /// Allowed or unspecified.
     pub(crate) judgement: Judgement,
@@ -35,8 +37,16 @@ pub(crate) struct Tally<T> {
     max: usize,
 }
 
-/// Smaller is more telling: doubtful, then weight, then row.
-type Rank = (bool, i64, u32);
+/// Where a case is: its row and its topic-partition. Nothing for one that another shard counts.
+pub(crate) type At = Option<(usize, Option<KeyId>)>;
+
+/// Smaller is more telling. Cases of equal rank are in one shard, so that their order does not depend on how many there are.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Rank {
+    is_doubtful: bool,
+    pub(crate) weight: i64,
+    at: At,
+}
 
 impl<T> Tally<T> {
     /// An empty tally that keeps at most `max` cases.
@@ -45,10 +55,13 @@ impl<T> Tally<T> {
     }
 
     /// Counts one case. Sound cases come first, then those with the smallest weight, then the earliest row.
-    pub(crate) fn add(&mut self, sound: bool, weight: i64, row: u32, case: T) {
+    pub(crate) fn add(&mut self, sound: bool, weight: i64, at: At, case: T) {
+        if at.is_none() {
+            return;
+        }
         self.count += 1;
         self.sound += u64::from(sound);
-        self.keep((!sound, weight, row), case);
+        self.keep(Rank { is_doubtful: !sound, weight, at }, case);
     }
 
     fn keep(&mut self, rank: Rank, case: T) {
@@ -66,8 +79,8 @@ impl<T> Tally<T> {
     /// The same with fewer sound cases: not those that `is_legal` explains. Every case must have been kept.
     pub(crate) fn without(self, max: usize, is_legal: impl Fn(&T) -> bool) -> Tally<T> {
         let mut tally = Tally::new(max);
-        for ((doubtful, weight, row), case) in self.cases {
-            tally.add(!doubtful && !is_legal(&case), weight, row, case);
+        for (Rank { is_doubtful, weight, at }, case) in self.cases {
+            tally.add(!is_doubtful && !is_legal(&case), weight, at, case);
         }
         tally
     }
@@ -81,7 +94,7 @@ impl<T> Tally<T> {
         cases.sort_by_key(|(rank, _)| *rank);
         cases.truncate(max);
         let explain = |(rank, case): (Rank, T)| {
-            let excuse = excuse(&case).filter(|_| rank.0);
+            let excuse = excuse(&case).filter(|_| rank.is_doubtful);
             (rank, (case, excuse))
         };
         Tally { count, sound, cases: cases.into_iter().map(explain).collect(), max }
@@ -97,8 +110,14 @@ impl<T> Tally<T> {
     }
 
     /// The most telling cases, best first.
-    pub(crate) fn cases(mut self) -> Vec<T> {
+    pub(crate) fn cases(&mut self) -> impl Iterator<Item = &T> {
         self.trim();
-        self.cases.into_iter().map(|(_, case)| case).collect()
+        self.cases.iter().map(|(_, case)| case)
+    }
+
+    /// The same with their ranks.
+    pub(crate) fn ranked(mut self) -> Vec<(Rank, T)> {
+        self.trim();
+        self.cases
     }
 }

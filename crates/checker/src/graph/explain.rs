@@ -1,10 +1,10 @@
 //! What was found, as data and as sentences.
 
 use super::classes::{Class, Variant};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Why one operation comes before another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rel {
     /// It wrote the version before.
@@ -20,7 +20,7 @@ pub enum Rel {
 }
 
 /// What an edge rests on.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Reason {
     /// The key.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -61,6 +61,11 @@ pub struct Cycle {
     pub steps: Vec<Step>,
     /// The proof: "Let T1 be operation 3 …: a contradiction."
     pub sentence: String,
+}
+
+/// What the two operations of a step are called in a cycle of so many.
+pub(crate) fn ends(step: usize, steps: usize) -> (String, String) {
+    (format!("T{}", step + 1), format!("T{}", (step + 1) % steps + 1))
 }
 
 /// A component that some model excludes.

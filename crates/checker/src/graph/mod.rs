@@ -37,8 +37,9 @@ mod search;
 
 pub use classes::{ALL_NAMES, Class, Variant};
 pub use explain::{Cycle, CycleExists, Findings, GivenUp, Reason, Rel, Step, classify};
-pub(crate) use explain::{join, sentence};
+pub(crate) use explain::{ends, join, sentence};
 
+use crate::peers::Peers;
 use perjury_linear::Budget;
 
 /// When an operation ran.
@@ -92,7 +93,17 @@ impl Default for Options {
 ///
 /// A search that runs out of work or of budget is told in [`Findings::given_up`]; what was found until then stays.
 pub fn find(source: &dyn Source, options: &Options, budget: &mut dyn Budget) -> Findings {
-    let scope = scope::trim(source, options);
+    find_among(source, options, budget, &Peers::default())
+}
+
+/// The same where every shard has all vertices and some of the edges. They tell each other those that trimming leaves.
+pub(crate) fn find_among(
+    source: &dyn Source,
+    options: &Options,
+    budget: &mut dyn Budget,
+    peers: &Peers<'_>,
+) -> Findings {
+    let scope = scope::trim(source, options, peers);
     let mut findings = Findings { is_empty: !scope.has_edges, ..Findings::default() };
     for stretch in &scope.stretches {
         for component in scope::components(source, stretch, options) {

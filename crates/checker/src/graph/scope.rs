@@ -2,12 +2,16 @@
 
 use super::digraph::Digraph;
 use super::{Options, Rel, Source, Span};
+use crate::peers::Peers;
 use rustc_hash::FxHashMap;
 
 /// Vertices between which a cycle can be.
 #[derive(Debug, Default)]
 pub(super) struct Stretch {
+    /// Ascending.
     vertices: Vec<u32>,
+    /// The edges between them, by their positions.
+    edges: Vec<(u32, u32, Rel)>,
 }
 
 pub(super) struct Scope {
@@ -16,8 +20,8 @@ pub(super) struct Scope {
     pub(super) has_edges: bool,
 }
 
-/// Finds the stretches that edges against the phases span.
-pub(super) fn trim(source: &dyn Source, options: &Options) -> Scope {
+/// Finds the stretches that edges against the phases span, in any shard.
+pub(super) fn trim(source: &dyn Source, options: &Options, peers: &Peers<'_>) -> Scope {
     let mut back: Vec<(u64, u64)> = Vec::new();
     let mut has_edges = false;
     let mut first_return: Option<u64> = None;
@@ -38,6 +42,9 @@ pub(super) fn trim(source: &dyn Source, options: &Options) -> Scope {
             has_edges = first_return.zip(last_invoke).is_some_and(|(r, i)| r < i);
         }
     }
+    let shards = peers.gather((merge(back), has_edges));
+    let has_edges = shards.iter().any(|(_, has_edges)| *has_edges);
+    let back: Vec<(u64, u64)> = shards.into_iter().flat_map(|(back, _)| back).collect();
     if back.is_empty() {
         return Scope { stretches: Vec::new(), has_edges };
     }
@@ -51,7 +58,25 @@ pub(super) fn trim(source: &dyn Source, options: &Options) -> Scope {
             stretches[at].vertices.push(vertex);
         }
     }
+    let own: Vec<_> = stretches.iter().map(|stretch| edges(source, &stretch.vertices)).collect();
+    for shard in peers.gather(own) {
+        stretches.iter_mut().zip(shard).for_each(|(stretch, edges)| stretch.edges.extend(edges));
+    }
     Scope { stretches, has_edges }
+}
+
+/// The edges between these vertices, by their positions.
+fn edges(source: &dyn Source, vertices: &[u32]) -> Vec<(u32, u32, Rel)> {
+    let numbers: FxHashMap<u32, u32> = vertices.iter().copied().zip(0u32..).collect();
+    let mut edges = Vec::new();
+    for (to, vertex) in (0u32..).zip(vertices) {
+        source.each_edge_into(*vertex, &mut |from, rel| {
+            if let Some(from) = numbers.get(&from).filter(|f| **f != to) {
+                edges.push((*from, to, rel));
+            }
+        });
+    }
+    edges
 }
 
 fn merge(mut spans: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
@@ -160,15 +185,7 @@ pub(super) fn components(
     stretch: &Stretch,
     options: &Options,
 ) -> Vec<Component> {
-    let numbers: FxHashMap<u32, u32> = stretch.vertices.iter().copied().zip(0u32..).collect();
-    let mut edges: Vec<(u32, u32, Rel)> = Vec::new();
-    for (to, vertex) in (0u32..).zip(&stretch.vertices) {
-        source.each_edge_into(*vertex, &mut |from, rel| {
-            if let Some(from) = numbers.get(&from).filter(|f| **f != to) {
-                edges.push((*from, to, rel));
-            }
-        });
-    }
+    let edges = &stretch.edges;
     let n = stretch.vertices.len();
     let mut plain: Vec<(u32, u32)> = edges.iter().map(|(a, b, _)| (*a, *b)).collect();
     let mut links = 0;
@@ -190,7 +207,7 @@ pub(super) fn components(
         members.push(component);
     }
     let mut inside: Vec<Vec<(u32, u32, Rel)>> = vec![Vec::new(); members.len()];
-    for (from, to, rel) in edges {
+    for &(from, to, rel) in edges {
         let component = of[from as usize];
         if component != u32::MAX && component == of[to as usize] {
             let within = &members[component as usize];

@@ -7,7 +7,7 @@
 //! that was entered once with the same marks is not entered again.
 
 use super::classes::{Class, Variant};
-use super::explain::{Cycle, Findings, GivenUp, Reason, Step, sentence};
+use super::explain::{Cycle, Findings, GivenUp, Reason, Step, ends, sentence};
 use super::scope::Component;
 use super::{Options, Rel, Source};
 use perjury_linear::Budget;
@@ -273,7 +273,7 @@ fn describe(
     let mut steps = Vec::with_capacity(n);
     for i in 0..n {
         let rel = component.rel(cycle[i], cycle[(i + 1) % n]).unwrap_or(Rel::Realtime);
-        let (a, b) = (format!("T{}", i + 1), format!("T{}", (i + 1) % n + 1));
+        let (a, b) = ends(i, n);
         let reason = match rel {
             Rel::Realtime => {
                 let spans = &component.spans;

@@ -28,28 +28,25 @@ pub(crate) fn by_case(
     if is_prohibited && judge.options.contract == Contract::Kafka {
         found = judged(judge, history, entry, found);
     }
-    found.examples.truncate(judge.options.examples_max);
-    found.excuses.truncate(judge.options.examples_max);
+    found.cases.truncate(judge.options.examples_max);
     found
 }
 
 fn judged(judge: &Judge<'_>, history: &History, entry: &Entry, mut found: Found) -> Found {
     let sound = found.sound_examples();
-    found.excuses.resize(found.examples.len(), None);
-    let mut all: Vec<(bool, Example, Option<Excuse>)> = Vec::new();
-    for (at, (example, excuse)) in found.examples.into_iter().zip(found.excuses).enumerate() {
+    let mut all = Vec::new();
+    for (at, mut case) in found.cases.into_iter().enumerate() {
         let (is_sound, was_read) = (at < sound, found.was_read);
-        let excuse = excuse.or_else(|| {
+        case.excuse = case.excuse.or_else(|| {
             let Rule { judgement, rule } =
-                of_case(judge, history, entry, &example, is_sound && was_read);
+                of_case(judge, history, entry, &case.example, is_sound && was_read);
             (judgement != Judgement::Violation).then_some(Excuse { judgement, rule })
         });
-        found.sound -= u64::from(is_sound && excuse.is_some());
-        all.push((!is_sound || excuse.is_some(), example, excuse));
+        found.sound -= u64::from(is_sound && case.excuse.is_some());
+        all.push((!is_sound || case.excuse.is_some(), case));
     }
-    all.sort_by_key(|(is_legal, ..)| *is_legal);
-    (found.examples, found.excuses) =
-        all.into_iter().map(|(_, example, excuse)| (example, excuse)).unzip();
+    all.sort_by_key(|(is_legal, _)| *is_legal);
+    found.cases = all.into_iter().map(|(_, case)| case).collect();
     found
 }
 

@@ -17,6 +17,7 @@ use crate::facts::Context;
 use crate::report::Confidence;
 use crate::words;
 use perjury_history::Kind;
+use serde::{Deserialize, Serialize};
 use statrs::distribution::{Beta, ContinuousCDF};
 
 /// The rule of three says something from here on, and an interval does not reach nearly from 0 to 1.
@@ -25,7 +26,7 @@ const TRIALS_MIN: u64 = 4;
 const TAIL: f64 = 0.025;
 
 /// The acknowledged writes that belong to one fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Cluster {
     /// How many were acknowledged.
     pub(crate) acknowledged: u64,
@@ -60,6 +61,12 @@ pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
             all[at].lost += 1;
         }
     }
+    let shards = ctx.peers.gather(all);
+    let sum = |at: usize| Cluster {
+        acknowledged: shards.iter().map(|shard| shard[at].acknowledged).sum(),
+        lost: shards.iter().map(|shard| shard[at].lost).sum(),
+    };
+    let mut all: Vec<Cluster> = (0..=last).map(sum).collect();
     all.retain(|cluster| cluster.acknowledged > 0);
     all
 }

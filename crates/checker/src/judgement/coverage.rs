@@ -64,6 +64,15 @@ pub(crate) fn is_native(history: &History) -> bool {
     history.header.workload.is_some() || !history.header.nemesis.is_empty()
 }
 
+/// Why a shard says nothing without the others; nothing for a history that is none.
+pub(crate) fn lone_shard(history: &History) -> Option<ReasonDetail> {
+    let of = history.header.shard?.of;
+    let message = format!(
+        "This is one of {of} shards of a history, and lacks the records of the others. Check the history itself."
+    );
+    Some(ReasonDetail { code: "part-of-a-history".into(), message })
+}
+
 /// The faults that were asked for.
 fn asked(history: &History) -> Vec<String> {
     history.header.nemesis.iter().filter(|f| *f != "none").cloned().collect()
@@ -327,7 +336,7 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
             let is_meant =
                 read.targets.is_empty() || read.targets.keys().any(|k| topic(k) == topic(&name));
             if is_meant && key.slots().any(|slot| key.was_sent(slot, Kind::Ok)) {
-                behind.push(format!("{name} was not read"));
+                behind.push((id, format!("{name} was not read")));
             }
             continue;
         };
@@ -339,11 +348,15 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
         });
         let last = last.map(|(at, _)| key.offset_at(at));
         if let Some(last) = last.filter(|last| highest[id.index()] < *last) {
-            behind.push(format!("{name} has a record at offset {last} that they did not reach"));
+            behind.push((
+                id,
+                format!("{name} has a record at offset {last} that they did not reach"),
+            ));
         } else if let Some(reached) = read.reached.get(&name).filter(|reached| *reached < target) {
-            behind.push(format!("{name} was read to offset {reached} of {target}"));
+            behind.push((id, format!("{name} was read to offset {reached} of {target}")));
         }
     }
+    let behind: Vec<String> = ctx.peers.least(behind).into_values().collect();
     let said = words::list_some(&behind, 8);
     let message = format!("The final reads say that they are complete, and they are not: {said}.");
     (!behind.is_empty()).then_some(message)
@@ -368,6 +381,7 @@ pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
         };
         count += unread.filter(is_open).count() as u64;
     }
+    let count: u64 = ctx.peers.gather(count).into_iter().sum();
     let message = format!(
         "{} read by nobody, and later records have the same keys: compaction removed them, or they are lost. Say which is so: \
          --config cleanup.policy=compact, or delete.",

@@ -30,11 +30,12 @@ pub(crate) fn record(
         Contract::Jepsen if entry.origin == Origin::Jepsen => found.count,
         Contract::Jepsen => 0,
     };
-    let mut examples = found.examples;
+    let (mut examples, excuses): (Vec<_>, Vec<_>) =
+        found.cases.into_iter().map(|case| (case.example, case.excuse)).unzip();
     let (judgement, violations, text) = match rule.judgement {
         Judgement::Violation if prohibited > 0 => {
             // Beside violations each legal case says why it is none.
-            for (example, excuse) in examples.iter_mut().zip(found.excuses) {
+            for (example, excuse) in examples.iter_mut().zip(excuses) {
                 if let Some(Excuse { judgement, rule }) = excuse
                     && prohibited < found.count
                 {
@@ -45,7 +46,7 @@ pub(crate) fn record(
             (Judgement::Violation, prohibited, rule.rule)
         }
         Judgement::Violation => {
-            let Excuse { judgement, rule } = together(found.excuses, &rule.rule);
+            let Excuse { judgement, rule } = together(excuses, &rule.rule);
             (judgement, 0, rule)
         }
         other => (other, 0, rule.rule),

@@ -28,9 +28,10 @@ fn ns(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX / NS_PER_MS).saturating_mul(NS_PER_MS)
 }
 
-fn all(examples: Vec<Example>) -> Found {
-    let count = examples.len() as u64;
-    Found { count, sound: count, examples, ..Found::default() }
+fn all(ctx: &Context<'_>, examples: Vec<Example>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    examples.into_iter().for_each(|example| tally.add(true, 0, ctx.at(0, None), example));
+    Found::of(tally, |example| example)
 }
 
 /// Errors after which an idempotent producer cannot go on (KIP-360: the broker and the producer no longer agree on what was
@@ -81,7 +82,7 @@ pub(super) fn gap(ctx: &Context<'_>) -> Found {
         let text = format!("No send succeeded for {}{at}.", duration(ns(ms)));
         examples.push(note(text, None, Vec::new(), None, ms));
     }
-    all(examples)
+    all(ctx, examples)
 }
 
 pub(super) fn election(ctx: &Context<'_>) -> Found {
@@ -92,7 +93,7 @@ pub(super) fn election(ctx: &Context<'_>) -> Found {
             format!("After fault {} ({}) the election took {}.", f.fault, f.f, duration(ns(ms)));
         Some(note(text, f.key.clone(), Vec::new(), Some(f.fault), ms))
     });
-    all(slow.collect())
+    all(ctx, slow.collect())
 }
 
 pub(super) fn recovery(ctx: &Context<'_>) -> Found {
@@ -127,7 +128,7 @@ pub(super) fn recovery(ctx: &Context<'_>) -> Found {
             duration(took)
         ),
     };
-    all(vec![note(text, None, Vec::new(), None, ms)])
+    all(ctx, vec![note(text, None, Vec::new(), None, ms)])
 }
 
 pub(super) fn stuck(ctx: &Context<'_>) -> Found {
@@ -143,8 +144,7 @@ pub(super) fn stuck(ctx: &Context<'_>) -> Found {
         }
         let took = ctx.around.between(from, until);
         if took > limit {
-            let row = u32::try_from(i).unwrap_or(u32::MAX);
-            tally.add(true, -took, row, (i, ended, took));
+            tally.add(true, -took, ctx.at(i, None), (i, ended, took));
         }
     }
     Found::of(tally, |(i, ended, took)| {

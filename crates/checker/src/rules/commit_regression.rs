@@ -24,7 +24,6 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let commits = observed.commits.get(&seen.at);
         let Some(range) = commits.and_then(|c| c.between(seen.invoked, seen.row)) else { continue };
         if seen.offset.is_none_or(|offset| offset < range.low) {
-            let row = u32::try_from(seen.row).unwrap_or(u32::MAX);
             let excuse = pending(ctx, range.proof)
                 .or_else(|| {
                     // What has expired is gone, and only a new commit puts anything in its place.
@@ -32,7 +31,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     forgotten(ctx, &seen.at, range.proof, seen.invoked).filter(|_| may_be_gone)
                 })
                 .or_else(|| moved(ctx, &seen.at.1, range.proof, seen.row));
-            tally.add(excuse.is_none(), 0, row, ((seen, range.low, range.proof), excuse));
+            tally.add(
+                excuse.is_none(),
+                0,
+                ctx.at_named(seen.row, &seen.at.1),
+                ((seen, range.low, range.proof), excuse),
+            );
         }
     }
     Found::excused(tally, |(seen, low, proof)| {

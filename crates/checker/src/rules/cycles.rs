@@ -23,11 +23,12 @@ use std::collections::BTreeMap;
 /// Searches for cycles and gives what was found, by name.
 pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     let options = KafkaOptions { ww: ctx.options.ww_deps, ..KafkaOptions::default() };
-    let findings = find_indexed(&ctx.index, &options, budget);
+    let findings = find_indexed(&ctx.index, &options, budget, ctx.peers);
     let mut found: BTreeMap<&'static str, Found> = BTreeMap::new();
     // With a value that several operations sent, nobody knows which of them a poll saw.
-    let sound =
-        !ctx.index.keys().any(|(_, key)| key.slots().any(|s| ctx.was_written_again(key, s)));
+    let is_repeated =
+        || ctx.index.keys().any(|(_, key)| key.slots().any(|s| ctx.was_written_again(key, s)));
+    let sound = !((findings.components > 0 || findings.is_empty) && ctx.peers.any(is_repeated()));
     let max = ctx.options.examples_max;
     for cycle in &findings.cycles {
         let mut example = example(ctx, &cycle.sentence, &cycle.ops);
@@ -70,8 +71,8 @@ pub(crate) struct Cycles {
 fn note(found: &mut Found, example: Example, sound: bool, max: usize) {
     found.count += 1;
     found.sound += u64::from(sound);
-    if found.examples.len() < max {
-        found.examples.push(example);
+    if found.cases.len() < max {
+        found.cases.push(example.into());
     }
 }
 

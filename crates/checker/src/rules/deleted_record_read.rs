@@ -64,8 +64,12 @@ fn told(ctx: &Context<'_>) -> Found {
             let is_former = || ctx.around.may_have_moved(ctx.history, deletion, ends.row);
             let excuse = undone(ctx, deletion, ends.row)
                 .or_else(|| is_former().then(|| Excuse::unspecified(FORMER)));
-            let row = u32::try_from(ends.row).unwrap_or(u32::MAX);
-            tally.add(excuse.is_none(), 0, row, ((ends, beginning, below, deletion), excuse));
+            tally.add(
+                excuse.is_none(),
+                0,
+                ctx.at_named(ends.row, &ends.key),
+                ((ends, beginning, below, deletion), excuse),
+            );
         }
     }
     Found::excused(tally, |(ends, beginning, below, deletion)| {
@@ -108,7 +112,6 @@ fn read(ctx: &Context<'_>) -> Found {
             }
             F::Poll | F::Txn => {
                 let Some(since) = moved.get(&process) else { continue };
-                let at = u32::try_from(row).unwrap_or(u32::MAX);
                 // One case for each deletion that a poll went below.
                 let mut found: BTreeMap<(KeyId, (usize, i64)), (Slot, i64)> = BTreeMap::new();
                 ctx.index.for_each_read(row, |id, slot, offset| {
@@ -123,7 +126,7 @@ fn read(ctx: &Context<'_>) -> Found {
                 for ((id, deletion), (slot, offset)) in found {
                     let excuse = undone(ctx, deletion.0, row);
                     let case = (id, slot, offset, deletion, *since, row);
-                    tally.add(excuse.is_none(), 0, at, (case, excuse));
+                    tally.add(excuse.is_none(), 0, ctx.at(row, id), (case, excuse));
                 }
             }
             _ => {}

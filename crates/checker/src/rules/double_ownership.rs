@@ -28,8 +28,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             && !has_left(ctx, before, assignment.row)
             && twice.insert(at)
         {
-            let row = u32::try_from(assignment.row).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, (before, assignment, generation));
+            tally.add(
+                true,
+                0,
+                ctx.at_named(assignment.row, &assignment.key),
+                (before, assignment, generation),
+            );
         }
     }
     let found = Found::of(tally, |(one, other, generation)| {
@@ -70,7 +74,12 @@ fn overlapping(ctx: &Context<'_>) -> Found {
     let mut found = BTreeSet::new();
     for overlap in &observed.overlaps {
         if found.insert((overlap.assignment, &overlap.member)) {
-            tally.add(true, 0, u32::try_from(overlap.row).unwrap_or(u32::MAX), overlap);
+            tally.add(
+                true,
+                0,
+                ctx.at_named(overlap.row, &observed.assignments[overlap.assignment].key),
+                overlap,
+            );
         }
     }
     Found::of(tally, |overlap| {

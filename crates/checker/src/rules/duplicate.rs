@@ -36,18 +36,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
-            let row = u32::try_from(row).unwrap_or(u32::MAX);
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
-            tally.add(is_once && excuse.is_none(), 0, row, ((id, slot), excuse));
+            tally.add(is_once && excuse.is_none(), 0, ctx.at(row, id), ((id, slot), excuse));
         }
     }
-    let (count, sound) = (tally.count, tally.sound);
-    let cases = tally.cases();
-    let seen = Observations::collect(ctx, cases.iter().flat_map(|(case, _)| offsets(ctx, *case)));
-    let cases = cases.into_iter().map(|(case, excuse)| (example(ctx, &seen, case), excuse));
-    let (examples, excuses) = cases.unzip();
-    Found { count, sound, examples, excuses, ..Found::default() }
+    let seen = Observations::collect(ctx, tally.cases().flat_map(|(case, _)| offsets(ctx, *case)));
+    Found::excused(tally, |case| example(ctx, &seen, case))
 }
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {

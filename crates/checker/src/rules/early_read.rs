@@ -78,8 +78,12 @@ fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
         if key.offset_at(place) >= stable {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
-            let row = u32::try_from(ends.row).unwrap_or(u32::MAX);
-            tally.add(own, 0, row, (id, slot, read, Before::Stable(ends.row, stable)));
+            tally.add(
+                own,
+                0,
+                ctx.at(ends.row, id),
+                (id, slot, read, Before::Stable(ends.row, stable)),
+            );
         }
     }
 }
@@ -98,8 +102,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for (id, key) in ctx.index.keys() {
         for slot in key.slots() {
             if let Some((read, before)) = reversed(ctx, key, slot) {
-                let row = u32::try_from(read).unwrap_or(u32::MAX);
-                tally.add(true, 0, row, (id, slot, read, before));
+                tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
             }
         }
     }

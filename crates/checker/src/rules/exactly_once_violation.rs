@@ -27,12 +27,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type At = (KeyId, Slot);
 
-/// An output with the row of the operation that derived it.
-type Output = (At, usize);
+/// An output with the row of the operation that derived it. Another shard may have its record.
+type Output = ((KeyId, Scalar), usize);
 
 #[derive(Debug)]
 enum Case {
-    Twice(At, Output, Output),
+    /// The input, and two outputs in words with the rows of their operations.
+    Twice(At, (String, usize), (String, usize)),
     /// The input, and the operation that committed this position beyond it.
     Never(At, usize, i64),
 }
@@ -46,37 +47,30 @@ struct Flow {
     consumed: BTreeMap<KeyId, (i64, usize)>,
 }
 
-/// All values of the keys that operations derive from or to, so that they are found at once.
-fn table(ctx: &Context<'_>, rows: &[(usize, String)]) -> BTreeMap<(String, Scalar), At> {
-    let mut names: BTreeSet<String> = BTreeSet::new();
-    for pair in rows
-        .iter()
-        .filter_map(|(row, _)| beside(ctx.history, *row, "derived")?.as_array())
-        .flatten()
-    {
-        names.extend([&pair[0], &pair[2]].map(word));
+impl Flow {
+    /// The inputs from which several operations derived something.
+    fn several(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
+        self.outputs.iter().filter(|(_, all)| all.windows(2).any(|two| two[0].1 != two[1].1))
     }
-    let ids = names.into_iter().filter_map(|name| Some((ctx.key_named(&name)?, name)));
-    ids.flat_map(|(id, name)| {
-        let key = ctx.index.key(id);
-        key.slots().map(move |slot| ((name.clone(), ctx.value(key, slot)), (id, slot)))
-    })
-    .collect()
+}
+
+fn find(ctx: &Context<'_>, (id, value): &(KeyId, Scalar)) -> Option<At> {
+    Some((*id, ctx.index.key(*id).slot_of(ctx.history.value_id(value)?)?))
 }
 
 fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
     let rows = &ctx.observed().derived;
-    let table = table(ctx, rows);
     let at = |key: &Value, value: &Value| {
-        let value: Scalar = serde_json::from_value(value.clone()).ok()?;
-        table.get(&(word(key), value)).copied()
+        Some((ctx.key_named(&word(key))?, serde_json::from_value(value.clone()).ok()?))
     };
     let mut flows: BTreeMap<&str, Flow> = BTreeMap::new();
     for (row, group) in rows {
         let (row, flow) = (*row, flows.entry(group).or_default());
         let pairs = beside(ctx.history, row, "derived").and_then(Value::as_array);
         for pair in pairs.into_iter().flatten() {
-            let Some(input) = at(&pair[0], &pair[1]) else { continue };
+            let Some(input) = at(&pair[0], &pair[1]).and_then(|input| find(ctx, &input)) else {
+                continue;
+            };
             if ctx.history.kind(row) == Kind::Fail {
                 flow.failed.insert(input);
                 continue;
@@ -108,15 +102,27 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for (group, flow) in &flows(ctx) {
-        twice(ctx, group, flow, &mut tally);
+    let flows = flows(ctx);
+    let several = flows.values().flat_map(Flow::several).flat_map(|(_, outputs)| outputs);
+    let read = ctx.peers.ask(several.map(|(output, _)| output.clone()).collect(), |output| {
+        let (id, slot) = find(ctx, output)?;
+        ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
+    });
+    for (group, flow) in &flows {
+        twice(ctx, (group, flow), &read, &mut tally);
         never(ctx, group, flow, &mut tally);
     }
     Found::of(tally, |case| example(ctx, &case))
 }
 
-fn twice(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
-    for (input, outputs) in &flow.outputs {
+/// `read` has the outputs that were read, in words.
+fn twice(
+    ctx: &Context<'_>,
+    (group, flow): (&str, &Flow),
+    read: &BTreeMap<(KeyId, Scalar), String>,
+    tally: &mut Tally<Case>,
+) {
+    for (input, outputs) in flow.several() {
         let at = (group.to_owned(), ctx.key(input.0));
         let commits = ctx.observed().commits.get(&at);
         let key = ctx.index.key(input.0);
@@ -130,14 +136,12 @@ fn twice(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
         let has_position = |row: usize| {
             beside(ctx.history, row, "offsets").is_some_and(|offsets| offsets.get(&at.1).is_some())
         };
-        let visible = |((id, slot), row): &&Output| {
-            ctx.index.key(*id).first_read(*slot).is_some() && ctx.index.must_have_committed(*row)
-        };
-        let mut seen = outputs.iter().filter(visible);
+        let committed = outputs.iter().filter(|(_, row)| ctx.index.must_have_committed(*row));
+        let mut seen =
+            committed.filter_map(|(output, row)| Some((read.get(output)?.clone(), *row)));
         let Some(first) = seen.next().filter(|first| has_position(first.1)) else { continue };
         if let Some(second) = seen.find(|other| other.1 != first.1 && !is_again(first.1, other.1)) {
-            let row = u32::try_from(second.1).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, Case::Twice(*input, *first, *second));
+            tally.add(true, 0, ctx.at(second.1, input.0), Case::Twice(*input, first, second));
         }
     }
 }
@@ -168,8 +172,7 @@ fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
                 && !is_left_out
                 && !ctx.may_be_gone(*id, slot, Some(*row))
             {
-                let at = u32::try_from(*row).unwrap_or(u32::MAX);
-                tally.add(true, 0, at, Case::Never((*id, slot), *row, *end));
+                tally.add(true, 0, ctx.at(*row, *id), Case::Never((*id, slot), *row, *end));
             }
         }
     }
@@ -183,9 +186,9 @@ fn example(ctx: &Context<'_>, case: &Case) -> Example {
                 "{} was processed twice: {} produced {} from it, and {} produced {}; consumers read both.",
                 crate::words::capital(&placed(*input)),
                 ctx.op(one.1),
-                placed(one.0),
+                one.0,
                 ctx.op(other.1),
-                placed(other.0),
+                other.0,
             );
             (*input, vec![one.1, other.1], text)
         }

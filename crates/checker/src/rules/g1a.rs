@@ -102,7 +102,6 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     // Without idempotence the others may have left copies.
     let is_once = ctx.promises.config.idempotence != Some(false);
     for i in ctx.index.data_completions().filter(|i| ctx.is_ok(*i)) {
-        let row = u32::try_from(i).unwrap_or(u32::MAX);
         let level = ctx.promises.isolation(ctx.history.process(i));
         ctx.index.for_each_read(i, |id, slot, offset| {
             let Some(of) = sends.get(&(id, slot)) else { return };
@@ -128,7 +127,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             } else {
                 None
             };
-            tally.add(excuse.is_none(), 0, row, ((i, id, slot, offset, of.failed), excuse));
+            tally.add(
+                excuse.is_none(),
+                0,
+                ctx.at(i, id),
+                ((i, id, slot, offset, of.failed), excuse),
+            );
         });
     }
     Found::excused(tally, |case| example(ctx, case))

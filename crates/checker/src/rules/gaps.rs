@@ -20,7 +20,7 @@ pub(super) fn found(
 fn of_class(ctx: &Context<'_>, class: Class) -> Tally<Passed> {
     let mut tally = Tally::new(ctx.options.examples_max);
     for passed in ctx.passed().iter().copied().filter(|p| p.class == class) {
-        tally.add(true, 0, u32::try_from(passed.poll).unwrap_or(u32::MAX), passed);
+        tally.add(true, 0, ctx.at(passed.poll, passed.key), passed);
     }
     tally
 }

@@ -50,10 +50,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 let stood = to.saturating_sub(from);
                 if stood > limit && !told {
                     since.insert(&ends.key, (first, true));
-                    let row = u32::try_from(ends.row).unwrap_or(u32::MAX);
                     let is_open = declared.is_none() && stood <= self::limit(TIMEOUT_MAX_MS);
                     let excuse = is_open.then(|| Excuse::unspecified(UNSAID));
-                    tally.add(excuse.is_none(), 0, row, ((first, ends, stood), excuse));
+                    tally.add(
+                        excuse.is_none(),
+                        0,
+                        ctx.at_named(ends.row, &ends.key),
+                        ((first, ends, stood), excuse),
+                    );
                 }
             }
         }

@@ -49,16 +49,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let stays = |slot: &&u32| lasts(ctx.index.key(id), slot) || polled(slot);
         let sound = slots.iter().filter(stays).count() > 1;
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
-        let row = u32::try_from(row.unwrap_or_default()).unwrap_or(u32::MAX);
-        tally.add(sound, 0, row, Case { key: id, index, slots: slots.to_vec() });
+        tally.add(
+            sound,
+            0,
+            ctx.at(row.unwrap_or_default(), id),
+            Case { key: id, index, slots: slots.to_vec() },
+        );
     }
-    let (count, sound) = (tally.count, tally.sound);
-    let cases = tally.cases();
     if durable {
-        seen = Observations::collect(ctx, cases.iter().map(|c| (c.key, offset(c.key, c.index))));
+        seen = Observations::collect(ctx, tally.cases().map(|c| (c.key, offset(c.key, c.index))));
     }
-    let examples = cases.iter().map(|case| example(ctx, &seen, case)).collect();
-    let found = Found { count, sound, examples, ..Found::default() };
+    let found = Found::of(tally, |case| example(ctx, &seen, &case));
     found.and(peeked(ctx), ctx.options.examples_max)
 }
 
@@ -106,8 +107,12 @@ fn peeked(ctx: &Context<'_>) -> Found {
             continue;
         };
         *before = None;
-        let at = u32::try_from(row).unwrap_or(u32::MAX);
-        tally.add(true, 0, at, Peeked { key: id, offset, expected, given: (value, row) });
+        tally.add(
+            true,
+            0,
+            ctx.at(row, id),
+            Peeked { key: id, offset, expected, given: (value, row) },
+        );
     }
     Found::of(tally, |case| peeked_example(ctx, &case))
 }

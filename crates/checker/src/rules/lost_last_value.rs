@@ -57,8 +57,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             || ctx.beginnings().explain(ctx, *id, last.slot, Some(read.end));
         let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };
         let sound = ctx.promises.durable(ctx.acks(last.row));
-        let row = u32::try_from(last.row).unwrap_or(u32::MAX);
-        tally.add(sound, 0, row, (*id, name, *last, instead));
+        tally.add(sound, 0, ctx.at(last.row, *id), (*id, name, *last, instead));
     }
     Found::of(tally, |(id, name, last, instead)| {
         let (around, fault) = ctx.fault_near(ctx.history.time(last.row), None);

@@ -25,8 +25,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for (id, slot, reached, sound) in ctx.lost_tails().iter().copied() {
         was_read |= sound && ctx.index.key(id).first_read(slot).is_some();
         let writer = ctx.index.key(id).writer(slot).unwrap_or_default();
-        let row = u32::try_from(writer).unwrap_or(u32::MAX);
-        tally.add(sound, 0, row, (id, slot, reached));
+        tally.add(sound, 0, ctx.at(writer, id), (id, slot, reached));
     }
     Found { was_read, ..Found::of(tally, |(id, slot, reached)| example(ctx, id, slot, reached)) }
 }
@@ -35,7 +34,7 @@ fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, reached: i64) -> Example {
     let key = ctx.index.key(id);
     let writer = key.writer(slot).unwrap_or_default();
     let offset = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
-    let (around, fault) = ctx.fault_near(ctx.answered_at(writer, key, slot), None);
+    let (around, fault) = ctx.fault_near(ctx.answered_at(writer, id, slot), None);
     let elsewhere = match offset {
         Some(offset) if offset < reached => " and went past that offset without it",
         Some(_) => "",

@@ -28,8 +28,7 @@ use serde_json::json;
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for case in ctx.lost().iter().copied() {
-        let row = u32::try_from(case.writer).unwrap_or(u32::MAX);
-        tally.add(case.sound, 0, row, case);
+        tally.add(case.sound, 0, ctx.at(case.writer, case.key), case);
     }
     Found::of(tally, |case| example(ctx, case))
 }
@@ -39,7 +38,8 @@ fn example(ctx: &Context<'_>, case: Lost) -> Example {
     let place = key.first_and_last(case.slot).map(|(first, _)| first);
     let offset = place.map(|p| key.offset_at(p));
     let visible = place.and_then(|place| ctx.passed_at(key, place));
-    let (around, fault) = ctx.fault_near(ctx.answered_at(case.writer, key, case.slot), visible);
+    let (around, fault) =
+        ctx.fault_near(ctx.answered_at(case.writer, case.key, case.slot), visible);
     let writer = ctx.op(case.writer);
     let what = capital(&ctx.placed(case.key, case.slot, offset));
     let mut text = if ctx.is_ok(case.writer) {

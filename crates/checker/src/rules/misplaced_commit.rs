@@ -51,7 +51,6 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for claim in claims {
         let committed_by_itself =
             ctx.promises.config.auto_commit == Some(true) && claim.is_position;
-        let at = u32::try_from(claim.row).unwrap_or(u32::MAX);
         let process = ctx.history.process(claim.row);
         let is_known = process.is_some_and(|process| !all.is_doubtful(process));
         if let Some(id) = ctx.key_named(&claim.at.1).filter(|_| is_known) {
@@ -74,14 +73,19 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             });
             if let Some((offset, slot)) = passed {
                 told.insert(&claim.at, claim.offset);
-                tally.add(committed_by_itself, 0, at, Case::Beyond(claim, id, slot, offset));
+                tally.add(
+                    committed_by_itself,
+                    0,
+                    ctx.at(claim.row, id),
+                    Case::Beyond(claim, id, slot, offset),
+                );
             } else if committed_by_itself
                 && sought.is_none()
                 && from.is_some_and(|from| from < claim.offset)
                 && let Some(end) = ctx.end_of(id).filter(|end| *end < claim.offset)
             {
                 told.insert(&claim.at, claim.offset);
-                tally.add(true, 0, at, Case::Nowhere(claim, end));
+                tally.add(true, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
             }
         }
         let mine = own.entry((&claim.at, &claim.member, claim.generation)).or_insert(claim);
@@ -91,7 +95,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             && mine.row < claim.invoked
             && !(mine.row..claim.row).any(moved_itself);
         if committed_by_itself && goes_back {
-            tally.add(true, 0, at, Case::Behind(claim, mine));
+            tally.add(true, 0, ctx.at_named(claim.row, &claim.at.1), Case::Behind(claim, mine));
         } else if mine.offset < claim.offset {
             *mine = claim;
         }

@@ -1,6 +1,8 @@
 //! The rules: one file for each anomaly. A rule takes the facts of a history and gives the cases of its anomaly; what they
 //! are called and whether they are violations is not its business.
 //!
+//! Where a history is checked in shards, a rule sees the records of its shard, and asks the others by [`crate::peers`].
+//!
 //! Each file says what exactly is a case, and how cases are found. What users read stands in the catalogue.
 
 mod availability;
@@ -52,20 +54,34 @@ use crate::catalogue::{
     Entry, availability as progress, durability, groups, log, order, transactions,
 };
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::{Excuse, Rank, Tally};
 use crate::report::Example;
+use serde::{Deserialize, Serialize};
+
+/// A case that a report may list.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Listed {
+    rank: Rank,
+    pub(crate) example: Example,
+    /// What makes it legal, if it has a reason of its own.
+    pub(crate) excuse: Option<Excuse>,
+}
+
+impl From<Example> for Listed {
+    fn from(example: Example) -> Self {
+        Listed { rank: Rank::default(), example, excuse: None }
+    }
+}
 
 /// What a rule found.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Found {
     /// All cases.
     pub(crate) count: u64,
     /// The cases that no legal behaviour explains: only these can be violations of our own contract.
     pub(crate) sound: u64,
     /// The most telling cases first.
-    pub(crate) examples: Vec<Example>,
-    /// For each example what makes it legal, if it has a reason of its own.
-    pub(crate) excuses: Vec<Option<Excuse>>,
+    pub(crate) cases: Vec<Listed>,
     /// Whether a sound case is one of a record that somebody had read: it must stay, whatever its acknowledgement promised.
     pub(crate) was_read: bool,
 }
@@ -82,30 +98,32 @@ impl Found {
         mut example: impl FnMut(T) -> Example,
     ) -> Self {
         let (count, sound) = (tally.count, tally.sound);
-        let cases = tally.cases().into_iter();
-        let (examples, excuses) = cases.map(|(case, excuse)| (example(case), excuse)).unzip();
-        Found { count, sound, examples, excuses, was_read: false }
+        let cases = tally.ranked().into_iter();
+        let cases =
+            cases.map(|(rank, (case, excuse))| Listed { rank, example: example(case), excuse });
+        Found { count, sound, cases: cases.collect(), was_read: false }
     }
 
-    /// Both together, with so many examples at most. Those that no legal behaviour explains come first.
+    /// These and then cases of another kind, with so many examples at most. Those that no legal behaviour explains come first.
     fn and(mut self, other: Found, max: usize) -> Self {
-        self.excuses.resize(self.examples.len(), None);
-        let mut excuses = other.excuses;
-        excuses.resize(other.examples.len(), None);
-        let at = self.sound_examples();
-        self.examples.splice(at..at, other.examples);
-        self.excuses.splice(at..at, excuses);
+        self.cases.iter_mut().for_each(|case| case.rank.weight -= 1);
+        self.merge(other, max)
+    }
+
+    /// These and the cases of another shard, with so many examples at most.
+    pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.count += other.count;
         self.sound += other.sound;
         self.was_read |= other.was_read;
-        self.examples.truncate(max.max(1));
-        self.excuses.truncate(max.max(1));
+        self.cases.extend(other.cases);
+        self.cases.sort_by_key(|case| case.rank);
+        self.cases.truncate(max.max(1));
         self
     }
 
     /// How many of the examples are cases that no legal behaviour explains. They come first.
     pub(crate) fn sound_examples(&self) -> usize {
-        usize::try_from(self.sound).unwrap_or(usize::MAX).min(self.examples.len())
+        usize::try_from(self.sound).unwrap_or(usize::MAX).min(self.cases.len())
     }
 }
 

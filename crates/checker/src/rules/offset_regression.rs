@@ -31,7 +31,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for ends in by_key.values() {
         for figure in 0..FIGURES.len() {
-            backwards(ends, figure, &mut tally);
+            backwards(ctx, ends, figure, &mut tally);
         }
     }
     let max = ctx.options.examples_max;
@@ -70,11 +70,15 @@ fn ahead(ctx: &Context<'_>) -> Found {
         let open = || later(committed, stable, ctx.history.time(told.row));
         // An end may be that of a leader alone, whose log is cut when another one takes over.
         let sound = told.figures[HIGH_WATERMARK].is_some() || !ctx.may_lose;
-        let row = u32::try_from(told.row).unwrap_or(u32::MAX);
         if let Some(latest) = unsent {
-            tally.add(sound, 0, row, (told, id, end, latest, "began"));
+            tally.add(sound, 0, ctx.at(told.row, id), (told, id, end, latest, "began"));
         } else if let Some(latest) = open() {
-            tally.add(true, 0, row, (told, id, stable, latest, "asked for its commit"));
+            tally.add(
+                true,
+                0,
+                ctx.at(told.row, id),
+                (told, id, stable, latest, "asked for its commit"),
+            );
         }
     }
     Found::of(tally, |(told, id, figure, latest, what)| {
@@ -127,8 +131,7 @@ fn beyond(ctx: &Context<'_>) -> Found {
             continue;
         };
         if figure > end {
-            let row = u32::try_from(told.row).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, (told, figure, end));
+            tally.add(true, 0, ctx.at_named(told.row, &told.key), (told, figure, end));
         }
     }
     Found::of(tally, |(told, figure, end)| {
@@ -146,7 +149,7 @@ fn beyond(ctx: &Context<'_>) -> Found {
 
 /// Holds every answer against the highest that ended before it was asked: the client's own, and anybody's. Answers come
 /// in order of their rows.
-fn backwards<'a>(ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
+fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
     let mut asked: Vec<&Ends> = ends.to_vec();
     asked.sort_by_key(|e| e.invoked);
     let mut answered = ends.iter().copied().peekable();
@@ -168,16 +171,15 @@ fn backwards<'a>(ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) 
             later.figures[figure].is_some() && later.figures[figure] < earlier.figures[figure]
         };
         let mine = later.process.and_then(|_| own.get(&later.process).copied()).filter(lower);
-        let row = u32::try_from(later.row).unwrap_or(u32::MAX);
         if let Some(earlier) = mine {
-            tally.add(true, 0, row, (earlier, later, figure));
+            tally.add(true, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
         } else if let Some(earlier) = highest.filter(lower) {
             let epoch = |e: &Ends| e.figures[LEADER_EPOCH];
             let newer = figure != LEADER_EPOCH
                 && epoch(later).is_some()
                 && epoch(earlier).is_some()
                 && epoch(later) >= epoch(earlier);
-            tally.add(newer, 0, row, (earlier, later, figure));
+            tally.add(newer, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
         }
     }
 }

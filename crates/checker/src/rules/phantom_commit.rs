@@ -32,10 +32,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             deletion(ctx, &seen.at.0, seen.invoked).filter(|_| ctx.has_all_commits(&seen.at.0));
         let is_gone = |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
-            let row = u32::try_from(seen.row).unwrap_or(u32::MAX);
             let excuse = unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
             let sound = excuse.is_none() && !ctx.promises.storage_at_risk();
-            tally.add(sound, 0, row, ((seen, offset, Some(deletion)), excuse));
+            tally.add(
+                sound,
+                0,
+                ctx.at_named(seen.row, &seen.at.1),
+                ((seen, offset, Some(deletion)), excuse),
+            );
             continue;
         }
         let was_committed = commits.is_some_and(|c| c.has(offset, seen.row));
@@ -51,10 +55,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if was_committed || !is_known() || expired(ctx, &seen.at, 0, seen.row) {
             continue;
         }
-        let row = u32::try_from(seen.row).unwrap_or(u32::MAX);
         let since = last.map_or(0, |range| range.proof);
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
-        tally.add(excuse.is_none(), 0, row, ((seen, offset, None), excuse));
+        tally.add(
+            excuse.is_none(),
+            0,
+            ctx.at_named(seen.row, &seen.at.1),
+            ((seen, offset, None), excuse),
+        );
     }
     Found::excused(tally, |(seen, offset, deletion)| {
         let Committed { at: (group, key), row, .. } = seen;

@@ -16,8 +16,8 @@ use crate::facts::expiry::topic_of;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
-use perjury_history::KeyId;
-use std::cell::OnceCell;
+use perjury_history::{KeyId, Scalar};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 const ELSEWHERE: &str = "Nobody in the history sends to this topic: whoever does was not recorded.";
@@ -30,81 +30,70 @@ fn sender(key: &KeyIndex, slot: Slot) -> Option<usize> {
     key.writer(slot).or(key.open_writer(slot))
 }
 
-/// The senders that a history has.
-struct Senders<'a> {
-    ctx: &'a Context<'a>,
-    /// The topics that anybody sends to.
-    topics: BTreeSet<&'a str>,
+/// A value that nobody sent to its key.
+struct Phantom {
+    key: KeyId,
+    slot: Slot,
+    /// Whether it stands before all that was sent there.
+    is_before: bool,
 }
 
-impl<'a> Senders<'a> {
-    fn find(ctx: &'a Context<'a>) -> Self {
-        let is_sent = |(_, key): &(KeyId, &KeyIndex)| key.slots().any(|s| sender(key, s).is_some());
-        let written = ctx.index.keys().filter(is_sent);
-        Senders { ctx, topics: written.map(|(id, _)| topic_of(ctx.history.key(id))).collect() }
-    }
-
-    /// Why somebody may have sent the value who is not in the history. `first` is the first place of a value whose sender
-    /// is.
-    fn may_lack(&self, id: KeyId, slot: Slot, first: Option<u32>) -> Option<Excuse> {
-        let ctx = self.ctx;
-        let name = ctx.history.key(id);
-        if ctx.history.first() > 0 {
-            return Some(Excuse::unspecified(EARLIER));
-        }
-        // Jepsen's keys are numbers, each a partition that is new.
-        if ctx.history.header.workload.is_some() || name.as_int().is_some() {
-            return None;
-        }
-        if !self.topics.contains(topic_of(name)) {
-            return Some(Excuse::unspecified(ELSEWHERE));
-        }
-        let key = ctx.index.key(id);
-        let value = key.value(slot);
-        let is_before = key.first_and_last(slot).is_some_and(|(place, _)| {
-            key.offset_at(place) >= 0 && first.is_none_or(|first| place < first)
-        });
-        let is_misplaced = || {
-            let others = ctx.index.keys().filter(|(other, _)| {
-                *other != id && topic_of(ctx.history.key(*other)) == topic_of(name)
+fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
+    let mut all = Vec::new();
+    for (id, key) in ctx.index.keys() {
+        let place = |slot: Slot| Some(key.first_and_last(slot)?.0);
+        let sent = || key.slots().filter(|slot| sender(key, *slot).is_some());
+        let first = LazyCell::new(|| sent().filter_map(place).min());
+        for slot in key.slots().filter(|slot| sender(key, *slot).is_none() && key.was_polled(*slot))
+        {
+            let is_before = place(slot).is_some_and(|place| {
+                key.offset_at(place) >= 0 && first.is_none_or(|first| place < first)
             });
-            let mut others = others.filter_map(|(_, key)| sender(key, key.slot_of(value)?));
-            others.next().is_some()
-        };
-        (is_before && !is_misplaced()).then(|| Excuse::unspecified(BEFORE))
+            all.push(Phantom { key: id, slot, is_before });
+        }
     }
+    all
+}
+
+/// For each of them why somebody may have sent it who is not in the history.
+fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<&'static str>> {
+    if ctx.history.first() > 0 || ctx.history.header.workload.is_some() {
+        return vec![(ctx.history.first() > 0).then_some(EARLIER); phantoms.len()];
+    }
+    let topic = |id: KeyId| topic_of(ctx.history.key(id));
+    let written = ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()));
+    let topics: BTreeSet<&str> =
+        ctx.peers.union(written.map(|(id, _)| id).collect()).map(topic).collect();
+    let record = |one: &Phantom| (one.key, ctx.value(ctx.index.key(one.key), one.slot));
+    let before = phantoms.iter().filter(|one| one.is_before && topics.contains(topic(one.key)));
+    let misplaced = ctx.peers.ask(before.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
+        let value = ctx.history.value_id(value)?;
+        let mut others = ctx.index.keys().filter(|(other, _)| topic(*other) == topic(*id));
+        others.find_map(|(_, key)| sender(key, key.slot_of(value)?))
+    });
+    let excuse = |one: &Phantom| match ctx.history.key(one.key) {
+        // Jepsen's keys are numbers, each a partition that is new.
+        Scalar::Int(_) => None,
+        _ if !topics.contains(topic(one.key)) => Some(ELSEWHERE),
+        _ => (one.is_before && !misplaced.contains_key(&record(one))).then_some(BEFORE),
+    };
+    phantoms.iter().map(excuse).collect()
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
-    let senders = OnceCell::new();
-    for (id, key) in ctx.index.keys() {
-        let is_phantom = |slot: &Slot| sender(key, *slot).is_none() && key.was_polled(*slot);
-        let mut phantoms = key.slots().filter(is_phantom).peekable();
-        if phantoms.peek().is_none() {
-            continue;
-        }
-        let sent = key.slots().filter(|slot| sender(key, *slot).is_some());
-        let first = sent.filter_map(|slot| Some(key.first_and_last(slot)?.0)).min();
-        for slot in phantoms {
-            let senders = senders.get_or_init(|| Senders::find(ctx));
-            let excuse = senders.may_lack(id, slot, first);
-            let row = key.first_read(slot).and_then(|row| u32::try_from(row).ok());
-            tally.add(excuse.is_none(), 0, row.unwrap_or(u32::MAX), ((id, slot), excuse));
-        }
+    let phantoms = phantoms(ctx);
+    for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
+        let row = ctx.index.key(*key).first_read(*slot).unwrap_or(usize::MAX);
+        let case = ((*key, *slot), excuse.map(Excuse::unspecified));
+        tally.add(excuse.is_none(), 0, ctx.at(row, *key), case);
     }
-    let (count, sound) = (tally.count, tally.sound);
-    let (cases, excuses): (Vec<_>, _) = tally.cases().into_iter().unzip();
-    let place = |(id, slot): &(KeyId, Slot)| {
-        let key = ctx.index.key(*id);
-        key.first_and_last(*slot).map(|(first, _)| (*id, key.offset_at(first)))
+    let place = |(id, slot): (KeyId, Slot)| {
+        let key = ctx.index.key(id);
+        key.first_and_last(slot).map(|(first, _)| (id, key.offset_at(first)))
     };
-    let seen = Observations::collect(ctx, cases.iter().filter_map(place));
-    let examples = cases.iter().map(|case| {
-        let offset = place(case).map(|(_, offset)| offset);
-        example(ctx, &seen, *case, offset)
-    });
-    Found { count, sound, examples: examples.collect(), excuses, was_read: false }
+    let seen = Observations::collect(ctx, tally.cases().filter_map(|(case, _)| place(*case)));
+    Found::excused(tally, |case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
 }
 
 fn example(

@@ -12,7 +12,10 @@ use crate::facts::tally::Tally;
 use perjury_history::{F, KeyId, MopRef};
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+    if !ctx.history.has(|f| *f == F::Txn) {
+        return Found::default();
+    }
+    let mut cases = Vec::new();
     let mut sent: Vec<(KeyId, Slot)> = Vec::new();
     let txns = ctx.history.rows_of(|f| *f == F::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
@@ -26,14 +29,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         sent.sort_unstable();
         let mut first = None;
         ctx.index.for_each_read(i, |key, slot, offset| {
-            if first.is_none() && sent.binary_search(&(key, slot)).is_ok() {
+            if first.is_none_or(|(least, _, _)| key < least)
+                && sent.binary_search(&(key, slot)).is_ok()
+            {
                 first = Some((key, slot, offset));
             }
         });
-        if let Some(case) = first {
-            let row = u32::try_from(i).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, (i, case));
-        }
+        cases.extend(first.map(|case| (i, case)));
+    }
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (i, case) in ctx.peers.least(cases) {
+        tally.add(true, 0, ctx.at(i, case.0), (i, case));
     }
     Found::of(tally, |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);

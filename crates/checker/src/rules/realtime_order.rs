@@ -34,8 +34,7 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
             && let Some(sent) = ctx.sent_at(key, slot)
             && acknowledged < sent
         {
-            let row = u32::try_from(sent).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, (id, slot, before));
+            tally.add(true, 0, ctx.at(sent, id), (id, slot, before));
         }
         let ok = key.writer(slot).filter(|w| ctx.history.kind(*w) == Kind::Ok);
         if let Some(writer) = ok.filter(|w| earliest.is_none_or(|(e, _)| *w < e)) {

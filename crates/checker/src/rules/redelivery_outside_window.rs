@@ -35,12 +35,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let range = commits.and_then(|c| c.between(start.assigned, start.row));
         let stood = start.stood.unwrap_or(i64::MAX);
         if let Some(range) = range.filter(|range| start.offset < range.low.min(stood)) {
-            let row = u32::try_from(start.row).unwrap_or(u32::MAX);
             let excuse = pending(ctx, range.proof)
                 .or_else(|| forgotten(ctx, &start.at, range.proof, start.row))
                 .or_else(|| moved(ctx, &start.at.1, range.proof, start.row))
                 .or_else(|| out_of_range(ctx, start, range.low));
-            tally.add(excuse.is_none(), 0, row, ((start, range.low, range.proof), excuse));
+            tally.add(
+                excuse.is_none(),
+                0,
+                ctx.at_named(start.row, &start.at.1),
+                ((start, range.low, range.proof), excuse),
+            );
         }
     }
     Found::excused(tally, |(start, low, proof)| {

@@ -109,9 +109,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             continue;
         }
         if let Some(skipped) = between(ctx, id, from, start) {
-            let row = u32::try_from(start.row).unwrap_or(u32::MAX);
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
-            tally.add(excuse.is_none(), 0, row, ((start, from, id, skipped), excuse));
+            tally.add(
+                excuse.is_none(),
+                0,
+                ctx.at(start.row, id),
+                ((start, from, id, skipped), excuse),
+            );
         }
     }
     Found::excused(tally, |(start, from, id, (offset, slot))| {

@@ -92,9 +92,8 @@ fn ends(ctx: &Context<'_>) -> Found {
         let end = ends.figures[HIGH_WATERMARK].or(ends.figures[0]);
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
-            let at = u32::try_from(ends.row).unwrap_or(u32::MAX);
             let excuse = lags(ctx, ends, known);
-            tally.add(excuse.is_none(), 0, at, ((ends, end, known), excuse));
+            tally.add(excuse.is_none(), 0, ctx.at(ends.row, id), ((ends, end, known), excuse));
         }
     }
     Found::excused(tally, |(ends, end, (offset, is_read, row))| {

@@ -156,8 +156,7 @@ impl Walk<'_, '_> {
             let config = &self.ctx.promises.config;
             let sound = config.transactional != Some(true)
                 || config.isolation_level == Some(IsolationLevel::ReadUncommitted);
-            let row = u32::try_from(case.rows[2]).unwrap_or(u32::MAX);
-            self.tally.add(sound, -case.ns, row, case);
+            self.tally.add(sound, -case.ns, self.ctx.at(case.rows[2], key), case);
         }
     }
 

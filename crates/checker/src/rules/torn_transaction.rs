@@ -14,57 +14,58 @@ use perjury_history::KeyId;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Lost and read values of one operation.
-#[derive(Debug, Clone)]
+/// What was lost of one operation, and what was read.
 struct Case {
     writer: usize,
-    lost: Vec<(KeyId, Slot)>,
-    read: (KeyId, Slot, usize),
+    /// Ascending, each with its words.
+    lost: Vec<(KeyId, Slot, String)>,
+    reader: usize,
+    read: String,
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     if ctx.promises.config.transactional != Some(true) {
         return Found::default();
     }
-    let mut by_writer: BTreeMap<usize, (bool, Vec<(KeyId, Slot)>)> = BTreeMap::new();
     let is_whole = |writer: usize| ctx.promises.atomic(ctx.history.f(writer));
-    for lost in ctx.lost().iter().filter(|lost| is_whole(lost.writer)) {
-        let entry = by_writer.entry(lost.writer).or_default();
-        entry.0 |= lost.sound;
-        entry.1.push((lost.key, lost.slot));
+    let lost = || ctx.lost().iter().filter(|lost| is_whole(lost.writer));
+    let reads = ctx.peers.ask(lost().map(|lost| lost.writer).collect(), |writer| {
+        let (key, slot, reader) = ctx.index.read_of(*writer)?;
+        Some((key, reader, ctx.placed(key, slot, None)))
+    });
+    let torn = lost().filter(|lost| reads.contains_key(&lost.writer));
+    let torn = torn.map(|l| (l.writer, l.sound, (l.key, l.slot, ctx.placed(l.key, l.slot, None))));
+    let mut by_writer: BTreeMap<usize, (bool, Vec<_>)> = BTreeMap::new();
+    for (writer, sound, record) in ctx.peers.union(torn.collect()) {
+        let entry = by_writer.entry(writer).or_default();
+        entry.0 |= sound;
+        entry.1.push(record);
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for (writer, (sound, lost)) in by_writer {
-        let mut read = None;
-        ctx.index.for_each_write(writer, |key, slot, _| {
-            if let Some(row) = ctx.index.key(key).first_read(slot) {
-                read.get_or_insert((key, slot, row));
-            }
-        });
-        if let Some(read) = read {
-            let row = u32::try_from(writer).unwrap_or(u32::MAX);
-            tally.add(sound, 0, row, Case { writer, lost, read });
-        }
+    for ((writer, (sound, mut lost)), (_, reader, read)) in
+        by_writer.into_iter().zip(reads.into_values())
+    {
+        lost.sort_unstable();
+        tally.add(sound, 0, ctx.at(writer, lost[0].0), Case { writer, lost, reader, read });
     }
     Found::of(tally, |case| example(ctx, &case))
 }
 
 fn example(ctx: &Context<'_>, case: &Case) -> Example {
     const NAMED_MAX: usize = 4;
-    let missing: Vec<String> =
-        case.lost.iter().map(|(key, slot)| ctx.placed(*key, *slot, None)).collect();
-    let (key, slot, reader) = case.read;
+    let missing: Vec<&String> = case.lost.iter().map(|(.., words)| words).collect();
+    let reader = case.reader;
     let (written, visible) = (ctx.history.time(case.writer), ctx.history.time(reader));
     let (around, fault) = ctx.fault_near(written, visible);
     let text = format!(
         "Of {}{around}, {} read {}, but {} {} lost.",
         ctx.op(case.writer),
         ctx.op(reader),
-        ctx.placed(key, slot, None),
+        case.read,
         crate::words::list_some(&missing, NAMED_MAX),
         if missing.len() == 1 { "is" } else { "are" },
     );
-    let (lost_key, lost_slot) = case.lost[0];
+    let (lost_key, lost_slot, _) = case.lost[0];
     let mut example = ctx.example(lost_key, lost_slot, None, [case.writer, reader], text);
     example.more.insert("lost".into(), json!(missing));
     example.fault = fault;

@@ -31,12 +31,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let unseen = unseen + never_sent(ctx, id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(true, -weight, id.0, (id, unseen));
+            tally.add(true, -weight, ctx.at(0, id), (id, unseen));
             count += unseen;
         }
     }
-    let examples = tally.cases().into_iter().map(|(id, n)| example(ctx, id, n)).collect();
-    Found { count, sound: count, examples, ..Found::default() }
+    Found { count, sound: count, ..Found::of(tally, |(id, n)| example(ctx, id, n)) }
 }
 
 /// The values that the last ok operation polled of a key to which no ok operation sent, if nobody polled it before.

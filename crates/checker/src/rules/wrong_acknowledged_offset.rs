@@ -14,7 +14,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for case in &ctx.misnamed {
         let sound = ctx.promises.durable(ctx.acks(case.rows[0]));
-        tally.add(sound, 0, u32::try_from(case.rows[0]).unwrap_or(u32::MAX), *case);
+        tally.add(sound, 0, ctx.at(case.rows[0], case.key), *case);
     }
     Found::of(tally, |case| {
         let [sent, poll] = case.rows;

@@ -90,9 +90,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let too_old =
             told.and_then(|told| times.get_key_value(&told)).filter(|(_, ts)| **ts < asked);
         if let Some((offset, ts)) = missed.or(too_old) {
-            let at = u32::try_from(row).unwrap_or(u32::MAX);
             let record = (*offset, *ts);
-            tally.add(true, 0, at, Case { key: id, asked, told, record, row });
+            tally.add(true, 0, ctx.at(row, id), Case { key: id, asked, told, record, row });
         }
     }
     Found::of(tally, |case| example(ctx, &case))

@@ -35,8 +35,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let by = given.copied().find(|a| replaced(&a));
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
-            let row = u32::try_from(claim.row).unwrap_or(u32::MAX);
-            tally.add(true, 0, row, (claim, by));
+            tally.add(true, 0, ctx.at_named(claim.row, key), (claim, by));
         }
     }
     Found::of(tally, |(claim, by)| {

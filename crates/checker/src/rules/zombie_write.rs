@@ -12,7 +12,7 @@ use crate::facts::Context;
 use crate::facts::index::writes_count;
 use crate::facts::observed::{Init, beside, text};
 use crate::facts::tally::Tally;
-use perjury_history::Process;
+use perjury_history::{MopRef, Process};
 
 /// Whom the operation of this process, invoked at this row and completed at `row`, was fenced by.
 fn fenced(
@@ -38,6 +38,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     if observed.inits.values().all(|inits| inits.len() < 2) {
         return Found::default();
     }
+    let mut suspects = Vec::new();
     for i in ctx.index.data_completions().filter(|i| writes_count(ctx.history.f(*i))) {
         let Some(inits) =
             text(ctx.history, i, "transactional_id").and_then(|id| observed.inits.get(id))
@@ -49,16 +50,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         else {
             continue;
         };
-        let Some(by) = fenced(ctx, inits, process, (invoked, i)) else { continue };
-        let (mut read, mut sent) = (None, false);
-        ctx.index.for_each_write(i, |id, slot, _| {
-            sent = true;
-            if let Some(row) = ctx.index.key(id).first_read(slot) {
-                read.get_or_insert((id, slot, row));
-            }
-        });
-        if sent && (ctx.is_ok(i) || read.is_some()) {
-            tally.add(true, 0, u32::try_from(i).unwrap_or(u32::MAX), (i, by, read));
+        suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
+    }
+    let reads = suspects.iter().filter_map(|(i, _)| Some((*i, ctx.index.read_of(*i)?)));
+    let reads = ctx.peers.least(reads.collect());
+    let counts =
+        |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
+    for (i, by) in suspects {
+        let read = reads.get(&i).copied();
+        if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
+            tally.add(true, 0, ctx.at(i, read.map(|(id, ..)| id)), (i, by, read));
         }
     }
     Found::of(tally, |(i, by, read)| {

@@ -13,7 +13,7 @@ mod mutants;
 mod properties;
 mod quirks;
 mod rules;
+mod shards;
 mod shrink;
-mod slices;
 mod stream;
 mod support;

@@ -51,9 +51,57 @@ def test_a_run_in_segments_has_one_report_in_memory_on_disk_and_on_spark(spark, 
     subprocess.run([perjury.PROGRAM, "convert", tmp_path / "latest", whole], check=True)
     expected = without_place(perjury.check(whole))
     assert without_place(perjury.check(tmp_path / "latest", memory="64MiB")) == expected
-    assert without_place(perjury.spark.check(spark, f"{tmp_path}/latest")) == expected
+    assert without_place(perjury.spark.check(spark, f"{tmp_path}/latest", shards=2)) == expected
     # Not the links to it, nor the file beside it.
     assert [without_place(report) for report in perjury.spark.check_all(spark, str(tmp_path)).values()] == [expected]
+
+
+def in_segments(history, folder):
+    subprocess.run([perjury.PROGRAM, "convert", "--segments=100", history, folder], check=True)
+    return folder
+
+
+def simulated(seed, folder):
+    """A history of transactions or of plain sends, with the defects of `perjury generate` in turn."""
+    listed = subprocess.check_output([perjury.PROGRAM, "generate", "--list-defects"], text=True).splitlines()
+    defect, shape = listed[seed // 2 % len(listed)].split("\t")[0], ["jepsen", "native"][seed % 2]
+    options = [f"--seed={seed}", f"--defect={defect}", f"--shape={shape}", "--operations=150", "--info-rate=0.1"]
+    subprocess.run([perjury.PROGRAM, "generate", *options, "--out", folder / "whole.jsonl"], check=True)
+    return folder / "whole.jsonl"
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("PERJURY_TEST_HISTORIES", "4"))))
+def test_a_history_has_one_report_in_memory_from_segments_and_in_shards(spark, tmp_path, seed):
+    whole = simulated(seed, tmp_path)
+    expected, run = without_place(perjury.check(whole)), in_segments(whole, tmp_path / "run")
+    assert without_place(perjury.check(run, memory="64MiB")) == expected
+    assert without_place(perjury.spark.check(spark, str(run), shards=2)) == expected
+
+
+def test_shards_say_more_than_fits_into_one_message(spark, monkeypatch):
+    monkeypatch.setattr(perjury._tasks, "_GATHERED", 2_000)
+    assert without_place(perjury.spark.check(spark, str(LOST), shards=2)) == without_place(perjury.check(LOST))
+
+
+def test_a_segment_that_is_damaged_or_missing_is_named_and_no_shard_waits(spark, tmp_path):
+    run = in_segments(simulated(0, tmp_path), tmp_path / "run")
+    segment = run / "segments/000001.parquet"
+    for harm in [lambda: segment.write_bytes(b"PAR1"), segment.unlink]:
+        harm()
+        with pytest.raises(perjury.InputError, match="000001.parquet"):
+            perjury.spark.check(spark, str(run), shards=2)
+
+
+def test_more_shards_than_cores_are_refused_at_once(spark):
+    with pytest.raises(perjury.InputError, match="3 shards must run at the same time"):
+        perjury.spark.check(spark, str(LOST), shards=3)
+
+
+def test_the_command_line_checks_on_spark():
+    check = [Path(sys.executable).with_name("perjury"), "check", LOST]
+    on_spark = subprocess.run([*check, "--spark", "local[2]", "--shards", "2"], capture_output=True)
+    here = subprocess.run(check, capture_output=True)
+    assert (on_spark.returncode, on_spark.stdout) == (1, here.stdout), on_spark.stderr.decode()
 
 
 def test_a_history_that_cannot_be_judged_does_not_end_the_others(spark, tmp_path):

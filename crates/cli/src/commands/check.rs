@@ -4,21 +4,25 @@ use crate::exit::usage;
 use crate::known::KnownArgs;
 use crate::memory::MemoryArgs;
 use crate::output::{self, Output};
-use crate::stores;
+use crate::{progress, spark, stores};
 use anyhow::Result;
 use chrono::Utc;
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::elle::consistency_models;
-use perjury_checker::{Options, Report, Rules};
+use perjury_checker::{Options, Report, Rules, check_shard};
 use perjury_history::formats::{self, Format};
 use perjury_history::{History, SubVia, jsonl};
 use perjury_run::{CHECKS, Judging, LONG_HISTORY_BYTES, Span, keep_first_screen};
 use perjury_store::{RunId, Store};
 use std::fs::File;
-use std::io::{BufWriter, IsTerminal, Read, Seek, Write};
+use std::io::{BufWriter, Read, Seek, Write};
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
+
+/// Every thread looks at every event, so that another one pays off only for so many more.
+const EVENTS_A_THREAD: usize = 4_000_000;
 
 /// Arguments of `perjury check`.
 #[derive(clap::Args)]
@@ -57,6 +61,15 @@ pub(crate) struct Args {
     /// Give up without a verdict rather than use more than this much memory.
     #[arg(long, value_name = "MIB", hide = true)]
     memory_max: Option<u64>,
+    /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then as Spark names it: s3a://bucket/run.
+    #[arg(long, value_name = "MASTER", conflicts_with_all = ["save", "keep"])]
+    spark: Option<String>,
+    /// Number of Spark's tasks that share the topic-partitions [default: one for 64 MiB of files, one a core at most].
+    #[arg(long, requires = "spark", conflicts_with = "explain")]
+    shards: Option<NonZeroUsize>,
+    /// The history is a shard: speak to the others through stdout and stdin.
+    #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
+    exchange: bool,
 }
 
 /// How a history is checked.
@@ -97,9 +110,9 @@ pub(crate) struct JudgingArgs {
     /// Memory limit for each search, in MiB. When it is exceeded, the answer is unknown.
     #[arg(long, default_value_t = 2048)]
     search_memory: u64,
-    /// Number of threads. It does not change the report.
-    #[arg(long, default_value_t = 2)]
-    threads: usize,
+    /// Number of threads. It does not change the report [default: all cores for a long history].
+    #[arg(long)]
+    threads: Option<usize>,
 }
 
 impl JudgingArgs {
@@ -129,7 +142,7 @@ impl JudgingArgs {
             sub_via: self.sub_via.clone(),
             ww_deps: self.ww_deps,
             search_bytes: self.search_memory << 20,
-            threads: self.threads.max(1),
+            threads: self.threads.unwrap_or(1).max(1),
             ..options
         })
     }
@@ -143,7 +156,10 @@ impl JudgingArgs {
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
-    let (judging, known) = (args.judging.judging()?, args.known.read()?);
+    let (mut judging, known) = (args.judging.judging()?, args.known.read()?);
+    if args.spark.is_some() {
+        return Err(spark::submit(&args.paths));
+    }
     args.memory.apply()?;
     if let Some(mib) = args.memory_max {
         let bytes = mib.saturating_mul(1 << 20);
@@ -156,13 +172,23 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     };
     let paths = kept.as_ref().map_or(&args.paths[..], |run| &run[..]);
     let format = args.format.filter(|_| kept.is_none());
-    let (history, path) = read(paths, format)?;
+    let (history, path) = progress::during("reading", quiet, || read(paths, format))?;
     let read_ms = began.elapsed().as_millis();
-    if !quiet && began.elapsed().as_secs() >= 2 && std::io::stderr().is_terminal() {
-        eprintln!("read {} events, checking", history.len());
+    if args.judging.threads.is_none() {
+        let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        judging.options.threads =
+            cores.min(1 + history.len().max(history.mops_len()) / EVENTS_A_THREAD);
     }
     let checking = Instant::now();
-    let mut report = judging.check(&history);
+    let mut report = if args.exchange {
+        let report = check_shard(&history, &judging.options, &mut judging.budget(), &spark::Pipes)?;
+        output::write("")?;
+        report
+    } else {
+        progress::during(&format!("checking {} events", history.len()), quiet, || {
+            judging.check(&history)
+        })
+    };
     let timings =
         serde_json::json!({"read_ms": read_ms, "check_ms": checking.elapsed().as_millis()});
     if args.save || args.keep.is_some() {
@@ -172,9 +198,12 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         output::write(&perjury_checker::render::explain(&report, &history))?;
     } else {
         report.number_from(history.first());
-        output::print(args.output, &report, &path, timings)?;
+        output::print(args.output, &report, (&path, Some(&history.header)), timings)?;
     }
-    Ok(known.code(&report, history.header.cluster["driver"].as_str()))
+    let code = known.code(&report, history.header.cluster["driver"].as_str());
+    // The process ends now, which is quicker than giving back every record, least of all from disk.
+    std::mem::forget(history);
+    Ok(code)
 }
 
 /// Makes a run without a report of a history, and gives its directory. A native history is kept as it is, to the byte; any

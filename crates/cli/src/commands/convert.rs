@@ -2,10 +2,13 @@
 
 use crate::commands::check;
 use crate::exit::usage;
+use crate::progress;
 use anyhow::{Context, Result};
+use perjury_history::parts::{SEGMENTS, segment_names};
 use perjury_history::{Format, History, edn, jsonl, parquet};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -22,6 +25,9 @@ pub(crate) struct Args {
     /// Format of the output [default: by the file's extension].
     #[arg(long)]
     to: Option<Form>,
+    /// Write a directory of Parquet segments with so many events each, as long runs do.
+    #[arg(long, value_name = "EVENTS", conflicts_with = "to")]
+    segments: Option<NonZeroUsize>,
 }
 
 /// The forms in which histories are written.
@@ -55,38 +61,70 @@ impl Form {
         }
         out.flush()
     }
+
+    /// Writes it into a file, or to stdout for `-`.
+    pub(crate) fn save(self, history: &History, into: &Path) -> Result<()> {
+        if into == Path::new("-") {
+            return match self.write(history, BufWriter::new(io::stdout())) {
+                // The reader of a pipe has seen enough.
+                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+                other => other.context("cannot write the history"),
+            };
+        }
+        let file = File::create(into)
+            .map_err(|e| usage(format!("cannot write {}: {e}", into.display())))?;
+        let written = self.write(history, BufWriter::with_capacity(1 << 20, file));
+        if written.is_err() && into.is_file() {
+            // Half a history would be taken for a whole one.
+            let _ = std::fs::remove_file(into);
+        }
+        written.with_context(|| format!("cannot write {}", into.display()))
+    }
 }
 
-pub(crate) fn run(args: &Args) -> Result<ExitCode> {
-    let to = args.to.or_else(|| Form::of(&args.into)).ok_or_else(|| {
+/// Refuses a place for segments at which something is: those of another history would be taken for the new one's.
+pub(crate) fn refuse_taken(folder: &Path) -> Result<()> {
+    let is_empty = || folder.read_dir().is_ok_and(|mut all| all.next().is_none());
+    if folder == Path::new("-") || (folder.exists() && !is_empty()) {
+        return Err(usage(format!(
+            "--segments: name a new or empty directory, not {}",
+            folder.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Writes a history into a directory, in segments of so many events.
+pub(crate) fn save_segments(history: &History, events: NonZeroUsize, folder: &Path) -> Result<()> {
+    if history.header.part.is_some() {
+        return Err(usage("--segments: this is a part of a history; give its run directory"));
+    }
+    std::fs::create_dir_all(folder.join(SEGMENTS))
+        .map_err(|e| usage(format!("cannot write {}: {e}", folder.display())))?;
+    history.parts(events.get()).try_for_each(|part| {
+        let segment =
+            part.header.part.filter(|place| place.goes_on).map(|place| segment_names(place.number));
+        let name = segment.map_or_else(|| "history.parquet".into(), |[columns, _]| columns);
+        Form::Parquet.save(&part, &folder.join(name))
+    })
+}
+
+pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    let to = args.segments.map(|_| refuse_taken(&args.into).map(|()| Form::Parquet)).transpose()?;
+    let to = to.or(args.to).or_else(|| Form::of(&args.into)).ok_or_else(|| {
         usage(format!(
             "cannot tell the format from the name {}: give --to jsonl, jepsen-edn or parquet",
             args.into.display()
         ))
     })?;
-    let (history, from) = check::read(std::slice::from_ref(&args.from), args.format)?;
-    write(&history, to, (args.into != Path::new("-")).then_some(&args.into), &from)?;
-    Ok(ExitCode::SUCCESS)
-}
-
-fn write(history: &History, to: Form, into: Option<&PathBuf>, from: &Path) -> Result<()> {
-    let Some(into) = into else {
-        return match to.write(history, BufWriter::new(io::stdout())) {
-            // The reader of a pipe has seen enough.
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            other => other.context("cannot write the history"),
-        };
-    };
-    let same = |a: &Path, b: &Path| a.canonicalize().ok().zip(b.canonicalize().ok());
-    if same(from, into).is_some_and(|(a, b)| a == b) {
+    let read = || check::read(std::slice::from_ref(&args.from), args.format);
+    let (history, from) = progress::during("reading", quiet, read)?;
+    if from.canonicalize().ok().zip(args.into.canonicalize().ok()).is_some_and(|(a, b)| a == b) {
         return Err(usage(format!("{} would overwrite itself: name another file", from.display())));
     }
-    let file =
-        File::create(into).map_err(|e| usage(format!("cannot write {}: {e}", into.display())))?;
-    let written = to.write(history, BufWriter::with_capacity(1 << 20, file));
-    if written.is_err() {
-        // Half a history would be taken for a whole one.
-        let _ = std::fs::remove_file(into);
-    }
-    written.with_context(|| format!("cannot write {}", into.display()))
+    progress::during("writing", quiet, || match args.segments {
+        Some(events) => save_segments(&history, events, &args.into),
+        None => to.save(&history, &args.into),
+    })?;
+    Ok(ExitCode::SUCCESS)
 }

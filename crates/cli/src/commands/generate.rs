@@ -1,14 +1,14 @@
 //! `perjury generate`: simulated histories whose truth is known.
 
-use crate::commands::convert::Form;
+use crate::commands::convert::{Form, refuse_taken, save_segments};
 use crate::exit::usage;
 use crate::memory::MemoryArgs;
 use crate::output;
+use crate::progress;
 use anyhow::{Context, Result};
 use perjury_history::SubVia;
 use perjury_sim::{Defect, Mix, Options, Truth};
-use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -36,9 +36,12 @@ pub(crate) struct Args {
     /// Format of the history.
     #[arg(long, default_value = "jsonl")]
     format: Form,
-    /// File to write [default: stdout].
-    #[arg(long)]
-    out: Option<PathBuf>,
+    /// File to write, or - for stdout.
+    #[arg(long, default_value = "-")]
+    out: PathBuf,
+    /// Make --out a directory of Parquet segments with so many events each, as long runs write.
+    #[arg(long, value_name = "EVENTS", conflicts_with = "format", requires = "out")]
+    segments: Option<NonZeroUsize>,
     /// File for what was injected, and which anomalies a check must and may find, as JSON.
     #[arg(long)]
     truth: Option<PathBuf>,
@@ -114,7 +117,7 @@ enum Shape {
     Sized,
 }
 
-pub(crate) fn run(args: &Args) -> Result<ExitCode> {
+pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.list_defects {
         for defect in Defect::ALL {
             let names: Vec<&str> = defect.must().iter().chain(defect.ours()).copied().collect();
@@ -122,6 +125,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
+    args.segments.map(|_| refuse_taken(&args.out)).transpose()?;
     args.memory.apply()?;
     let base = match args.shape {
         Shape::Native => Options { operations: args.operations, ..Options::seeded(args.seed) },
@@ -132,19 +136,13 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     let defects = args.defect.iter().map(|name| name.parse::<Defect>()).collect::<Result<_, _>>();
     let defects =
         defects.map_err(|e| usage(format!("--defect: {e}; --list-defects names them")))?;
-    let (history, truth) = perjury_sim::generate(&Options { defects, ..base });
-    let out: Box<dyn Write + Send> = match &args.out {
-        Some(path) => Box::new(BufWriter::new(
-            File::create(path)
-                .map_err(|e| usage(format!("cannot write {}: {e}", path.display())))?,
-        )),
-        None => Box::new(BufWriter::new(std::io::stdout())),
-    };
-    match args.format.write(&history, out) {
-        // The reader of a pipe has seen enough.
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {}
-        other => other.context("cannot write the history")?,
-    }
+    let options = Options { defects, ..base };
+    let (history, truth) =
+        progress::during("simulating", quiet, || perjury_sim::generate(&options));
+    progress::during("writing", quiet, || match args.segments {
+        Some(events) => save_segments(&history, events, &args.out),
+        None => args.format.save(&history, &args.out),
+    })?;
     if let Some(path) = &args.truth {
         let text = serde_json::to_string_pretty(&described(&truth))?;
         std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;

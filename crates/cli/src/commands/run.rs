@@ -204,7 +204,7 @@ impl Job<'_> {
         match finished? {
             Ok(finished) => {
                 let path = finished.dir.history_path();
-                output::print(self.output, &finished.report, &path, finished.timings)?;
+                output::print(self.output, &finished.report, (&path, None), finished.timings)?;
                 if let Some(why) = &finished.unsaved {
                     crate::output::to_stderr(&format!(
                         "perjury: the report above was not saved: {why}"

@@ -179,35 +179,32 @@ impl HistoryBuilder {
 
     /// Appends an unanswered send to the row under way.
     pub fn mop_send_open(&mut self, key: KeyId, value: ValueId) {
-        let bits = value.0.cast_unsigned();
-        #[expect(clippy::cast_possible_truncation, reason = "the halves of the value")]
-        let (low, high) = (bits as u32, (bits >> 32) as u32);
-        self.mop_row(SEND_OPEN, key, low, high);
+        self.mop_row(SEND_OPEN, key, value.0.cast_unsigned());
     }
 
     /// Appends an answered send to the row under way. A negative offset is how clients say that they were told none
     /// (`RecordMetadata.offset()` is -1, librdkafka's `OFFSET_INVALID` -1001).
     pub fn mop_send_done(&mut self, key: KeyId, value: ValueId, offset: Option<i64>) {
         let offset = offset.filter(|offset| *offset >= 0);
-        let at = self.small(self.history.sends.len());
+        let at = self.history.sends.len() as u64;
         self.history.sends.push((value.0, offset.unwrap_or(NONE)));
-        self.mop_row(SEND_DONE, key, at, 0);
+        self.mop_row(SEND_DONE, key, at);
     }
 
     /// Appends an unanswered poll to the row under way.
     pub fn mop_poll_open(&mut self) {
-        self.mop_row(POLL_OPEN, KeyId(0), 0, 0);
+        self.mop_row(POLL_OPEN, KeyId(0), 0);
     }
 
-    fn mop_row(&mut self, what: u32, key: KeyId, a: u32, b: u32) {
+    fn mop_row(&mut self, what: u32, key: KeyId, word: u64) {
         self.full |= key.0 > KEY_MASK;
-        self.history.mops.push(MopRow { head: what | key.0 & KEY_MASK, a, b });
+        self.history.mops.push(MopRow { head: what | key.0 & KEY_MASK, word });
     }
 
     /// Begins an answered poll; [`begin_group`](Self::begin_group) and [`record`](Self::record) fill it.
     pub fn begin_poll(&mut self) {
         let at = self.groups_len();
-        self.mop_row(POLL_DONE, KeyId(0), at, at);
+        self.mop_row(POLL_DONE, KeyId(0), at);
     }
 
     /// Begins the records of one key within a poll.
@@ -239,13 +236,12 @@ impl HistoryBuilder {
         self.polled.values.push(value.0);
     }
 
-    /// Appends records to the group under way, each value as `value` has it.
-    pub(super) fn records(&mut self, records: Records<'_>, value: impl Fn(ValueId) -> ValueId) {
-        let (at, polled) = (self.small(self.polled.values.len()), &mut self.polled);
-        polled.offsets.extend((0..records.values.len()).map(|i| records.offsets.get(i)));
-        polled.values.extend(records.values.iter().map(|id| value(ValueId(*id)).0));
-        let metas = records.metas.iter();
-        polled.metas.extend(metas.map(|(i, meta)| (at + (i - records.base), meta.clone())));
+    /// Appends all records of one key to the poll under way.
+    pub(super) fn whole_group(&mut self, key: KeyId, records: Records<'_>) {
+        self.full |= key.0 > KEY_MASK;
+        self.keep_polled();
+        let key = KeyId(key.0 & KEY_MASK);
+        self.history.groups.push(self.logs.keep(&mut self.history.stretches, key, records));
     }
 
     /// Begins the records of one key within a poll with so many that were polled before, from this offset on. Gives what that
@@ -272,13 +268,15 @@ impl HistoryBuilder {
     pub fn end_poll(&mut self) {
         let at = self.groups_len();
         if let Some(poll) = self.history.mops.last_mut() {
-            poll.b = at;
+            let groups = u32::try_from(at.saturating_sub(poll.word)).unwrap_or(u32::MAX);
+            self.full |= groups > KEY_MASK;
+            poll.head = POLL_DONE | groups & KEY_MASK;
         }
     }
 
     /// How many groups there are, those of the row under way included.
-    fn groups_len(&mut self) -> u32 {
-        self.small(self.history.groups.len() + self.polled.groups.len())
+    fn groups_len(&self) -> u64 {
+        (self.history.groups.len() + self.polled.groups.len()) as u64
     }
 
     /// Keeps what the polls of the row under way returned.
@@ -375,7 +373,7 @@ impl HistoryBuilder {
                 self.history.pairs[j as usize] = at;
             }
         }
-        let mops = self.small(self.history.mops.len());
+        let mops = self.history.mops.len();
         let before = self.small(self.history.extra_ids.len());
         let h = &mut self.history;
         h.times.push(time.unwrap_or(NONE));
@@ -476,7 +474,7 @@ impl HistoryBuilder {
         self.len() == 0
     }
 
-    /// Whether the history has outgrown 2³² − 1 rows, micro-operations or records of one key, 2³⁰ keys, or [`PROCESS_MAX`]; rows
+    /// Whether the history has outgrown 2³² − 1 rows or records of one key, 2³⁰ keys, or [`PROCESS_MAX`]; rows
     /// pushed after that are wrong.
     pub fn is_full(&self) -> bool {
         self.full || self.logs.full

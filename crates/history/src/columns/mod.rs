@@ -1,16 +1,18 @@
 //! A whole history in columns: what checkers read.
 //!
-//! Rows cost 22 bytes, micro-operations 12, answered sends 16 more, the records of a key in a poll 16; each polled record
+//! Rows cost 26 bytes, micro-operations 12, answered sends 16 more, the records of a key in a poll 16; each polled record
 //! is kept once, however often it was polled, in 8 bytes while offsets are consecutive and 16 otherwise. Keys and values are
 //! interned. Rare things (errors, faults, extensions, record details) stand in side tables.
 
-mod append;
 mod builder;
+mod copy;
 mod records;
+mod shards;
 
 pub(crate) use builder::is_answer;
 pub use builder::{ExtraId, HistoryBuilder, Row};
 pub use records::Place;
+pub use shards::Shard;
 
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, Record, RecordMeta, Scalar};
 use crate::header::{Header, TORN};
@@ -41,20 +43,20 @@ pub struct Extra {
     pub ext: serde_json::Map<String, serde_json::Value>,
 }
 
-/// A micro-operation in 12 bytes: what it is stands in the two upper bits of `head`, its key in the others.
+/// A micro-operation in 12 bytes: what it is stands in the two upper bits of `head`, the key of a send in the others.
 #[derive(Debug, Clone, Copy)]
+#[repr(C, packed(4))]
 struct MopRow {
     head: u32,
-    a: u32,
-    b: u32,
+    word: u64,
 }
 
-/// `a` and `b` are the halves of the value.
+/// The word is the value.
 const SEND_OPEN: u32 = 0;
-/// `a` is the position among the answered sends.
+/// The word is the position among the answered sends.
 const SEND_DONE: u32 = 1 << KEY_BITS;
 const POLL_OPEN: u32 = 2 << KEY_BITS;
-/// `a` and `b` are the first group and the one after the last.
+/// The word is the position of the first group, and the head says how many there are.
 const POLL_DONE: u32 = 3 << KEY_BITS;
 const KEY_BITS: u32 = 30;
 const KEY_MASK: u32 = (1 << KEY_BITS) - 1;
@@ -73,7 +75,7 @@ pub struct History {
     kinds: Vec<Kind>,
     fs: Vec<u8>,
     f_table: Vec<F>,
-    mop_ends: Vec<u32>,
+    mop_ends: Vec<usize>,
     pairs: Vec<u32>,
     mops: Vec<MopRow>,
     sends: Vec<(i64, i64)>,
@@ -112,8 +114,8 @@ pub enum MopRef<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct PollRef<'a> {
     history: &'a History,
-    first: u32,
-    end: u32,
+    first: usize,
+    end: usize,
 }
 
 impl<'a> PollRef<'a> {
@@ -121,12 +123,12 @@ impl<'a> PollRef<'a> {
     #[inline]
     pub fn groups(self) -> impl ExactSizeIterator<Item = RecordsRef<'a>> + 'a {
         let history = self.history;
-        (self.first as usize..self.end as usize).map(move |at| history.group(at))
+        (self.first..self.end).map(move |at| history.group(at))
     }
 
     /// How many records it returned.
     pub fn records_len(self) -> usize {
-        let groups = &self.history.groups[self.first as usize..self.end as usize];
+        let groups = &self.history.groups[self.first..self.end];
         groups.iter().map(|group| group.len()).sum()
     }
 }
@@ -316,8 +318,8 @@ impl History {
     /// The micro-operations of row `i`, in order. Empty for rows of other kinds.
     #[inline]
     pub fn mops(&self, i: usize) -> impl ExactSizeIterator<Item = MopRef<'_>> + '_ {
-        let first = if i == 0 { 0 } else { self.mop_ends[i - 1] as usize };
-        self.mops[first..self.mop_ends[i] as usize].iter().map(move |m| self.mop_ref(*m))
+        let first = if i == 0 { 0 } else { self.mop_ends[i - 1] };
+        self.mops[first..self.mop_ends[i]].iter().map(move |m| self.mop_ref(*m))
     }
 
     /// What the polls of row `i` returned, by key, in the order received. A key may repeat.
@@ -333,17 +335,18 @@ impl History {
     #[inline]
     fn mop_ref(&self, mop: MopRow) -> MopRef<'_> {
         let key = KeyId(mop.head & KEY_MASK);
+        let at = usize::try_from(mop.word).unwrap_or(usize::MAX);
         match mop.head & !KEY_MASK {
             SEND_OPEN => {
-                let value = ValueId(i64::from(mop.b.cast_signed()) << 32 | i64::from(mop.a));
+                let value = ValueId(mop.word.cast_signed());
                 MopRef::Send { key, value, done: false, offset: None }
             }
             SEND_DONE => {
-                let (value, offset) = self.sends[mop.a as usize];
+                let (value, offset) = self.sends[at];
                 MopRef::Send { key, value: ValueId(value), done: true, offset: some(offset) }
             }
             POLL_OPEN => MopRef::Poll(None),
-            _ => MopRef::Poll(Some(PollRef { history: self, first: mop.a, end: mop.b })),
+            _ => MopRef::Poll(Some(PollRef { history: self, first: at, end: at + key.index() })),
         }
     }
 
@@ -436,6 +439,11 @@ impl History {
     /// The value of this code.
     pub fn value(&self, id: ValueId) -> Scalar {
         self.value_table.resolve(id)
+    }
+
+    /// The code that this value has, or would have if it is a number.
+    pub fn value_id(&self, value: &Scalar) -> Option<ValueId> {
+        self.value_table.get(value)
     }
 
     /// Row `i` in its readable form.

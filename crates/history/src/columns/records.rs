@@ -280,6 +280,10 @@ impl Logs {
                 let head = if is_consecutive(offsets) { CONSECUTIVE } else { 0 };
                 Some((head, self.place(stretches, key, records, (*first, *last))))
             }
+            Offsets::From(first) if !records.values.is_empty() => {
+                let last = records.offsets.get(records.values.len() - 1);
+                Some((CONSECUTIVE, self.place(stretches, key, records, (first, last))))
+            }
             _ => None,
         };
         let (flag, place) = known.unwrap_or_default();

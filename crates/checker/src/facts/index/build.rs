@@ -5,8 +5,9 @@ use super::tables::Span;
 use super::{Index, is_client, is_data, reads_count, writes_count};
 use crate::facts::promises::isolation_levels;
 use crate::par;
-use perjury_history::{F, History, IsolationLevel, Kind, MopRef, RecordsRef};
-use std::ops::Range;
+use crate::peers::Peers;
+use perjury_history::{F, History, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Spans {
@@ -14,34 +15,36 @@ struct Spans {
     values: Span,
 }
 
-pub(super) fn index(history: &History, threads: usize) -> Index<'_> {
-    complete(history, tables(history, 0..history.len(), threads), threads)
+/// For each key whether the history has its records.
+pub(crate) fn own(history: &History) -> Vec<bool> {
+    let keys = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)));
+    keys.map(|key| history.header.shard.is_none_or(|shard| shard.owns(key))).collect()
 }
 
-/// The tables of these rows alone, by key; [`KeyIndex::absorb`] puts those of neighbouring rows together.
-pub(super) fn tables(history: &History, rows: Range<usize>, threads: usize) -> Vec<KeyIndex> {
-    let spans = measure(history, rows.clone());
-    par::shards(spans.len(), threads, |shard, shards| {
-        fill(history, rows.clone(), &spans, shard, shards)
-    })
+pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
+    let spans = measure(history);
+    par::by_key(&own(history), threads, |mine| fill(history, &spans, mine))
 }
 
-/// The index from the tables of all rows.
-pub(super) fn complete(history: &History, mut keys: Vec<KeyIndex>, threads: usize) -> Index<'_> {
-    keys.resize_with(history.keys_len(), KeyIndex::default);
+pub(super) fn complete<'h>(
+    history: &'h History,
+    mut keys: Vec<KeyIndex>,
+    threads: usize,
+    peers: &Peers<'_>,
+) -> Index<'h> {
     let shows_uncommitted = shows_uncommitted(history);
-    let proved = prove(history, &keys, shows_uncommitted);
+    let proved = if shows_uncommitted { BTreeMap::new() } else { prove(history, &keys, peers) };
     par::for_each_mut(&mut keys, threads, |key| {
-        key.finish(|row| proved[row as usize / 64] >> (row % 64) & 1 == 1);
+        key.finish(|row| proved.contains_key(&(row as usize)))
     });
-    Index { history, keys, proved, shows_uncommitted }
+    Index { history, keys, own: own(history), proved, shows_uncommitted }
 }
 
 /// Finds the spans of offsets and sent values of each key, so that arrays can be sized. Polled offsets are taken from
 /// both ends of what a poll returned; whatever lies outside goes to the hash maps.
-fn measure(history: &History, rows: Range<usize>) -> Vec<Spans> {
+fn measure(history: &History) -> Vec<Spans> {
     let mut spans = vec![Spans::default(); history.keys_len()];
-    for i in rows {
+    for i in 0..history.len() {
         if !is_data(history, i) {
             continue;
         }
@@ -71,20 +74,13 @@ fn measure(history: &History, rows: Range<usize>) -> Vec<Spans> {
     spans
 }
 
-/// Fills the tables of the keys of one shard (those whose id is `shard` modulo `shards`).
-fn fill(
-    history: &History,
-    rows: Range<usize>,
-    spans: &[Spans],
-    shard: usize,
-    shards: usize,
-) -> Vec<KeyIndex> {
-    let mine = spans.iter().skip(shard).step_by(shards);
-    let mut keys: Vec<KeyIndex> = mine.map(|s| KeyIndex::new(s.offsets, s.values)).collect();
-    let at = |key: usize| par::place(key, shard, shards);
+/// Fills the tables of the keys of one thread.
+fn fill(history: &History, spans: &[Spans], mine: &par::Keys) -> Vec<KeyIndex> {
+    let spans = mine.ids().map(|id| spans[id.index()]);
+    let mut keys: Vec<KeyIndex> = spans.map(|s| KeyIndex::new(s.offsets, s.values)).collect();
     // Up to where each stretch of a log was read by ok operations: doing so again changes nothing.
     let mut known = vec![0; history.stretches_len()];
-    for i in rows {
+    for i in 0..history.len() {
         let Ok(row) = u32::try_from(i) else { break };
         if !is_data(history, i) {
             continue;
@@ -100,7 +96,7 @@ fn fill(
         for mop in history.mops(i) {
             match mop {
                 MopRef::Send { key, value, offset, done } => {
-                    let Some(at) = at(key.index()).filter(|_| writes) else { continue };
+                    let Some(at) = mine.place(key).filter(|_| writes) else { continue };
                     if open || (partly && !done) {
                         keys[at].send_open(if open { row } else { invoked }, value);
                     } else {
@@ -109,7 +105,7 @@ fn fill(
                 }
                 MopRef::Poll(Some(poll)) if reads && !open => {
                     for group in poll.groups() {
-                        let Some(at) = at(group.key.index()) else { continue };
+                        let Some(at) = mine.place(group.key) else { continue };
                         let key = &mut keys[at];
                         let again = kept(&mut known, group, kind == Kind::Ok);
                         for (offset, value) in group.rest(again).iter() {
@@ -153,28 +149,17 @@ fn shows_uncommitted(history: &History) -> bool {
             || isolation_levels(history).values().any(is_uncommitted))
 }
 
-/// One bit a row: the info completions of which an ok operation read at least one send. A value that others sent as well proves
-/// nothing: an application that does its work again makes the same outputs.
-fn prove(history: &History, keys: &[KeyIndex], shows_uncommitted: bool) -> Vec<u64> {
-    let mut proved = vec![0u64; history.len() / 64 + 1];
-    if shows_uncommitted {
-        return proved;
-    }
-    for i in history.rows_of(writes_count) {
-        if history.kind(i) != Kind::Info || !is_client(history, i) {
-            continue;
-        }
-        let read = history.mops(i).any(|mop| match mop {
-            MopRef::Send { key, value, .. } => {
-                let key = &keys[key.index()];
-                let slot = key.slot_of(value).filter(|slot| !key.was_sent_again(*slot));
-                slot.is_some_and(|slot| key.first_read(slot).is_some())
-            }
-            MopRef::Poll(_) => false,
-        });
-        if read {
-            proved[i / 64] |= 1 << (i % 64);
-        }
-    }
-    proved
+/// The info completions of which an ok operation read at least one send, each with the row of the first that did. A value that others
+/// sent as well proves nothing: an application that does its work again makes the same outputs.
+fn prove(history: &History, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<usize, usize> {
+    let first_read = |mop| {
+        let MopRef::Send { key, value, .. } = mop else { return None };
+        let key = &keys[key.index()];
+        key.first_read(key.slot_of(value).filter(|slot| !key.was_sent_again(*slot))?)
+    };
+    let unknown = (0..history.len()).filter(|i| history.kind(*i) == Kind::Info);
+    let unknown = unknown.filter(|i| writes_count(history.f(*i)) && is_client(history, *i));
+    peers.least(
+        unknown.filter_map(|i| Some((i, history.mops(i).filter_map(first_read).min()?))).collect(),
+    )
 }

@@ -40,12 +40,14 @@ mod key;
 mod misnamed;
 mod tables;
 
+pub(crate) use build::own;
 pub(crate) use key::{KeyIndex, Slot};
 pub(crate) use misnamed::{Misnamed, take_out};
 
 use crate::par;
+use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
-use std::ops::Range;
+use std::collections::BTreeMap;
 
 /// Stands for "no slot", "no row", "no index" in the arrays.
 pub(crate) const NONE: u32 = u32::MAX;
@@ -56,8 +58,10 @@ pub(crate) struct Index<'h> {
     /// The history that was indexed.
     pub(crate) history: &'h History,
     keys: Vec<KeyIndex>,
-    /// One bit a row: an info completion that must have committed.
-    proved: Vec<u64>,
+    /// For each key whether its records are here and not in another shard.
+    pub(super) own: Vec<bool>,
+    /// The info completions that must have committed, each with the first read of one of its sends.
+    proved: BTreeMap<usize, usize>,
     /// Whether consumers may be shown records of transactions that are aborted, so that a read proves no commit.
     pub(crate) shows_uncommitted: bool,
 }
@@ -65,17 +69,28 @@ pub(crate) struct Index<'h> {
 impl<'h> Index<'h> {
     /// Builds the tables with at most `threads` threads.
     pub(crate) fn build(history: &'h History, threads: usize) -> Self {
-        build::index(history, threads)
+        Self::complete(history, Self::tables(history, threads), threads, &Peers::default())
     }
 
-    /// The tables of these rows alone, by key.
-    pub(crate) fn tables(history: &History, rows: Range<usize>, threads: usize) -> Vec<KeyIndex> {
-        build::tables(history, rows, threads)
+    /// The tables by key, before their logs are ordered. Those of other shards are empty.
+    pub(crate) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
+        build::tables(history, threads)
     }
 
-    /// The index from the tables of all rows.
-    pub(crate) fn complete(history: &'h History, tables: Vec<KeyIndex>, threads: usize) -> Self {
-        build::complete(history, tables, threads)
+    /// The index from these tables.
+    pub(crate) fn complete(
+        history: &'h History,
+        tables: Vec<KeyIndex>,
+        threads: usize,
+        peers: &Peers<'_>,
+    ) -> Self {
+        build::complete(history, tables, threads, peers)
+    }
+
+    /// Whether the records of this key are here and not in another shard.
+    #[inline]
+    pub(crate) fn owns(&self, key: KeyId) -> bool {
+        self.own[key.index()]
     }
 
     /// How many keys there are. Their ids are dense from 0.
@@ -88,9 +103,9 @@ impl<'h> Index<'h> {
         &self.keys[key.index()]
     }
 
-    /// All keys with their tables, in order of their ids.
+    /// All keys of this shard with their tables, in order of their ids.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (KeyId, &KeyIndex)> {
-        (0u32..).map(KeyId).zip(self.keys.iter())
+        (0u32..).map(KeyId).zip(self.keys.iter()).filter(|(id, _)| self.owns(*id))
     }
 
     /// Whether row `i` belongs to a client and is a send, poll or txn, in whatever state.
@@ -113,7 +128,7 @@ impl<'h> Index<'h> {
     pub(crate) fn must_have_committed(&self, i: usize) -> bool {
         match self.history.kind(i) {
             Kind::Ok => true,
-            Kind::Info => self.proved[i / 64] >> (i % 64) & 1 == 1,
+            Kind::Info => self.proved.contains_key(&i),
             Kind::Fail | Kind::Invoke => false,
         }
     }
@@ -124,12 +139,17 @@ impl<'h> Index<'h> {
         if self.history.kind(i) == Kind::Ok {
             return Some(i);
         }
-        let mut first = None;
+        self.proved.get(&i).copied()
+    }
+
+    /// A record that the operation at row `i` sent and an ok operation read, with the row of that: the first of the least key.
+    pub(crate) fn read_of(&self, i: usize) -> Option<(KeyId, Slot, usize)> {
+        let mut found = None;
         self.for_each_write(i, |key, slot, _| {
-            let read = self.key(key).first_read(slot).filter(|_| self.must_have_committed(i));
-            first = first.into_iter().chain(read).min();
+            let read = self.key(key).first_read(slot).map(|row| (key, slot, row));
+            found = found.into_iter().chain(read).min_by_key(|(key, ..)| *key);
         });
-        first
+        found
     }
 
     /// Calls `each` with key, slot and offset for every record that the operation at row `i` polled, in order. A row
@@ -169,10 +189,8 @@ impl<'h> Index<'h> {
         threads: usize,
         work: impl Fn(KeyId, &KeyIndex) -> T + Sync,
     ) -> Vec<T> {
-        par::map(self.keys.len(), threads, |k| {
-            let id = KeyId(u32::try_from(k).unwrap_or(u32::MAX));
-            work(id, &self.keys[k])
-        })
+        let own: Vec<_> = self.keys().collect();
+        par::map(own.len(), threads, |at| work(own[at].0, own[at].1))
     }
 }
 

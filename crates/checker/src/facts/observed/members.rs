@@ -217,9 +217,6 @@ impl Members {
             member.stood.clear();
             return;
         }
-        if member.group.is_empty() && member.waiting.is_empty() {
-            return;
-        }
         let is_clear = |key: &String| match moved.get(key) {
             None => true,
             Some(times) => *times == 1 && !before.contains_key(key),

@@ -11,9 +11,10 @@
 //! last poll before each change.
 
 use perjury_history::KeyId;
+use serde::{Deserialize, Serialize};
 
 /// The lag of one process for one key at one poll.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lag {
     /// How long, in nanoseconds.
     pub(crate) ns: i64,

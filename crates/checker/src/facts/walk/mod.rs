@@ -23,7 +23,7 @@ mod shard;
 pub(crate) use lag::Lag;
 
 use crate::facts::index::{Index, Slot};
-use crate::facts::tally::Tally;
+use crate::facts::tally::{At, Tally};
 use crate::par;
 use perjury_history::KeyId;
 
@@ -42,6 +42,12 @@ pub(crate) struct Jump {
     pub(crate) to: (Slot, Option<i64>),
     /// The difference of the indices.
     pub(crate) delta: i64,
+}
+
+impl Jump {
+    fn at(&self) -> At {
+        Some((self.row as usize, Some(self.key)))
+    }
 }
 
 /// Two records next to each other in what one poll returned, between whose offsets there are places: the poll saw that
@@ -127,11 +133,11 @@ impl Walk {
 
     /// Walks the whole history.
     pub(crate) fn run(index: &Index<'_>, threads: usize, keep: Keep) -> Self {
-        let keys = index.keys_len();
-        let parts =
-            par::shards(keys, threads, |shard, shards| shard::walk(index, shard, shards, keep));
+        let walk =
+            |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
         let mut all = Walk::new(keep);
-        for part in parts {
+        for part in par::by_key(&index.own, threads, walk) {
+            let mut part = part.unwrap_or_else(|| Walk::new(keep));
             all.int_poll_skip.merge(part.int_poll_skip);
             all.int_poll_back.merge(part.int_poll_back);
             all.poll_skip.merge(part.poll_skip);
@@ -139,9 +145,9 @@ impl Walk {
             all.int_send_skip.merge(part.int_send_skip);
             all.int_send_back.merge(part.int_send_back);
             all.send_back.merge(part.send_back);
-            all.gaps.extend(part.gaps);
-            all.passages.extend(part.passages);
-            all.bridges.extend(part.bridges);
+            all.gaps.push(part.gaps.pop().unwrap_or_default());
+            all.passages.push(part.passages.pop().unwrap_or_default());
+            all.bridges.push(part.bridges.pop().unwrap_or_default());
             all.lag = Lag::longer(all.lag, part.lag);
         }
         all

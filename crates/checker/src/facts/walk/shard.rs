@@ -86,8 +86,7 @@ struct KeyState {
 struct Shard<'a, 'h> {
     index: &'a Index<'h>,
     history: &'h History,
-    shard: usize,
-    shards: usize,
+    mine: &'a par::Keys,
     keys: Vec<KeyState>,
     clients: FxHashMap<u32, Client>,
     lag: Longest,
@@ -98,10 +97,9 @@ struct Shard<'a, 'h> {
 }
 
 /// Walks all rows and gives one [`Walk`] for each key of the shard, in order.
-pub(super) fn walk(index: &Index<'_>, shard: usize, shards: usize, keep: Keep) -> Vec<Walk> {
-    let mine = (0u32..).zip(0..index.keys_len()).skip(shard).step_by(shards);
-    let keys = mine.map(|(id, _)| KeyState {
-        id: KeyId(id),
+pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk> {
+    let keys = mine.ids().map(|id| KeyState {
+        id,
         keep,
         shows_uncommitted: index.shows_uncommitted,
         walk: Walk::new(keep),
@@ -117,8 +115,7 @@ pub(super) fn walk(index: &Index<'_>, shard: usize, shards: usize, keep: Keep) -
     let mut state = Shard {
         index,
         history: index.history,
-        shard,
-        shards,
+        mine,
         keys: keys.collect(),
         clients: FxHashMap::default(),
         lag: Longest::default(),
@@ -134,7 +131,7 @@ pub(super) fn walk(index: &Index<'_>, shard: usize, shards: usize, keep: Keep) -
 
 impl Shard<'_, '_> {
     fn local(&self, key: KeyId) -> Option<usize> {
-        par::place(key.index(), self.shard, self.shards)
+        self.mine.place(key)
     }
 
     fn row(&mut self, row: u32, i: usize) {
@@ -209,10 +206,10 @@ impl Shard<'_, '_> {
         }
         let jump = Jump { key: state.id, before: row, row, from, to: at, delta };
         if delta > 1 {
-            state.walk.int_send_skip.add(true, -delta, row, jump);
+            state.walk.int_send_skip.add(true, -delta, jump.at(), jump);
         } else {
             let sound = goes_back(table, from, at);
-            state.walk.int_send_back.add(sound, delta, row, jump);
+            state.walk.int_send_back.add(sound, delta, jump.at(), jump);
         }
     }
 
@@ -221,7 +218,7 @@ impl Shard<'_, '_> {
     fn show(&mut self, i: usize, reads: bool, writes: bool) {
         let Some(time) = self.history.time(i) else { return };
         self.shown.clear();
-        let (history, shards, shard) = (self.history, self.shards, self.shard);
+        let (history, mine) = (self.history, self.mine);
         let mut hidden = 0;
         if writes && history.mops(i).len() > 1 {
             let unknown = |m| matches!(m, MopRef::Send { offset: None, .. });
@@ -234,7 +231,7 @@ impl Shard<'_, '_> {
         }
         let (keys, shown) = (&mut self.keys, &mut self.shown);
         let mut see = |key: KeyId, offset: i64| {
-            let Some(local) = par::place(key.index(), shard, shards) else { return };
+            let Some(local) = mine.place(key) else { return };
             let state = &mut keys[local];
             if state.shown == i64::MIN {
                 shown.push(small(local));
@@ -494,9 +491,9 @@ impl KeyState {
         let delta = delta(table, from.0, to.0);
         let jump = Jump { key: self.id, before: row, row, from, to, delta };
         if delta > 1 {
-            self.walk.int_poll_skip.add(passed.is_some(), -delta, row, jump);
+            self.walk.int_poll_skip.add(passed.is_some(), -delta, jump.at(), jump);
         } else if delta < 1 {
-            self.walk.int_poll_back.add(back, delta, row, jump);
+            self.walk.int_poll_back.add(back, delta, jump.at(), jump);
         }
     }
 
@@ -525,12 +522,12 @@ impl KeyState {
         let jump = Jump { key: self.id, before: stand.row, row, from, to, delta };
         if delta > 1 {
             let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| still);
-            self.walk.poll_skip.add(passed.is_some() && !is_silent, -delta, row, jump);
+            self.walk.poll_skip.add(passed.is_some() && !is_silent, -delta, jump.at(), jump);
             let passed = passed.filter(|_| is_sure);
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
             let sound = still && !is_silent && goes_back(table, from, to);
-            self.walk.poll_back.add(sound, delta, row, jump);
+            self.walk.poll_back.add(sound, delta, jump.at(), jump);
         }
     }
 
@@ -561,7 +558,7 @@ impl KeyState {
             let jump = Jump { key: self.id, before: before.row, row, from, to, delta };
             let ended = history.kind(before.row as usize) == Kind::Ok;
             let sound = ended && goes_back(table, from, to);
-            self.walk.send_back.add(sound, delta, row, jump);
+            self.walk.send_back.add(sound, delta, jump.at(), jump);
         }
     }
 }

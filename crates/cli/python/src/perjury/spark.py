@@ -1,30 +1,28 @@
 """Checks histories on Apache Spark, which reads them from wherever its connectors reach.
 
+The files of a long history are dealt out by topic-partition and shuffled, and one task checks each shard. These tasks run at
+the same time, in a barrier stage, and tell each other what one topic-partition shows of another.
+
 As a program, `spark-submit …/perjury/spark.py PATH --explain` is `perjury check PATH --explain` on the cluster.
 """
 
 from __future__ import annotations
 
-import ctypes
+import argparse
 import functools
 import os
 import re
-import signal
-import subprocess
 import sys
-import tempfile
 import threading
 import warnings
 from collections import defaultdict
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import pyarrow
-from pyspark import SparkFiles, inheritable_thread_target
-from pyspark.sql import SparkSession
+from pyspark import cloudpickle, inheritable_thread_target
+from pyspark.sql import SparkSession, functions
 
-from perjury import PROGRAM, InputError, Report, _arguments, _report
+from perjury import PROGRAM, InputError, Report, _arguments, _report, _tasks
 
 __all__ = ["check", "check_all"]
 
@@ -32,14 +30,21 @@ __all__ = ["check", "check_all"]
 _OF_RUN = r"/(history\.(jsonl|parquet|edn|txt)|segments/[0-9]+\.(jsonl|parquet))$"
 #: Spark is asked to judge at most so many histories at a time.
 _JOBS = 256
+#: A shard pays off for so many bytes of files.
+_SHARD_BYTES = 64 << 20
 _SENDING = threading.Lock()
+
+cloudpickle.register_pickle_by_value(_tasks)
 
 #: Exit code, output and messages of the program.
 _Said = tuple[int, str, str]
 
 
 def check(spark: SparkSession, path: str, **options: Any) -> Report:
-    """Checks the history at ``path``, a file or a run directory, in one task of the cluster.
+    """Checks the history at ``path``, a file or a run directory, on the cluster.
+
+    ``shards`` says how many tasks share its topic-partitions. Spark must be able to run them at the same time. Without it
+    there is one for 64 MiB of files, and one for each core at most.
 
     Options and errors are those of `perjury.check`, but ``memory`` is 1 GiB if it is not given. What Spark cannot do,
     such as reading the files, is an exception of Spark.
@@ -54,7 +59,7 @@ def check_all(spark: SparkSession, path: str, **options: Any) -> dict[str, Repor
     exception that `check` raises in place of a report.
     """
     histories = _histories(spark, path)
-    arguments = ["--output=json", *_arguments(options)]
+    arguments = ["--output=json", *_arguments({"shards": 1, **options})]
 
     @inheritable_thread_target(spark)
     def outcome(history: str) -> Report | Exception:
@@ -74,19 +79,19 @@ def _check(spark: SparkSession, path: str, arguments: list[str]) -> _Said:
     return _judge(spark, *histories.popitem(), arguments)
 
 
-def _histories(spark: SparkSession, path: str) -> dict[str, list[str]]:
-    """The histories below this path, each with its files."""
+def _histories(spark: SparkSession, path: str) -> dict[str, dict[str, int]]:
+    """The histories below this path, each with its files and their sizes."""
     below = spark.read.format("binaryFile").option("recursiveFileLookup", True).load(path)
-    files = sorted(row.path for row in below.select("path").collect())
-    histories = defaultdict(list)
+    files = dict(sorted(below.select("path", "length").collect()))
+    histories = defaultdict(dict)
     # A part of a run that is named itself is judged alone.
     if not re.search(_OF_RUN, path):
         for file in files:
             if name := re.search(_OF_RUN, file):
-                histories[file[: name.start()]].append(file)
+                histories[file[: name.start()]][file] = files[file]
     # Beside its run, `latest` is a link to it.
     runs = {run: parts for run, parts in histories.items() if not run.endswith("/latest")}
-    return runs or histories or {file: [file] for file in files}
+    return runs or histories or {file: {file: size} for file, size in files.items()}
 
 
 @functools.cache
@@ -94,44 +99,53 @@ def _send_program(spark: SparkSession) -> None:
     spark.addArtifacts(str(PROGRAM), file=True)
 
 
-def _judge(spark: SparkSession, history: str, files: list[str], arguments: list[str]) -> _Said:
-    """Runs the program on the history that these files make, in one task."""
+def _take(arguments: list[str], *names: str) -> tuple[argparse.Namespace, list[str]]:
+    """The values of these options, and the other arguments."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
+    for name in names:
+        parser.add_argument(f"--{name}")
+    return parser.parse_known_args(arguments)
+
+
+def _shards(spark: SparkSession, asked: str | None, size: int, explains: bool) -> int:
+    """How many tasks check a history of so many bytes."""
+    # Barrier stages need executors that stay. Spark Connect does not tell how many cores there are.
+    is_fixed = spark.conf.get("spark.dynamicAllocation.enabled", "false").lower() != "true"
+    context = getattr(spark, "_sc", None) if is_fixed else None
+    if asked is None:
+        cores = context.defaultParallelism // int(spark.conf.get("spark.task.cpus", "1")) if context else 1
+        return 1 if explains else max(1, min(cores, size // _SHARD_BYTES))
+    if not asked.isdigit() or int(asked) < 1:
+        raise InputError(f"shards is a number of tasks, 1 or more, not {asked}")
+    # Spark would wait for ten minutes.
+    if context and context.master.startswith("local[") and int(asked) > context.defaultParallelism:
+        raise InputError(f"{asked} shards must run at the same time, and {context.master} has fewer cores")
+    return int(asked)
+
+
+def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: list[str]) -> _Said:
+    """Runs the program on the history that these files make."""
     if kept := {"--save", "--keep"}.intersection(argument.partition("=")[0] for argument in arguments):
         raise InputError(f"{kept.pop()} writes into a store, and there is none on a cluster; keep what is returned")
-    if not any(argument.partition("=")[0] == "--memory" for argument in arguments):
-        arguments = ["--memory=1GiB", *arguments]
+    own, arguments = _take(arguments, "shards", "format", "memory", "threads")
+    arguments += [f"--memory={own.memory or '1GiB'}", f"--threads={own.threads or spark.conf.get('spark.task.cpus', '1')}"]
+    reading = [f"--format={own.format}"] if own.format else []
+    shards = _shards(spark, own.shards, sum(files.values()), "--explain" in arguments)
     with _SENDING:
         _send_program(spark)
-    program = PROGRAM.name
-
-    # Spark sends a function inside another as a whole, so that executors need no package of ours.
-    def judge(batches: Iterator[pyarrow.RecordBatch]) -> Iterator[pyarrow.RecordBatch]:
-        # Where Spark keeps large files, and removes them if the task is killed.
-        with tempfile.TemporaryDirectory(dir=os.environ["SPARK_LOCAL_DIRS"].split(",")[0]) as place:
-            for batch in batches:
-                for path, content in zip(batch["path"], batch["content"]):
-                    copy = os.path.join(place, path.as_py())
-                    os.makedirs(os.path.dirname(copy), exist_ok=True)
-                    with open(copy, "wb") as out:
-                        out.write(content.as_buffer())
-            done = subprocess.run(
-                [SparkFiles.get(program), "--quiet", "check", *arguments, "--", history],
-                cwd=place,
-                env={**os.environ, "TMPDIR": place},
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                encoding="utf-8",
-                # The program ends with its task.
-                preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL),
-            )
-        said = {"code": done.returncode, "stdout": done.stdout, "stderr": done.stderr}
-        yield pyarrow.RecordBatch.from_pylist([said])
-
     # Spark takes names for patterns.
     names = [re.sub(r"([\\*?\[\]{}])", r"\\\1", file) for file in files]
-    contents = spark.read.format("binaryFile").load(names).select("path", "content")
-    [said] = contents.coalesce(1).mapInArrow(judge, "code long, stdout string, stderr string").collect()
-    return tuple(said)
+    rows = spark.read.format("binaryFile").load(names).select("path", "content")
+    if shards > 1:
+        rows = rows.mapInArrow(functools.partial(_tasks.deal, shards, reading), _tasks.DEALT)
+        rows = rows.repartitionById(shards, functions.col("shard").cast("int"))
+    else:
+        rows, arguments = rows.coalesce(1), arguments + reading
+    judge = functools.partial(_tasks.judge, history, shards, arguments)
+    said = sorted(rows.mapInArrow(judge, _tasks.SAID, barrier=shards > 1).collect())
+    # A shard that fails ends the others, which can only say that.
+    failed = [one for one in said if one.code not in (0, 1, 2)]
+    return tuple(min(failed, key=lambda one: "another one has ended" in one.stderr, default=said[0])[1:])
 
 
 def main() -> None:
@@ -141,8 +155,14 @@ def main() -> None:
     try:
         if len(sys.argv) < 2:
             raise InputError("give a path: spark-submit spark.py PATH [options of perjury check]")
-        with SparkSession.builder.appName("perjury").getOrCreate() as spark:
-            code, stdout, stderr = _check(spark, sys.argv[1], sys.argv[2:])
+        own, arguments = _take(sys.argv[2:], "spark")
+        builder = SparkSession.builder.appName("perjury")
+        if own.spark:
+            builder = builder.master(own.spark)
+            if own.spark.startswith("local"):
+                os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
+        with builder.getOrCreate() as spark:
+            code, stdout, stderr = _check(spark, sys.argv[1], arguments)
     except Exception as error:
         # Python's own exit code would say that the history is invalid.
         code, stdout, stderr = 254 if isinstance(error, InputError) else 255, "", f"perjury: {error}\n"

@@ -1,0 +1,44 @@
+//! What the records of all topic-partitions show together, and the rules of each depend on.
+
+use crate::facts::index::{Index, KeyIndex};
+use crate::facts::removals;
+use crate::peers::Peers;
+use perjury_history::{KeyId, Scalar};
+use serde::{Deserialize, Serialize};
+
+/// The same in every shard of a history.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Overall {
+    /// Whether an ok operation read any record.
+    pub(crate) has_reads: bool,
+    /// Whether any record has a key.
+    pub(crate) names_keys: bool,
+    /// The greatest timestamp of a record, in milliseconds.
+    pub(crate) newest: Option<i64>,
+    /// The first value that several operations sent.
+    pub(crate) repeated: Option<(KeyId, Scalar)>,
+}
+
+impl Overall {
+    pub(super) fn find(index: &Index<'_>, peers: &Peers<'_>) -> Self {
+        let history = index.history;
+        let repeated = |(id, key): (KeyId, &KeyIndex)| {
+            let slot = key.slots().find(|slot| key.was_sent_again(*slot))?;
+            Some((id, history.value(key.value(slot))))
+        };
+        let own = Overall {
+            has_reads: index
+                .keys()
+                .any(|(_, key)| key.slots().any(|s| key.first_read(s).is_some())),
+            names_keys: removals::names_keys(history),
+            newest: history.record_metas().filter_map(|meta| meta.ts).max(),
+            repeated: index.keys().find_map(repeated),
+        };
+        peers.gather(own).into_iter().fold(Overall::default(), |all, one| Overall {
+            has_reads: all.has_reads || one.has_reads,
+            names_keys: all.names_keys || one.names_keys,
+            newest: all.newest.max(one.newest),
+            repeated: all.repeated.into_iter().chain(one.repeated).min(),
+        })
+    }
+}

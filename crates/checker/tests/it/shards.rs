@@ -1,0 +1,179 @@
+//! A history has one report, whether it is checked as a whole, from segments, or in shards that speak to each other.
+
+use crate::support;
+
+use perjury_checker::{
+    Contract, Exchange, ExchangeError, Limits, Options, Report, Verdict, check, check_shard,
+};
+use perjury_history::{History, Parts, SubVia, formats, parquet};
+use perjury_sim::{Defect, generate};
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
+use std::num::NonZeroU32;
+use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+/// A channel to every shard and one from each.
+#[derive(Default)]
+struct Channels(Vec<Sender<String>>, Vec<Mutex<Receiver<String>>>);
+
+impl Exchange for Channels {
+    fn all_gather(&self, line: String) -> Result<Vec<String>, ExchangeError> {
+        self.0.iter().for_each(|to| drop(to.send(line.clone())));
+        let heard = self.1.iter().map(|from| from.lock().expect("one thread").recv());
+        heard.collect::<Result<_, _>>().map_err(|_| ExchangeError("one has ended".into()))
+    }
+}
+
+fn together(
+    shards: &[History],
+    options: impl Fn(usize) -> Options,
+) -> Vec<Result<Report, ExchangeError>> {
+    let mut all: Vec<Channels> = shards.iter().map(|_| Channels::default()).collect();
+    for from in 0..all.len() {
+        for to in 0..all.len() {
+            let (sender, receiver) = channel();
+            all[from].0.push(sender);
+            all[to].1.push(Mutex::new(receiver));
+        }
+    }
+    std::thread::scope(|scope| {
+        let begin = |(at, channels): (usize, Channels)| {
+            let options = options(at);
+            let mut limits = Limits::new(options.search_steps, options.search_bytes);
+            scope.spawn(move || check_shard(&shards[at], &options, &mut limits, &channels))
+        };
+        let checks: Vec<_> = all.into_iter().enumerate().map(begin).collect();
+        checks.into_iter().map(|check| check.join().expect("no panic")).collect()
+    })
+}
+
+fn shards(history: &History, of: u32) -> Vec<History> {
+    history.shards(NonZeroU32::new(of).expect("some"))
+}
+
+/// Says where the two differ first.
+fn assert_same(report: &Report, expected: &str, name: &str) {
+    let report = support::bytes(report);
+    let differing = report.lines().zip(expected.lines()).find(|(one, other)| one != other);
+    assert!(report == expected, "{name}: {differing:#?}");
+}
+
+/// Every one of so many shards gives the report of the whole.
+pub(crate) fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
+    let expected = support::bytes(&check(history, options));
+    for report in together(&shards(history, of), |_| options.clone()) {
+        let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert_same(&report, &expected, &format!("{name} in {of} shards"));
+    }
+}
+
+fn stored(history: &History) -> History {
+    let mut bytes = Vec::new();
+    parquet::write(history, &mut bytes).expect("memory takes it");
+    formats::read_any(bytes.as_slice(), "segment", None).expect("what was written")
+}
+
+/// Segments are read, dealt out one by one, and put together in each shard: the way that they take on Spark.
+fn assert_alike_from_segments(history: &History, options: &Options, of: u32, name: &str) -> Report {
+    let report = check(history, options);
+    let expected = support::bytes(&report);
+    let mut whole = Parts::default();
+    let mut dealt: Vec<Parts> = (0..of).map(|_| Parts::default()).collect();
+    for segment in history.parts(history.len().div_ceil(3)).map(|part| stored(&part)) {
+        for (parts, shard) in dealt.iter_mut().zip(shards(&segment, of)) {
+            parts.push(shard, name).expect("the next");
+        }
+        whole.push(segment, name).expect("the next");
+    }
+    assert_same(&check(&whole.finish(), options), &expected, &format!("{name} from segments"));
+    let dealt: Vec<History> = dealt.into_iter().map(Parts::finish).collect();
+    for report in together(&dealt, |_| options.clone()) {
+        let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert_same(&report, &expected, &format!("{name} in {of} shards"));
+    }
+    report
+}
+
+#[test]
+fn the_corpus_has_the_same_reports_from_segments_and_in_shards() {
+    for case in support::corpus() {
+        let history = support::read(&case.path);
+        if history.header.part.is_none() {
+            assert_alike_from_segments(&history, &case.options(), 2, &case.name);
+        }
+        assert_alike(&history, &case.options(), 3, &case.name);
+    }
+}
+
+#[test]
+fn a_thousand_histories_with_every_defect_have_the_same_reports_from_segments_and_in_shards() {
+    let mut found = BTreeSet::new();
+    for (seed, defect) in (0..1_000).zip(Defect::ALL.into_iter().cycle()) {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let base =
+            if rng.random() { perjury_sim::Options::jepsen } else { perjury_sim::Options::seeded };
+        let simulated = perjury_sim::Options {
+            operations: rng.random_range(5..150),
+            keys: rng.random_range(1..6),
+            mops_max: rng.random_range(1..12),
+            defects: vec![defect],
+            injections: rng.random_range(1..5),
+            info_rate: rng.random_range(0.0..0.3),
+            fail_rate: rng.random_range(0.0..0.2),
+            sub_via: if rng.random() { SubVia::Assign } else { SubVia::Subscribe },
+            native: rng.random(),
+            record_details: rng.random_bool(0.2),
+            ..base(seed)
+        };
+        let options = Options {
+            contract: if rng.random_bool(0.2) { Contract::Jepsen } else { Contract::Kafka },
+            ww_deps: rng.random_bool(0.3),
+            examples_max: rng.random_range(1..6),
+            ..Options::default()
+        };
+        let (history, name) = (generate(&simulated).0, format!("seed {seed}"));
+        let report = assert_alike_from_segments(&history, &options, rng.random_range(2..5), &name);
+        found.extend(report.anomalies.into_keys());
+    }
+    for anomaly in Defect::ALL.iter().flat_map(|defect| defect.must().iter().chain(defect.ours())) {
+        assert!(found.contains(*anomaly), "no history has {anomaly}");
+    }
+}
+
+fn correct() -> History {
+    generate(&perjury_sim::Options {
+        mops_max: 100,
+        operations: 200,
+        ..perjury_sim::Options::seeded(1)
+    })
+    .0
+}
+
+#[test]
+fn a_shard_alone_accuses_nobody_and_says_what_it_is() {
+    let history = correct();
+    for shard in shards(&history, 4) {
+        assert!(shard.records_len() < history.records_len() / 2);
+        let report = support::judge(&stored(&shard));
+        assert_eq!(report.verdict, Verdict::Unknown);
+        assert!(report.headline.contains("one of 4 shards"), "{}", report.headline);
+    }
+}
+
+#[test]
+fn without_one_of_the_shards_there_is_no_report() {
+    for outcome in together(&shards(&correct(), 3)[..2], |_| Options::default()) {
+        assert!(outcome.expect_err("one is missing").0.contains("shard 1 of 3"));
+    }
+}
+
+#[test]
+fn shards_that_get_out_of_step_have_no_report() {
+    for outcome in
+        together(&shards(&correct(), 2), |at| Options { ww_deps: at == 0, ..Options::default() })
+    {
+        assert!(outcome.expect_err("other options").0.contains("is not at"));
+    }
+}

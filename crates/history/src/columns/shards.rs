@@ -1,0 +1,152 @@
+//! A history dealt out by topic-partition, for machines that check it together.
+//!
+//! A shard has every row, so that events keep their numbers, and every record of its own topic-partitions. Of the others it has
+//! only what shows the shape of an operation: to which it sent, with which kinds of answers, and whether it was given anything.
+//! Keys have the same numbers in all shards. Parts of a history are dealt out each for itself.
+
+use super::builder::HistoryBuilder;
+use super::copy::Copier;
+use super::{History, MopRef, PollRef};
+use crate::event::Scalar;
+use crate::header::Header;
+use crate::intern::ValueId;
+use serde::{Deserialize, Serialize};
+use std::num::NonZeroU32;
+
+/// The field of a completion that says when its sends were answered: `[[how many, nanoseconds], …]`, in their order.
+const ANSWERED_AT: &str = "answered_at";
+
+/// Which shard of a history this is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shard {
+    /// Its number, from 0.
+    pub number: u32,
+    /// How many there are.
+    pub of: NonZeroU32,
+}
+
+impl Shard {
+    /// Whether it has the records of this topic-partition.
+    #[must_use]
+    pub fn owns(self, key: &Scalar) -> bool {
+        owner(key, self.of) == self.number
+    }
+}
+
+/// The partitions of a topic go to the shards in turn, from one that follows from its name.
+fn owner(key: &Scalar, of: NonZeroU32) -> u32 {
+    let name = key.to_string();
+    let topic = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let first =
+        topic.bytes().fold(0u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    first.wrapping_add(name[topic.len()..].parse().unwrap_or(0)) % of
+}
+
+impl History {
+    /// So many shards, in the order of their numbers.
+    pub fn shards(&self, of: NonZeroU32) -> Vec<History> {
+        let begin = |number| {
+            let header =
+                Header { shard: Some(Shard { number, of }), ..self.marked_header().into_owned() };
+            Copier::new(self, HistoryBuilder::new(header))
+        };
+        let mut dealer = Dealer {
+            from: self,
+            shards: (0..of.get()).map(begin).collect(),
+            owners: self.keys.scalars().iter().map(|key| owner(key, of) as usize).collect(),
+            sent: vec![[None; 3]; self.keys_len()],
+            polled: vec![false; self.keys_len()],
+        };
+        (0..self.len()).for_each(|row| dealer.row(row));
+        dealer.shards.into_iter().map(|shard| shard.into.finish()).collect()
+    }
+
+    /// When the sends of row `i` were answered, where it says so: how many of them at which time, in their order.
+    pub fn answered_at(&self, i: usize) -> Option<Vec<(usize, i64)>> {
+        Deserialize::deserialize(self.extra(i)?.ext.get(ANSWERED_AT)?).ok()
+    }
+}
+
+struct Dealer<'a> {
+    from: &'a History,
+    shards: Vec<Copier<'a>>,
+    owners: Vec<usize>,
+    /// For each key the last rows that sent to it without an answer, without an offset, and with one.
+    sent: Vec<[Option<usize>; 3]>,
+    /// For each key whether a poll named it.
+    polled: Vec<bool>,
+}
+
+impl Dealer<'_> {
+    fn row(&mut self, row: usize) {
+        let mops = || self.from.mops(row).enumerate();
+        let unplaced = mops().filter(|(_, mop)| matches!(mop, MopRef::Send { offset: None, .. }));
+        let last_unplaced = unplaced.last().map(|(n, _)| n);
+        // The shard of each answered send, or none for all of them.
+        let mut answered = Vec::new();
+        for (n, mop) in mops() {
+            let only = match mop {
+                MopRef::Send { key, done, offset, .. } => {
+                    let answer = usize::from(done) + usize::from(offset.is_some());
+                    let is_first = self.sent[key.index()][answer].replace(row) != Some(row);
+                    // Several sends are not one, and the last without an offset hides those before it from the lag.
+                    let is_shape = is_first || n < 2 || Some(n) == last_unplaced;
+                    let only = (!is_shape).then(|| self.owners[key.index()]);
+                    answered.extend(done.then_some(only));
+                    only
+                }
+                MopRef::Poll(None) => None,
+                MopRef::Poll(Some(poll)) => {
+                    self.poll(poll);
+                    continue;
+                }
+            };
+            match only {
+                Some(owner) => self.shards[owner].mop(mop),
+                None => self.shards.iter_mut().for_each(|shard| shard.mop(mop)),
+            }
+        }
+        self.finish_row(row, &answered);
+    }
+
+    fn poll(&mut self, poll: PollRef<'_>) {
+        self.shards.iter_mut().for_each(|shard| shard.into.begin_poll());
+        let first_given = poll.groups().position(|group| !group.is_empty());
+        for (n, group) in poll.groups().enumerate() {
+            let owner = self.owners[group.key.index()];
+            self.shards[owner].group(group);
+            if std::mem::replace(&mut self.polled[group.key.index()], true)
+                && Some(n) != first_given
+            {
+                continue;
+            }
+            for (_, other) in self.shards.iter_mut().enumerate().filter(|(at, _)| *at != owner) {
+                let key = other.key(group.key);
+                other.into.begin_group(key);
+                if !group.is_empty() {
+                    other.into.record(None, ValueId(0), None);
+                }
+            }
+        }
+        self.shards.iter_mut().for_each(|shard| shard.into.end_poll());
+    }
+
+    /// Times of answers count the sends that a shard has.
+    fn finish_row(&mut self, row: usize, answered: &[Option<usize>]) {
+        let timed = self.from.answered_at(row).zip(self.from.extra(row));
+        for (number, shard) in self.shards.iter_mut().enumerate() {
+            let own = timed.as_ref().map(|(runs, extra)| {
+                let mut kept = answered.iter().map(|only| only.is_none_or(|only| only == number));
+                let runs = runs.iter().map(|(sends, at)| {
+                    (kept.by_ref().take(*sends).filter(|is_kept| *is_kept).count(), *at)
+                });
+                let runs: Vec<_> = runs.filter(|(sends, _)| *sends > 0).collect();
+                let mut extra = (*extra).clone();
+                extra.ext.insert(ANSWERED_AT.into(), serde_json::json!(runs));
+                shard.into.share(extra)
+            });
+            let extra = own.or_else(|| shard.extra(row));
+            shard.finish_row(row, extra);
+        }
+    }
+}
