@@ -169,6 +169,9 @@ impl Fetcher {
                 continue;
             }
             let Some(newest) = assignment.partition.newest_epoch(assignment.epoch) else {
+                continue;
+            };
+            let Some(newest) = newest else {
                 // An empty log agrees with every other.
                 self.agreed.insert(assignment.key(), assignment.epoch);
                 continue;

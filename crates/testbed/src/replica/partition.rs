@@ -347,10 +347,10 @@ impl Partition {
         (state.follows(epoch) && all_synced).then_some(state.synced)
     }
 
-    /// As follower of `epoch`: the newest epoch in the log, if it holds any record.
-    pub(crate) fn newest_epoch(&self, epoch: i32) -> Option<i32> {
+    /// As follower of `epoch`: the newest epoch in the log, if it holds any record. `None` until it has that role.
+    pub(crate) fn newest_epoch(&self, epoch: i32) -> Option<Option<i32>> {
         let state = self.lock();
-        state.follows(epoch).then(|| state.log.epochs.latest()).flatten()
+        state.follows(epoch).then(|| state.log.epochs.latest())
     }
 
     /// As follower of `epoch`: cuts what diverges from the leader, which said that its largest

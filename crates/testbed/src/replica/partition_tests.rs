@@ -273,3 +273,11 @@ fn corrupt_record_flips_a_bit_now_and_then() {
         assert_eq!(damaged.count(), expected);
     }
 }
+
+#[test]
+fn a_log_is_not_taken_for_empty_before_its_replica_follows() {
+    let (_dir, partition) = open_transaction(&[]);
+    assert_eq!(partition.newest_epoch(1), None);
+    partition.apply(&state(2, 1), 2).unwrap();
+    assert_eq!(partition.newest_epoch(1), Some(Some(0)));
+}
