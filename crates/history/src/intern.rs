@@ -137,6 +137,7 @@ impl ValueTable {
     }
 
     /// The code of this integer.
+    #[inline]
     pub fn intern_int(&mut self, int: i64) -> ValueId {
         if Self::is_plain(int) {
             return ValueId(int);

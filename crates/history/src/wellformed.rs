@@ -60,6 +60,9 @@ pub fn remarks(history: &History) -> impl Fn(usize) -> bool + '_ {
 /// what they lack. At most eight problems of each kind are returned, in history order.
 pub fn check(history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
+    if history.is_timed() && !history.is_irregular {
+        return problems;
+    }
     let mut open: FxHashMap<u32, usize> = FxHashMap::default();
     let mut retired: FxHashMap<u32, usize> = FxHashMap::default();
     let mut last_time = i64::MIN;

@@ -98,7 +98,7 @@ fn shows(
 /// The new epoch that the record's producer began while the record was not acknowledged, as its client logged it.
 fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<Link> {
     let table = ctx.index.key(key);
-    let sent = ctx.sent_at(table, slot)?;
+    let sent = table.sent_at(slot)?;
     let ended = table.writer(slot).unwrap_or(ctx.history.len());
     let own = match ctx.history.process(sent) {
         Some(Process::Client(process)) => Some(process),

@@ -134,7 +134,7 @@ fn moved(ctx: &Context<'_>, example: &Example, committed: Range, told: i64) -> O
     let table = ctx.index.key(ctx.key_named(&key)?);
     let at = |offset: i64| table.slot_at_offset(offset);
     // Where the log ended when the commit was made: what stands before had been sent, what stands there was not written yet.
-    let sent = |slot| ctx.sent_at(table, slot).is_some_and(|sent| sent < row);
+    let sent = |slot| table.sent_at(slot).is_some_and(|sent| sent < row);
     let written = |slot| table.writer(slot).is_some_and(|sent| Some(sent) < ctx.invoked(row));
     let is_end = at(told - 1).is_some_and(sent) && !at(told).is_some_and(written);
     let (cause, why) = match (told == offset + 1, is_end) {

@@ -51,7 +51,7 @@ pub(super) fn prove(
         let acknowledged = seen.get(key, offset, slot).sent.is_some_and(|row| ctx.is_ok(row));
         let replicas = ctx.around.nodes.of(&ctx.key(key)).filter(|_| !acknowledged)?;
         // What became of logs before it was sent did not take it.
-        let sent = ctx.sent_at(ctx.index.key(key), slot).and_then(|row| ctx.history.time(row));
+        let sent = ctx.index.key(key).sent_at(slot).and_then(|row| ctx.history.time(row));
         let there = replicas.cut_off(offset)?.max(sent.unwrap_or(i64::MIN));
         prove_before(ctx, seen, (key, offset, slot), there)
     })

@@ -64,9 +64,16 @@ impl Group<'_> {
     /// Whether an anomaly without a proof of its own follows from what this one proves: it speaks of the same operations, or is
     /// one that says by itself nothing of what broke.
     fn explains(&self, name: &str, anomaly: &Anomaly) -> bool {
-        // What compaction removed is missing in every other sense, too.
-        let compacted = self.proof.as_ref().is_some_and(|p| p.cause == "compaction-kept-older");
-        if compacted && name.starts_with("lost-") {
+        let is_consequence = match self.proof.as_ref().map(|proof| proof.cause) {
+            // What compaction removed is missing in every other sense, too.
+            Some("compaction-kept-older") => name.starts_with("lost-"),
+            // A group goes on where its coordinator says.
+            Some("end-of-log-committed" | "commit-taken-for-last") => {
+                matches!(name, "skipped-past-commit" | "phantom-commit")
+            }
+            _ => false,
+        };
+        if is_consequence {
             return true;
         }
         let ops = |anomaly: &Anomaly| -> BTreeSet<u64> {

@@ -1,7 +1,7 @@
 //! What clients felt of the faults: elections, first successes, gaps.
 
 use crate::facts::faults::{Fault, FaultTimeline};
-use crate::facts::index::{is_client, writes_count};
+use crate::facts::index::writes_count;
 use crate::report::{Availability, FaultReport};
 use perjury_history::{History, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
@@ -54,8 +54,10 @@ impl Sends {
         around: &FaultTimeline,
         (from, to): (i64, i64),
     ) -> Option<(i64, i64)> {
-        let ended = self
-            .ok
+        // A run of days has thousands of faults.
+        let is_before =
+            |(row, _): &(u32, i64)| history.is_timed() && history.time(*row as usize) < Some(from);
+        let ended = self.ok[self.ok.partition_point(is_before)..]
             .iter()
             .filter_map(|(row, since)| history.time(*row as usize).map(|time| (*since, time)));
         let mut longest: Option<(i64, i64)> = None;
@@ -101,12 +103,8 @@ impl Progress {
     /// Looks at the sends that were invoked at or after `time`.
     pub(crate) fn since(history: &History, time: i64) -> Self {
         let mut progress = Progress::default();
-        for i in history.rows_of(writes_count) {
-            let tried = history.kind(i) == Kind::Invoke
-                && history.time(i).is_some_and(|t| t >= time)
-                && is_client(history, i)
-                && sends(history, i);
-            if !tried {
+        for i in history.client_rows(writes_count, |kind| kind == Kind::Invoke) {
+            if history.time(i) < Some(time) || !sends(history, i) {
                 continue;
             }
             progress.tries += 1;
@@ -119,6 +117,7 @@ impl Progress {
     }
 }
 
+#[inline]
 fn sends(history: &History, i: usize) -> bool {
     history.mops(i).any(|m| matches!(m, MopRef::Send { .. }))
 }
@@ -130,9 +129,9 @@ pub(crate) fn measure(history: &History, around: &FaultTimeline) -> Availability
     let mut by_key: FxHashMap<KeyId, Sends> =
         keys.iter().flatten().map(|k| (*k, Sends::default())).collect();
     let mut all = Sends::default();
-    for i in history.rows_of(writes_count) {
+    for i in history.client_rows(writes_count, |_| true) {
         let Ok(row) = u32::try_from(i) else { break };
-        if !is_client(history, i) || !sends(history, i) {
+        if !sends(history, i) {
             continue;
         }
         let (kind, time) = (history.kind(i), history.time(i));

@@ -1,8 +1,8 @@
 //! What is counted: outcomes, errors, values by key, unread values over time.
 
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, is_client, own};
-use crate::report::{Counts, KeyCounts, UnseenPoint};
+use crate::facts::index::{KeyIndex, has_data, own};
+use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use perjury_history::{F, History, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
@@ -14,35 +14,34 @@ const POINTS_MAX: usize = 256;
 
 /// Counts what needs no index: outcomes, records and errors.
 pub(crate) fn rows(history: &History) -> Counts {
-    let (mut counts, own) = (Counts::default(), own(history));
-    for i in 0..history.len() {
-        if !is_client(history, i) {
-            continue;
-        }
-        let outcomes = match history.f(i) {
-            F::Send => &mut counts.sends,
-            F::Poll => &mut counts.polls,
-            F::Txn => &mut counts.txns,
-            _ => &mut counts.others,
-        };
-        match history.kind(i) {
-            Kind::Invoke if history.pair(i).is_some() || history.process(i).is_none() => continue,
-            Kind::Invoke | Kind::Info => outcomes.info += 1,
-            Kind::Ok => outcomes.ok += 1,
-            Kind::Fail => outcomes.fail += 1,
-        }
-        let polled = history.polled(i).filter(|group| own[group.key.index()]);
-        counts.polled_records += polled.map(|group| group.len() as u64).sum::<u64>();
-        if history.kind(i) != Kind::Ok
-            && let Some(error) = history.error(i)
+    let outcomes = |is_meant: &dyn Fn(&F) -> bool| {
+        let rows = |kind: Kind| history.client_rows(is_meant, move |one| one == kind);
+        let is_open = |i: &usize| history.pair(*i).is_none() && history.process(*i).is_some();
+        let [ok, fail, info] =
+            [Kind::Ok, Kind::Fail, Kind::Info].map(|kind| rows(kind).count() as u64);
+        Outcomes { ok, fail, info: info + rows(Kind::Invoke).filter(is_open).count() as u64 }
+    };
+    let errors = |kinds: &[Kind]| {
+        let mut all: BTreeMap<&str, u64> = BTreeMap::new();
+        for error in history
+            .client_rows(|_| true, |kind| kinds.contains(&kind))
+            .filter_map(|i| history.error(i))
         {
-            *counts.errors.entry(error.code.clone()).or_default() += 1;
-            if history.kind(i) == Kind::Info {
-                *counts.info_causes.entry(error.code.clone()).or_default() += 1;
-            }
+            *all.entry(&error.code).or_default() += 1;
         }
+        all.into_iter().map(|(code, count)| (code.to_owned(), count)).collect()
+    };
+    let own = own(history);
+    Counts {
+        sends: outcomes(&|f| *f == F::Send),
+        polls: outcomes(&|f| *f == F::Poll),
+        txns: outcomes(&|f| *f == F::Txn),
+        others: outcomes(&|f| !has_data(f)),
+        polled_records: history.records_of(|key| own[key.index()]) as u64,
+        errors: errors(&[Kind::Fail, Kind::Info]),
+        info_causes: errors(&[Kind::Info]),
+        ..Counts::default()
     }
-    counts
 }
 
 /// Adds what the index knows: values by key, and unread values over time.
@@ -159,17 +158,17 @@ impl OkOps {
     /// Counts them; `bands` are disjoint and ascending.
     pub(crate) fn count(history: &History, bands: &[(i64, i64)]) -> Self {
         let mut ok = OkOps::default();
-        for i in 0..history.len() {
-            let data = matches!(history.f(i), F::Send | F::Poll | F::Txn);
-            if history.kind(i) != Kind::Ok || !data || !is_client(history, i) {
-                continue;
-            }
+        // One function after the other: rows that are alike take less time.
+        let rows = |f: F| history.client_rows(move |one| *one == f, |kind| kind == Kind::Ok);
+        for i in [F::Send, F::Poll, F::Txn].into_iter().flat_map(rows) {
             let (mut sends, mut read) = (false, false);
             for mop in history.mops(i) {
                 match mop {
                     MopRef::Send { .. } => sends = true,
                     MopRef::Poll(None) => {}
-                    MopRef::Poll(Some(poll)) => read |= poll.records_len() > 0,
+                    MopRef::Poll(Some(poll)) => {
+                        read |= poll.groups().any(|group| !group.is_empty())
+                    }
                 }
             }
             ok.sends += u64::from(sends);

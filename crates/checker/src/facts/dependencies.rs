@@ -70,7 +70,7 @@ impl Kafka<'_, '_> {
             key.slots().all(|slot| {
                 let ends = key.writer(slot).zip(key.first_read(slot));
                 was_polled |= ends.is_some();
-                ends.is_none_or(|(sent, read)| self.phase(small(sent)) < self.phase(small(read)))
+                ends.is_none_or(|(sent, read)| key.sent_at(slot).unwrap_or(sent) < read)
             })
         };
         let is_in_order = self.index.keys().all(&mut is_in_order);

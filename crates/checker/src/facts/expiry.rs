@@ -17,10 +17,6 @@ const KEPT_MS: u64 = 7 * 24 * 3_600_000;
 /// No session of a member is shorter (Kafka broker configuration, `group.min.session.timeout.ms`).
 const SESSION_MS: u64 = 6_000;
 
-/// What functions of administrators begin with that remove groups or their offsets, or set these.
-const REMOVALS: [&str; 5] =
-    ["delete-consumer-group", "delete-group", "delete-offsets", "alter-", "reset-offsets"];
-
 const EXPIRED: &str = "The offsets of a group without members are kept for offsets.retention.minutes, seven days by default \
                        (Kafka broker configuration, offsets.retention.minutes; KIP-211).";
 
@@ -111,11 +107,9 @@ pub(crate) fn unknown_members(
 /// The rows of the last successful deletion of a group that ended before this row, if nobody set or removed offsets by hand
 /// since: its invocation and its completion.
 pub(crate) fn deletion(ctx: &Context<'_>, group: &str, before: usize) -> Option<(usize, usize)> {
-    let by_hand = |row: &usize| {
-        let f = ctx.history.f(*row).as_str().trim_start_matches(':');
-        REMOVALS.iter().any(|name| f.starts_with(name)).then_some((*row, f))
-    };
-    let (row, f) = (0..before).rev().find_map(|row| by_hand(&row))?;
+    let removals = &ctx.observed().removals;
+    let row = *removals[..removals.partition_point(|row| *row < before)].last()?;
+    let f = ctx.history.f(row).as_str().trim_start_matches(':');
     let invoked = ctx.invoked(row).filter(|_| ctx.is_ok(row) && f.contains("group"))?;
     let is_named = |row: usize| {
         let names = ctx.history.json(row).and_then(Value::as_array);
@@ -131,14 +125,11 @@ pub(crate) fn expired(ctx: &Context<'_>, at: &(String, String), from: usize, unt
         let named = keys(ctx.history, row);
         named.is_empty() || named.iter().any(|name| name == topic(&at.1))
     };
-    let removes = |row: usize| {
-        let f = ctx.history.f(row).as_str().trim_start_matches(':');
-        ctx.history.kind(row) != Kind::Fail
-            && (REMOVALS.iter().any(|name| f.starts_with(name))
-                || (f.starts_with("delete-topic") && names(row)))
-    };
+    let removes = |row: &usize| (from..until).contains(row) && ctx.history.kind(*row) != Kind::Fail;
+    let Observed { removals, topic_deletions, .. } = ctx.observed();
+    let mut by_hand = removals.iter().chain(topic_deletions.iter().filter(|row| names(**row)));
     let kept = ctx.promises.config.offsets_retention_ms.unwrap_or(KEPT_MS);
-    (from..until).any(removes) || is_silent(ctx, at, (from, until), kept)
+    by_hand.any(removes) || is_silent(ctx, at, (from, until), kept)
 }
 
 /// Whether the group may have been removed between two rows, so that the next of its name counts its generations anew. One

@@ -1,7 +1,7 @@
 //! What was done to the cluster and what was seen of it: the rows that are not clients'.
 
 use super::expiry::topic_of;
-use super::index::{is_client, writes_count};
+use super::index::writes_count;
 use super::replicas::Nodes;
 use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
 use perjury_history::{F, History, Kind, MopRef, Note, OpError, Scalar};
@@ -180,16 +180,11 @@ pub(crate) struct FaultTimeline {
 impl FaultTimeline {
     /// Reads the rows of nemesis and cluster.
     pub(crate) fn read(history: &History) -> Self {
-        let mut all = FaultTimeline::default();
+        let mut all = FaultTimeline { end: history.latest(), ..FaultTimeline::default() };
         let mut leading: BTreeMap<String, i32> = BTreeMap::new();
         let mut epochs: BTreeMap<&str, i64> = BTreeMap::new();
-        for i in 0..history.len() {
+        for i in history.other_rows() {
             let time = history.time(i);
-            all.end = all.end.max(time);
-            // Most rows are sends and polls.
-            if history.extra(i).is_none() && is_client(history, i) {
-                continue;
-            }
             let outcome = (history.kind(i), history.error(i));
             all.administered(i, history.f(i), outcome, history.json(i));
             let told = history.json(i).filter(|_| history.f(i).as_str() == "list-offsets");
@@ -212,9 +207,8 @@ impl FaultTimeline {
             }
         }
         all.nodes.finish();
-        let sends = |row: &usize| history.kind(*row) == Kind::Ok && is_client(history, *row);
         let is_asked = !all.deleted.is_empty();
-        for row in history.rows_of(writes_count).filter(|row| is_asked && sends(row)) {
+        for row in history.client_rows(|f| is_asked && writes_count(f), |kind| kind == Kind::Ok) {
             for mop in history.mops(row) {
                 if let MopRef::Send { key, .. } = mop {
                     all.written(history.key(key), history.pair(row).unwrap_or(row));

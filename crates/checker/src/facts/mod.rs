@@ -260,7 +260,7 @@ impl<'a> Context<'a> {
         let stands_twice = || key.first_and_last(slot).is_some_and(|(first, last)| first < last);
         let was_there = || {
             let read = key.first_read(slot);
-            read.zip(self.sent_at(key, slot)).is_some_and(|(read, sent)| read < sent)
+            read.zip(key.sent_at(slot)).is_some_and(|(read, sent)| read < sent)
         };
         key.was_sent_again(slot) || (!is_known && stands_twice() && was_there())
     }
@@ -382,14 +382,6 @@ impl<'a> Context<'a> {
     /// The row of the invocation of the operation that completed at `row`.
     pub(crate) fn invoked(&self, row: usize) -> Option<usize> {
         self.history.pair(row)
-    }
-
-    /// The row of the invocation that sent the value, completed or not.
-    pub(crate) fn sent_at(&self, key: &KeyIndex, slot: Slot) -> Option<usize> {
-        match key.writer(slot) {
-            Some(row) => self.history.pair(row),
-            None => key.open_writer(slot),
-        }
     }
 
     /// The acks that the operation at `row` asked for, if the history says so for each operation.

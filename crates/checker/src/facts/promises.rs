@@ -146,8 +146,8 @@ impl Promises {
             in_force: Arc::new(in_force),
             retention,
             expires: retention.is_at_work(around.end),
-            asks_for_all: history.rows_with_extra().any(asks_for_all),
-            asks_for_less: history.rows_with_extra().any(asks_for_less),
+            asks_for_all: history.rows_that_may_have(&["acks"]).any(asks_for_all),
+            asks_for_less: history.rows_that_may_have(&["acks", "idempotence"]).any(asks_for_less),
             has_transactions,
             aborts_apart: history.has(aborts),
             hides_uncommitted: has_transactions
@@ -315,7 +315,7 @@ pub(crate) fn isolation_levels(history: &History) -> BTreeMap<Process, Isolation
         let level = history.extra(row)?.ext.get("isolation_level")?.as_str()?.parse().ok()?;
         Some((history.process(row)?, level))
     };
-    history.rows_with_extra().filter_map(said).collect()
+    history.rows_that_may_have(&["isolation_level"]).filter_map(said).collect()
 }
 
 /// The acks that the operation of a row asks for by itself.

@@ -112,7 +112,7 @@ impl Removals {
         let Some(deletions) = self.deleted.get(&id) else { return false };
         let key = ctx.index.key(id);
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
-        let sent = ctx.sent_at(key, slot);
+        let sent = key.sent_at(slot);
         deletions.iter().any(|deletion| {
             // What was sent only afterwards did not stand there.
             by.is_none_or(|by| deletion.invoked < by)
@@ -124,8 +124,7 @@ impl Removals {
 
 /// Whether the history says anything of the keys of records.
 pub(crate) fn names_keys(history: &History) -> bool {
-    let says = |row: usize| history.extra(row).is_some_and(|e| e.ext.contains_key("record_key"));
-    history.record_metas().any(|meta| meta.key.is_some()) || history.rows_with_extra().any(says)
+    history.record_metas().any(|meta| meta.key.is_some()) || history.has_field("record_key")
 }
 
 /// The record keys that polls showed.

@@ -22,6 +22,7 @@ use super::observed::{is_seek, seeks, sought};
 use perjury_history::{Configuration, F, KeyId, Kind, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 const NS_PER_MS: i64 = 1_000_000;
 /// `log.retention.hours` is 168 by default.
@@ -148,13 +149,19 @@ struct Coming {
     since: usize,
     /// What the first record shows.
     shown: Shown,
-    keys: Vec<KeyId>,
+    keys: FxHashSet<KeyId>,
 }
 
 /// Where logs began, as it was told and as it was read.
 #[derive(Debug, Default)]
 pub(crate) struct Beginnings {
+    /// What was told, and read from the beginning.
     seen: BTreeMap<KeyId, Vec<Beginning>>,
+    /// By key the highest beginning that was told and that nobody had asked for.
+    highest: FxHashMap<KeyId, i64>,
+    /// The same as `seen` with what was held, by the rows since which each is known, with the lowest offset from there on. Few
+    /// histories need it.
+    later: OnceLock<BTreeMap<KeyId, Vec<(Beginning, i64)>>>,
     /// The places of records that were too old for retention when they were written.
     old: FxHashSet<(KeyId, i64)>,
     /// The row from which on a fault may have moved the clocks of brokers.
@@ -180,7 +187,7 @@ impl Beginnings {
                 all.tell(ctx, id, *offset, row, since);
             }
         }
-        all.read(ctx);
+        all.read(ctx, true);
         all.old = old(ctx);
         let moves_clocks = |fault: &&Fault| fault.f.to_lowercase().contains("clock");
         all.clocks_moved = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
@@ -190,6 +197,10 @@ impl Beginnings {
     /// The cluster said where a log begins.
     fn tell(&mut self, ctx: &Context<'_>, id: KeyId, offset: i64, row: usize, since: usize) {
         let by_request = ctx.removals().is_cut(id, offset, row);
+        if !by_request {
+            let highest = self.highest.entry(id).or_default();
+            *highest = offset.max(*highest);
+        }
         self.see(id, Beginning { offset, row, since, shown: Shown::Told, by_request });
     }
 
@@ -197,22 +208,26 @@ impl Beginnings {
         self.seen.entry(id).or_default().push(seen);
     }
 
-    /// What consumers were given first after they had come to a topic-partition.
-    fn read(&mut self, ctx: &Context<'_>) {
+    /// What consumers were given first after they had come to a topic-partition: those that were moved to its beginning, or the others.
+    fn read(&mut self, ctx: &Context<'_>, from_beginning: bool) {
         let history = ctx.history;
         let mut waiting: FxHashMap<Process, Coming> = FxHashMap::default();
         let is_meant =
             |f: &F| matches!(f, F::Assign | F::Subscribe | F::Poll | F::Txn) || is_seek(f);
-        for row in history.rows_of(is_meant) {
+        let comes =
+            |row: usize| history.kind(row) == Kind::Ok && seeks(history, row) == from_beginning;
+        let mut assigned =
+            history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion);
+        let Some(first) = assigned.find(|row| comes(*row)) else { return };
+        for row in history.client_rows(is_meant, Kind::is_completion).skip_while(|row| *row < first)
+        {
             let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
             match (history.f(row), history.kind(row)) {
-                (_, Kind::Invoke) => {}
-                (F::Assign | F::Subscribe, kind) => {
+                (F::Assign | F::Subscribe, _) => {
                     waiting.remove(&process);
-                    if kind == Kind::Ok {
-                        let keys = history.keys_of(row).unwrap_or_default();
-                        let keys = keys.iter().filter_map(|key| history.key_id(key)).collect();
-                        let shown = if seeks(history, row) { Shown::Read } else { Shown::Held };
+                    if comes(row) {
+                        let keys = ctx.index.named(row).iter().copied().collect();
+                        let shown = if from_beginning { Shown::Read } else { Shown::Held };
                         let since = history.pair(row).unwrap_or(row);
                         waiting.insert(process, Coming { since, shown, keys });
                     }
@@ -225,10 +240,9 @@ impl Beginnings {
                         coming.shown = Shown::Held;
                     }
                     for group in history.polled(row).filter(|group| !group.is_empty()) {
-                        let Some(at) = keys.iter().position(|key| *key == group.key) else {
+                        if !keys.remove(&group.key) {
                             continue;
-                        };
-                        keys.swap_remove(at);
+                        }
                         if let Some(offset) = group.iter().filter_map(|(o, _)| o).min() {
                             let seen = Beginning { offset, row, since, shown, by_request: false };
                             self.see(group.key, seen);
@@ -283,28 +297,40 @@ impl Beginnings {
         let retention = retention(ctx, id, slot, by);
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
         let is_below =
-            |seen: &Beginning| seen.offset > 0 && place.is_none_or(|offset| offset < seen.offset);
-        let is_later = |seen: &Beginning, by: usize| {
-            // One answer to a client may hold several of the broker's, and the log may have been cut between them.
-            seen.since >= by && !ctx.around.may_have_moved(ctx.history, by, seen.row)
-        };
-        let was_there =
-            |seen: &Beginning| by.is_some_and(|by| is_later(seen, by)) && !is_below(seen);
-        if self.of_key(id).iter().any(was_there) {
-            return false;
-        }
-        let told =
-            |seen: &Beginning| seen.shown == Shown::Told && !seen.by_request && is_below(seen);
-        if !retention.is_known && self.of_key(id).iter().any(told) {
-            return true;
-        }
+            |beginning: i64| beginning > 0 && place.is_none_or(|offset| offset < beginning);
+        let is_told =
+            !retention.is_known && self.highest.get(&id).is_some_and(|told| is_below(*told));
         let now = by.and_then(|row| ctx.history.time(row)).or(ctx.around.end);
         let are_moved = self.clocks_moved.is_some_and(|row| by.is_none_or(|by| row < by));
         let apart = if are_moved { MOVED_CLOCKS_NS } else { CLOCKS_NS };
         let last = key.len().checked_sub(1).and_then(|last| u32::try_from(last).ok());
-        retention.may_shorten(last.map_or(0, |last| key.offset_at(last).saturating_add(1)))
+        let may_be_cut = is_told
+            || retention.may_shorten(last.map_or(0, |last| key.offset_at(last).saturating_add(1)))
             || place.is_some_and(|offset| self.old.contains(&(id, offset)))
-            || retention.may_delete(sent(ctx, key, slot), now, apart)
+            || retention.may_delete(sent(ctx, key, slot), now, apart);
+        let was_there = |by: usize| {
+            let all = self.later(ctx).get(&id).map(Vec::as_slice).unwrap_or_default();
+            // One answer to a client may hold several of the broker's, and the log may have been cut between them.
+            let later = all[all.partition_point(|(seen, _)| seen.since < by)..].iter();
+            later.take_while(|(_, lowest)| !is_below(*lowest)).any(|(seen, _)| {
+                !is_below(seen.offset) && !ctx.around.may_have_moved(ctx.history, by, seen.row)
+            })
+        };
+        may_be_cut && !by.is_some_and(was_there)
+    }
+
+    fn later(&self, ctx: &Context<'_>) -> &BTreeMap<KeyId, Vec<(Beginning, i64)>> {
+        let ordered = |(id, mut seen): (KeyId, Vec<Beginning>)| {
+            seen.sort_by_key(|seen| seen.since);
+            let mut all: Vec<_> = seen.into_iter().map(|seen| (seen, seen.offset)).collect();
+            (1..all.len()).rev().for_each(|at| all[at - 1].1 = all[at - 1].1.min(all[at].1));
+            (id, all)
+        };
+        self.later.get_or_init(|| {
+            let mut all = Beginnings { seen: self.seen.clone(), ..Beginnings::default() };
+            all.read(ctx, false);
+            all.seen.into_iter().map(ordered).collect()
+        })
     }
 }
 
@@ -329,13 +355,13 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
 
 /// What retention may have deleted of a log from the time at which this record was sent to the row `by`.
 pub(crate) fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usize>) -> Retention {
-    let sent = || ctx.sent_at(ctx.index.key(id), slot).unwrap_or_default();
+    let sent = || ctx.index.key(id).sent_at(slot).unwrap_or_default();
     ctx.promises.retention_of(|| (ctx.key(id), (sent(), by.unwrap_or(usize::MAX))))
 }
 
 /// When the record was written at the earliest, as far as that is known.
 fn sent(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> Option<i64> {
-    ctx.sent_at(key, slot).or_else(|| key.first_read(slot)).and_then(|row| ctx.history.time(row))
+    key.sent_at(slot).or_else(|| key.first_read(slot)).and_then(|row| ctx.history.time(row))
 }
 
 #[cfg(test)]

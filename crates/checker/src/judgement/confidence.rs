@@ -43,9 +43,12 @@ pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
     ends.sort_unstable();
     let mut all = vec![Cluster::default(); ends.len()];
     let Some(last) = ends.len().checked_sub(1) else { return all };
-    let of_row = |row: usize| {
-        let time = ctx.history.time(row)?;
-        Some(ends.partition_point(|end| *end < time).min(last))
+    // In the order of rows the time of a write need not be looked up.
+    let history = ctx.history;
+    let rows: Option<Vec<usize>> = ends.iter().map(|end| history.rows_until(*end)).collect();
+    let of_row = |row: usize| match &rows {
+        Some(rows) => Some(rows.partition_point(|until| *until <= row).min(last)),
+        None => history.time(row).map(|time| ends.partition_point(|end| *end < time).min(last)),
     };
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|slot| key.was_sent(*slot, Kind::Ok)) {

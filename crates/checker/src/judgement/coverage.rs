@@ -23,7 +23,7 @@
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::faults::FaultTimeline;
-use crate::facts::index::{Slot, is_client, reads_count};
+use crate::facts::index::{Slot, reads_count};
 use crate::facts::promises::is_used;
 use crate::options::{Contract, Options};
 use crate::report::{Coverage, ReasonDetail};
@@ -130,17 +130,14 @@ pub(crate) fn gate(
 fn least(history: &History, gate: &mut CoverageCheck) {
     let asked = history.header.plan.get("coverage_min").and_then(|least| least.as_object());
     let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return };
-    let mut done: BTreeMap<String, u64> = BTreeMap::new();
-    for i in (0..history.len()).filter(|i| is_client(history, *i)) {
-        if history.kind(i).is_completion() {
-            let what = format!("{} {}", history.kind(i).as_str(), history.f(i).as_str());
-            *done.entry(what).or_default() += 1;
-        }
-    }
+    let done = |what: &str| {
+        let (kind, f) = what.split_once(' ').unwrap_or_default();
+        history.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count() as u64
+    };
     let missing: Vec<String> = asked
         .iter()
         .filter_map(|(what, least)| {
-            let (least, done) = (least.as_u64()?, done.get(what).copied().unwrap_or(0));
+            let (least, done) = (least.as_u64()?, done(what));
             (done < least).then(|| format!("{done} of {least} operations \"{what}\""))
         })
         .collect();
@@ -269,7 +266,7 @@ fn shape(history: &History, native: bool, gate: &mut CoverageCheck) {
         let message = format!("The history is not well-formed: {said}.{advice}");
         gate.reason("malformed-history", message);
     }
-    if native && (0..history.len()).any(|i| history.time(i).is_none()) {
+    if native && !history.is_timed() && (0..history.len()).any(|i| history.time(i).is_none()) {
         gate.reason("missing-times", "Some events have no time: nothing can be related to faults.");
     }
 }

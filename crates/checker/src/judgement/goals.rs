@@ -6,7 +6,7 @@ use perjury_history::{History, Note};
 
 /// The goals that the history's note `goals` names, with what was measured; none without such a note.
 pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
-    let aims = (0..history.len()).find_map(|i| match history.note(i) {
+    let aims = history.other_rows().find_map(|i| match history.note(i) {
         Some(Note::Run(RunNote::Goals { formation_ms, election_ms })) => {
             Some((formation_ms, election_ms))
         }

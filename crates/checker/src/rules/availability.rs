@@ -10,6 +10,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::availability::Progress;
+use crate::facts::index::has_data;
 use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::{self, duration};
@@ -134,8 +135,7 @@ pub(super) fn recovery(ctx: &Context<'_>) -> Found {
 pub(super) fn stuck(ctx: &Context<'_>) -> Found {
     let limit = ns(ctx.promises.budgets.stuck_ms.unwrap_or(60_000));
     let mut tally = Tally::new(ctx.options.examples_max);
-    let invocations = |i: &usize| ctx.history.kind(*i) == Kind::Invoke && ctx.index.is_data(*i);
-    for i in (0..ctx.history.len()).filter(invocations) {
+    for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
         let ended = ctx.history.pair(i);
         let until = ended.and_then(|j| ctx.history.time(j)).or(ctx.around.end);
         let (Some(from), Some(until)) = (ctx.history.time(i), until) else { continue };

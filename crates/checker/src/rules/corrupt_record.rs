@@ -27,7 +27,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
         }
     }
-    other_keys(ctx, &mut tally);
+    if ctx.history.has_field("record_key") {
+        other_keys(ctx, &mut tally);
+    }
     Found::of(tally, |case| example(ctx, case))
 }
 

@@ -24,7 +24,7 @@ fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
     /// How far the clocks of producers and brokers may be apart.
     const CLOCKS_MS: i64 = 1_000;
     let Some(kept) = ctx.promises.forgets_producers() else { return false };
-    let sent = ctx.sent_at(key, slot).and_then(|row| ctx.history.time(row));
+    let sent = key.sent_at(slot).and_then(|row| ctx.history.time(row));
     let ended = key.writer(slot).map_or(ctx.around.end, |row| ctx.history.time(row));
     let tried = sent.zip(ended).map(|(sent, ended)| ended.saturating_sub(sent) / 1_000_000);
     tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)

@@ -32,13 +32,19 @@ enum Before {
 }
 
 /// The rows of the read and of what comes only later.
-fn reversed(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> Option<(usize, Before)> {
+fn reversed(
+    ctx: &Context<'_>,
+    key: &KeyIndex,
+    slot: Slot,
+    has_commits: bool,
+) -> Option<(usize, Before)> {
     let read = key.first_read(slot).filter(|_| !ctx.was_written_again(key, slot))?;
-    let sent = ctx.sent_at(key, slot)?;
+    let sent = key.sent_at(slot)?;
     if read < sent {
         return Some((read, Before::Send(sent)));
     }
-    let writer = key.writer(slot).filter(|w| reads_committed(ctx, read) && *w != read)?;
+    let writer =
+        key.writer(slot).filter(|w| has_commits && reads_committed(ctx, read) && *w != read)?;
     let commit = beside(ctx.history, writer, "commit_at")?.as_i64()?;
     let early = commit.saturating_sub(ctx.history.time(read)?);
     (early > 0).then_some((read, Before::Commit(writer, early)))
@@ -99,9 +105,10 @@ type Case = (KeyId, Slot, usize, Before);
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
+    let has_commits = ctx.history.has_field("commit_at");
     for (id, key) in ctx.index.keys() {
         for slot in key.slots() {
-            if let Some((read, before)) = reversed(ctx, key, slot) {
+            if let Some((read, before)) = reversed(ctx, key, slot, has_commits) {
                 tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
             }
         }

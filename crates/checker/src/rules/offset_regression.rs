@@ -108,7 +108,7 @@ fn latest(ctx: &Context<'_>, id: KeyId) -> [Vec<Latest>; 2] {
         let is_alone = key.first_and_last(slot) == Some((place, place));
         let writer = key.writer(slot).filter(|writer| ctx.is_ok(*writer) && is_alone);
         let Some(writer) = writer.filter(|_| !ctx.was_written_again(key, slot)) else { continue };
-        let sent = ctx.sent_at(key, slot).and_then(|row| i64::try_from(row).ok());
+        let sent = key.sent_at(slot).and_then(|row| i64::try_from(row).ok());
         let commit = beside(ctx.history, writer, "commit_at").and_then(Value::as_i64);
         for (all, since) in all.iter_mut().zip([sent, commit]) {
             let Some(since) = since else { continue };

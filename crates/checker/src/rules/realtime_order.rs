@@ -31,12 +31,12 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
             continue;
         }
         if let Some((acknowledged, before)) = earliest
-            && let Some(sent) = ctx.sent_at(key, slot)
+            && let Some(sent) = key.sent_at(slot)
             && acknowledged < sent
         {
             tally.add(true, 0, ctx.at(sent, id), (id, slot, before));
         }
-        let ok = key.writer(slot).filter(|w| ctx.history.kind(*w) == Kind::Ok);
+        let ok = key.writer(slot).filter(|_| key.was_sent(slot, Kind::Ok));
         if let Some(writer) = ok.filter(|w| earliest.is_none_or(|(e, _)| *w < e)) {
             earliest = Some((writer, slot));
         }
@@ -56,7 +56,7 @@ fn example(ctx: &Context<'_>, (id, later, earlier): Case) -> Example {
     let key = ctx.index.key(id);
     let offset = |slot| key.index(slot).map(|i| key.offset_at(i));
     let acknowledged = key.writer(earlier).unwrap_or_default();
-    let sent = ctx.sent_at(key, later).unwrap_or_default();
+    let sent = key.sent_at(later).unwrap_or_default();
     let row = key.writer(later).unwrap_or(sent);
     let (around, fault) = ctx.fault_over(&[acknowledged, row]);
     let text = format!(

@@ -18,9 +18,10 @@ use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::duration;
 use perjury_history::{F, IsolationLevel, KeyId, Kind, MopRef, Process, RecordsRef};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 const NS_PER_MS: i64 = 1_000_000;
 
@@ -175,21 +176,17 @@ impl Walk<'_, '_> {
     fn row(&mut self, row: usize) {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
-        if !process.is_client() || history.kind(row) == Kind::Invoke {
-            return;
-        }
         match history.f(row) {
             F::Assign | F::Subscribe => {
                 let (sought, who) = (seeks(history, row), Reader::Alone(process));
                 if !sought && !self.stands.contains_key(&who) {
                     return;
                 }
-                let named = history.keys_of(row).unwrap_or_default();
-                let ids: Vec<KeyId> = named.iter().filter_map(|key| history.key_id(key)).collect();
-                self.leave(&who, |key| sought || !ids.contains(&key));
+                let ids = self.ctx.index.named(row);
+                self.leave(&who, |key| sought || ids.binary_search(&key).is_err());
                 if sought && history.kind(row) == Kind::Ok {
                     let stand = Stand::at(process, 0, (time, row));
-                    ids.into_iter().for_each(|key| self.stand(&who, key, stand));
+                    ids.iter().for_each(|key| self.stand(&who, *key, stand));
                 }
             }
             F::Poll | F::Txn if history.kind(row) == Kind::Ok => {
@@ -340,7 +337,18 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let tally = Tally::new(ctx.options.examples_max);
     let (stands, owned, polls) = Default::default();
     let mut walk = Walk { ctx, limit, stands, owned, polls, latest: i64::MIN, tally };
-    (0..ctx.history.len()).for_each(|row| walk.row(row));
+    let history = ctx.history;
+    // Who is in no group cannot have starved for longer than it lived.
+    let are_alone = history.is_timed() && ctx.observed().assignments.is_empty();
+    let lived = |(process, rows): (Process, RangeInclusive<usize>)| {
+        (history.time(*rows.end())?.saturating_sub(history.time(*rows.start())?) > limit)
+            .then_some(process)
+    };
+    let old: FxHashSet<Process> = history.lifetimes().filter_map(lived).collect();
+    let rows = history.client_rows(|_| !(are_alone && old.is_empty()), Kind::is_completion);
+    let may_starve =
+        |row: &usize| !are_alone || history.process(*row).is_some_and(|p| old.contains(&p));
+    rows.filter(may_starve).for_each(|row| walk.row(row));
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));

@@ -14,25 +14,28 @@ use crate::facts::observed::{Assignment, Claim};
 use crate::facts::tally::Tally;
 use std::collections::BTreeMap;
 
+/// An assignment, and the highest generation up to it.
+type Given<'a> = (&'a Assignment, Option<i64>);
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let observed = ctx.observed();
-    let mut given: BTreeMap<(&str, &str), Vec<&Assignment>> = BTreeMap::new();
+    let mut given: BTreeMap<(&str, &str), Vec<Given<'_>>> = BTreeMap::new();
     for assignment in &observed.assignments {
-        given.entry((&assignment.group, &assignment.key)).or_default().push(assignment);
+        let all = given.entry((&assignment.group, &assignment.key)).or_default();
+        all.push((assignment, all.last().and_then(|before| before.1).max(assignment.generation)));
     }
     let mut tally = Tally::new(ctx.options.examples_max);
     for claim in &observed.claims {
         let (group, key) = &claim.at;
-        let given = given.get(&(group.as_str(), key.as_str())).into_iter().flatten();
-        let replaced = |a: &&&Assignment| {
-            a.row < claim.invoked
-                && a.member != claim.member
-                // -1 is that of whoever commits for a group that has no members.
-                && claim.generation >= Some(0)
-                && a.generation > claim.generation
-        };
+        // -1 is that of whoever commits for a group that has no members.
+        let given =
+            given.get(&(group.as_str(), key.as_str())).filter(|_| claim.generation >= Some(0));
+        let Some(given) = given else { continue };
+        let later =
+            given[given.partition_point(|(_, highest)| *highest <= claim.generation)..].iter();
+        let mut before = later.map(|(a, _)| *a).take_while(|a| a.row < claim.invoked);
+        let by = before.find(|a| a.member != claim.member && a.generation > claim.generation);
         // A group that was removed begins with generation 1 again.
-        let by = given.copied().find(|a| replaced(&a));
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
             tally.add(true, 0, ctx.at_named(claim.row, key), (claim, by));

@@ -1,6 +1,8 @@
 //! Building a history row by row.
 
+use super::pairs::Pairing;
 use super::records::{Group, Logs, Offsets, Records, Stretch};
+use super::rows::{Block, OTHERS, class};
 use super::{
     Extra, History, KEY_MASK, MopRow, NO_PAIR, NONE, POLL_DONE, POLL_OPEN, PROCESS_CLUSTER,
     PROCESS_MAX, PROCESS_NEMESIS, PROCESS_NONE, SEND_DONE, SEND_OPEN,
@@ -16,14 +18,12 @@ use serde_json::Value;
 #[derive(Debug, Default)]
 pub struct HistoryBuilder {
     history: History,
-    open: FxHashMap<u32, u32>,
-    /// The drain within which a process invoked something else, by process.
-    drains: FxHashMap<u32, u32>,
-    /// Open invocations of rows that name no process.
-    unnamed: Vec<u32>,
+    pairing: Pairing,
     /// Clients that have names instead of numbers.
     names: FxHashMap<Box<str>, u32>,
     f_ids: FxHashMap<F, u8>,
+    /// The same for the functions of most rows, by their classes.
+    class_ids: [Option<u8>; OTHERS + 1],
     logs: Logs,
     polled: Polled,
     mark: Mark,
@@ -64,7 +64,7 @@ struct Mark {
 
 /// An [`Extra`] that several rows of one history share: see [`HistoryBuilder::share`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ExtraId(u32);
+pub struct ExtraId(pub(super) u32);
 
 /// Everything of a row but its micro-operations.
 #[derive(Debug, Clone)]
@@ -160,6 +160,7 @@ impl HistoryBuilder {
     }
 
     /// The code of this integer value.
+    #[inline]
     pub fn int_value(&mut self, value: i64) -> ValueId {
         self.history.value_table.intern_int(value)
     }
@@ -173,17 +174,24 @@ impl HistoryBuilder {
     /// that no row uses costs memory and nothing else.
     pub fn share(&mut self, extra: Extra) -> ExtraId {
         let id = self.small(self.history.extras.len());
+        for name in extra.ext.keys() {
+            if !self.history.fields.contains(name) {
+                self.history.fields.insert(name.clone());
+            }
+        }
         self.history.extras.push(extra);
         ExtraId(id)
     }
 
     /// Appends an unanswered send to the row under way.
+    #[inline]
     pub fn mop_send_open(&mut self, key: KeyId, value: ValueId) {
         self.mop_row(SEND_OPEN, key, value.0.cast_unsigned());
     }
 
     /// Appends an answered send to the row under way. A negative offset is how clients say that they were told none
     /// (`RecordMetadata.offset()` is -1, librdkafka's `OFFSET_INVALID` -1001).
+    #[inline]
     pub fn mop_send_done(&mut self, key: KeyId, value: ValueId, offset: Option<i64>) {
         let offset = offset.filter(|offset| *offset >= 0);
         let at = self.history.sends.len() as u64;
@@ -192,6 +200,7 @@ impl HistoryBuilder {
     }
 
     /// Appends an unanswered poll to the row under way.
+    #[inline]
     pub fn mop_poll_open(&mut self) {
         self.mop_row(POLL_OPEN, KeyId(0), 0);
     }
@@ -202,12 +211,14 @@ impl HistoryBuilder {
     }
 
     /// Begins an answered poll; [`begin_group`](Self::begin_group) and [`record`](Self::record) fill it.
+    #[inline]
     pub fn begin_poll(&mut self) {
         let at = self.groups_len();
         self.mop_row(POLL_DONE, KeyId(0), at);
     }
 
     /// Begins the records of one key within a poll.
+    #[inline]
     pub fn begin_group(&mut self, key: KeyId) {
         self.full |= key.0 > KEY_MASK;
         if self.polled.again.is_some() {
@@ -246,6 +257,7 @@ impl HistoryBuilder {
 
     /// Begins the records of one key within a poll with so many that were polled before, from this offset on. Gives what that
     /// costs, counted in records; nothing when they are not known or cost more than `most`.
+    #[inline]
     pub fn begin_group_again(
         &mut self,
         key: KeyId,
@@ -256,7 +268,7 @@ impl HistoryBuilder {
         // A row may repeat far more than it says, so that no more than one group of it is held.
         self.keep_polled();
         let known = self.logs.known(&self.history.stretches, key, first, len)?;
-        let cost = known.records(&self.history.stretches).cost();
+        let cost = known.cost(&self.history.stretches);
         (cost <= most).then(|| {
             self.polled.groups.push((key, 0));
             self.polled.again = Some(known);
@@ -265,6 +277,7 @@ impl HistoryBuilder {
     }
 
     /// Ends the poll under way.
+    #[inline]
     pub fn end_poll(&mut self) {
         let at = self.groups_len();
         if let Some(poll) = self.history.mops.last_mut() {
@@ -280,11 +293,18 @@ impl HistoryBuilder {
     }
 
     /// Keeps what the polls of the row under way returned.
+    #[inline(always)]
     fn keep_polled(&mut self) {
-        if let Some(known) = self.polled.again {
+        if let Some(known) = self.polled.again.take() {
             self.history.groups.push(known);
-            self.polled.clear();
+            self.polled.groups.clear();
+        } else if !self.polled.groups.is_empty() {
+            self.keep_records();
         }
+    }
+
+    #[inline(never)]
+    fn keep_records(&mut self) {
         let Polled { groups, offsets, values, metas, .. } = &self.polled;
         let ends = groups.iter().skip(1).map(|(_, first)| *first).chain([values.len()]);
         let mut metas = metas.as_slice();
@@ -328,7 +348,7 @@ impl HistoryBuilder {
     /// Ends the row under way and gives its index. Pairs a completion with the open invocation of its process.
     pub fn finish_row(&mut self, row: Row) -> usize {
         let extra = row.extra.map(|e| self.share(*e));
-        self.finish_row_shared(row.time, row.process, row.kind, row.f, extra)
+        self.finish_row_shared(row.time, row.process, row.kind, &row.f, extra)
     }
 
     /// Ends the row under way as [`finish_row`](Self::finish_row) does, with an extra that other rows may have too.
@@ -337,14 +357,15 @@ impl HistoryBuilder {
         time: Option<i64>,
         process: Option<Process>,
         kind: Kind,
-        f: F,
+        f: &F,
         extra: Option<ExtraId>,
     ) -> usize {
         self.keep_polled();
+        let time = time.filter(|time| *time != NONE);
         let index = self.history.kinds.len();
         let at = self.small(index);
-        let kind = if kind == Kind::Info && self.is_refused(&f, extra) { Kind::Fail } else { kind };
-        let f = self.f_id(f);
+        let kind = if kind == Kind::Info && self.is_refused(f, extra) { Kind::Fail } else { kind };
+        let f = self.class_ids[class(f)].unwrap_or_else(|| self.f_id(f));
         let code = match process {
             None => PROCESS_NONE,
             Some(Process::Nemesis) => PROCESS_NEMESIS,
@@ -352,45 +373,33 @@ impl HistoryBuilder {
             Some(Process::Client(n)) => n,
         };
         self.full |= matches!(process, Some(Process::Client(n)) if n > PROCESS_MAX);
-        let mut pair = NO_PAIR;
-        if process.is_none_or(Process::is_client) {
-            if kind == Kind::Invoke {
-                match process {
-                    Some(Process::Client(p)) => {
-                        if let Some(before) = self.open.insert(p, at).filter(|j| self.is_drain(*j))
-                        {
-                            self.drains.insert(p, before);
-                        }
-                    }
-                    _ => self.unnamed.push(at),
-                }
-                self.history.invocations += 1;
-            } else if let Some(j) = match process {
-                Some(Process::Client(p)) => self.answered(p, f),
-                _ => self.invoked(f, extra),
-            } {
-                pair = j;
-                self.history.pairs[j as usize] = at;
-            }
-        }
-        let mops = self.history.mops.len();
-        let before = self.small(self.history.extra_ids.len());
         let h = &mut self.history;
+        let pair = match process {
+            Some(Process::Client(process)) => self.pairing.of_client(h, process, at, kind, f),
+            None => self.pairing.of_nobody(h, at, kind, f, extra),
+            Some(_) => NO_PAIR,
+        };
+        if let Some(invocation) = h.pairs.get_mut(pair as usize) {
+            *invocation = at;
+        }
+        h.invocations += u64::from(kind == Kind::Invoke && process.is_none_or(Process::is_client));
+        h.is_untimed |= time.is_none() || time < h.latest;
+        h.latest = h.latest.max(time);
         h.times.push(time.unwrap_or(NONE));
         h.processes.push(code);
         h.kinds.push(kind);
         h.fs.push(f);
         h.pairs.push(pair);
         if index.is_multiple_of(64) {
-            h.has_extra.push((0, before));
+            h.blocks.push(Block::after(u32::try_from(h.extra_ids.len()).unwrap_or(u32::MAX)));
         }
+        let block = &mut h.blocks[index / 64];
+        block.mark(index, code, kind, class(&h.f_table[usize::from(f)]));
         if let Some(ExtraId(id)) = extra {
             h.extra_ids.push(id);
-            if let Some((rows, _)) = h.has_extra.last_mut() {
-                *rows |= 1 << (index % 64);
-            }
+            block.extras |= 1 << (index % 64);
         }
-        h.mop_ends.push(mops);
+        h.mop_ends.push(h.mops.len());
         self.mark = Mark {
             mops: h.mops.len(),
             sends: h.sends.len(),
@@ -407,51 +416,6 @@ impl HistoryBuilder {
         *f == F::Send && h.mops.len() == self.mark.mops + 1 && error.is_some_and(OpError::rules_out)
     }
 
-    /// Whether a row invokes `drain`.
-    fn is_drain(&self, row: u32) -> bool {
-        let f = self.history.fs[row as usize] as usize;
-        self.history.f_table.get(f).is_some_and(|f| f.as_str().trim_start_matches(':') == "drain")
-    }
-
-    /// The invocation that a process answers. While it drains a queue a client may dequeue, with or without saying so before:
-    /// the drain stays open until it is answered itself, as in Jepsen's tests of RabbitMQ and Disque.
-    fn answered(&mut self, process: u32, f: u8) -> Option<u32> {
-        let open = *self.open.get(&process)?;
-        if self.history.fs[open as usize] != f && self.is_drain(open) {
-            return None;
-        }
-        match self.drains.remove(&process) {
-            Some(drain) => self.open.insert(process, drain),
-            None => self.open.remove(&process),
-        }
-    }
-
-    /// The invocation of a completion that names no process: the only open one, else the only one that it can answer.
-    fn invoked(&mut self, f: u8, extra: Option<ExtraId>) -> Option<u32> {
-        const OPEN_MAX: usize = 256;
-        let h = &self.history;
-        let answered = match extra.map(|ExtraId(id)| &h.extras[id as usize].payload) {
-            Some(Payload::Json(value)) => value,
-            _ => &Value::Null,
-        };
-        let asked = |row: u32| h.json(row as usize).unwrap_or(&Value::Null);
-        let n = if self.unnamed.len() == 1 {
-            0
-        } else {
-            let open = self.unnamed.iter().rev().take(OPEN_MAX).rev();
-            let skipped = self.unnamed.len().saturating_sub(OPEN_MAX);
-            let mut fits = open
-                .enumerate()
-                .filter(|(_, row)| h.fs[**row as usize] == f && is_answer(asked(**row), answered));
-            let (n, _) = fits.next()?;
-            if fits.next().is_some() {
-                return None;
-            }
-            skipped + n
-        };
-        Some(self.unnamed.remove(n))
-    }
-
     /// Makes room for so many more rows.
     pub(crate) fn reserve(&mut self, rows: usize) {
         let h = &mut self.history;
@@ -462,6 +426,9 @@ impl HistoryBuilder {
         h.mop_ends.reserve(rows);
         h.pairs.reserve(rows);
         h.mops.reserve(rows);
+        h.groups.reserve(rows);
+        h.sends.reserve(rows / 2);
+        h.blocks.reserve(rows / 64 + 1);
     }
 
     /// How many rows there are so far.
@@ -476,6 +443,7 @@ impl HistoryBuilder {
 
     /// Whether the history has outgrown 2³² − 1 rows or records of one key, 2³⁰ keys, or [`PROCESS_MAX`]; rows
     /// pushed after that are wrong.
+    #[inline]
     pub fn is_full(&self) -> bool {
         self.full || self.logs.full
     }
@@ -508,7 +476,7 @@ impl HistoryBuilder {
         h.groups.shrink_to_fit();
         h.stretches.iter_mut().for_each(Stretch::shrink_to_fit);
         h.stretches.shrink_to_fit();
-        h.has_extra.shrink_to_fit();
+        h.blocks.shrink_to_fit();
         h.extra_ids.shrink_to_fit();
         h.extras.shrink_to_fit();
         h
@@ -522,11 +490,16 @@ impl HistoryBuilder {
         let named = PROCESS_MAX - u32::try_from(self.names.len()).unwrap_or(PROCESS_MAX);
         let codes = self.history.processes.iter().filter(|code| **code <= named);
         let first = codes.max().map_or(0, |highest| highest + 1);
-        for code in &mut self.history.processes {
-            if (named + 1..=PROCESS_MAX).contains(code) {
-                *code = first + (PROCESS_MAX - *code);
+        let number = |code: u32| {
+            if (named + 1..=PROCESS_MAX).contains(&code) {
+                first + (PROCESS_MAX - code)
+            } else {
+                code
             }
-        }
+        };
+        self.history.processes.iter_mut().for_each(|code| *code = number(*code));
+        self.history.clients =
+            self.history.clients.drain().map(|(code, rows)| (number(code), rows)).collect();
         let mut names: Vec<(u32, Box<str>)> =
             self.names.drain().map(|(name, code)| (first + (PROCESS_MAX - code), name)).collect();
         names.sort_unstable();
@@ -539,15 +512,16 @@ impl HistoryBuilder {
         &self.history
     }
 
-    fn f_id(&mut self, f: F) -> u8 {
-        if let Some(id) = self.f_ids.get(&f) {
+    fn f_id(&mut self, f: &F) -> u8 {
+        if let Some(id) = self.f_ids.get(f) {
             return *id;
         }
         let Ok(id) = u8::try_from(self.history.f_table.len()) else {
             // The 256th function and all after it share one name: no workload comes near it.
             return u8::MAX;
         };
-        let f = if id == u8::MAX { F::Other("other".into()) } else { f };
+        let f = if id == u8::MAX { F::Other("other".into()) } else { f.clone() };
+        self.class_ids[class(&f)] = Some(id).filter(|_| class(&f) != OTHERS);
         self.history.f_table.push(f.clone());
         self.f_ids.insert(f, id);
         id
@@ -558,17 +532,5 @@ impl HistoryBuilder {
             self.full = true;
             u32::MAX
         })
-    }
-}
-
-/// Whether this can be the answer to what was asked: the same, with something in place of nil.
-pub(crate) fn is_answer(asked: &Value, answered: &Value) -> bool {
-    match (asked, answered) {
-        (Value::Null, _) => true,
-        (Value::Array(asked), Value::Array(answered)) => {
-            asked.len() == answered.len()
-                && asked.iter().zip(answered).all(|(a, b)| is_answer(a, b))
-        }
-        _ => asked == answered,
     }
 }

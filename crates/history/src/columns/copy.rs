@@ -67,7 +67,7 @@ impl<'a> Copier<'a> {
 
     pub(super) fn finish_row(&mut self, row: usize, extra: Option<ExtraId>) {
         let from = self.from;
-        let (time, process, f) = (from.time(row), from.process(row), from.f(row).clone());
+        let (time, process, f) = (from.time(row), from.process(row), from.f(row));
         self.into.finish_row_shared(time, process, from.kind(row), f, extra);
     }
 

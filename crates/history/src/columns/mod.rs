@@ -1,25 +1,29 @@
 //! A whole history in columns: what checkers read.
 //!
-//! Rows cost 26 bytes, micro-operations 12, answered sends 16 more, the records of a key in a poll 16; each polled record
+//! Rows cost 28 bytes, micro-operations 12, answered sends 16 more, the records of a key in a poll 16; each polled record
 //! is kept once, however often it was polled, in 8 bytes while offsets are consecutive and 16 otherwise. Keys and values are
 //! interned. Rare things (errors, faults, extensions, record details) stand in side tables.
 
 mod builder;
 mod copy;
+mod pairs;
 mod records;
+mod rows;
 mod shards;
 
-pub(crate) use builder::is_answer;
 pub use builder::{ExtraId, HistoryBuilder, Row};
+pub(crate) use pairs::is_answer;
 pub use records::Place;
 pub use shards::Shard;
 
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, Record, RecordMeta, Scalar};
 use crate::header::{Header, TORN};
 use crate::intern::{Interner, KeyId, ValueId, ValueTable};
+use pairs::Client;
 use records::{Group, Stretch};
+use rows::Block;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::borrow::Cow;
-use std::iter::successors;
 
 /// "No offset", "no time": a value that neither a log nor a clock yields.
 const NONE: i64 = i64::MIN;
@@ -81,9 +85,14 @@ pub struct History {
     sends: Vec<(i64, i64)>,
     groups: Vec<Group>,
     stretches: Vec<Stretch>,
-    /// For 64 rows at a time: one bit a row, whether it has an extra, and how many rows before them have one. Every analysis
-    /// asks.
-    has_extra: Vec<(u64, u32)>,
+    blocks: Vec<Block>,
+    clients: FxHashMap<u32, Client>,
+    /// Whether some client did anything but invoke, complete the same function, and stop after an unknown outcome.
+    pub(crate) is_irregular: bool,
+    is_untimed: bool,
+    latest: Option<i64>,
+    /// The names of the fields of all extras.
+    fields: FxHashSet<String>,
     /// The extras of the rows that have one.
     extra_ids: Vec<u32>,
     extras: Vec<Extra>,
@@ -127,6 +136,7 @@ impl<'a> PollRef<'a> {
     }
 
     /// How many records it returned.
+    #[inline]
     pub fn records_len(self) -> usize {
         let groups = &self.history.groups[self.first..self.end];
         groups.iter().map(|group| group.len()).sum()
@@ -150,6 +160,7 @@ impl<'a> RecordsRef<'a> {
     }
 
     /// Whether there are none.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -180,6 +191,7 @@ impl<'a> RecordsRef<'a> {
 
     /// All but the first `n`, or none.
     #[must_use]
+    #[inline]
     pub fn rest(self, n: usize) -> Self {
         RecordsRef { group: self.group.rest(n), ..self }
     }
@@ -209,6 +221,7 @@ impl<'a> RecordsRef<'a> {
     }
 }
 
+#[inline]
 fn some(raw: i64) -> Option<i64> {
     (raw != NONE).then_some(raw)
 }
@@ -283,25 +296,9 @@ impl History {
         self.fs[i]
     }
 
-    /// The rows of such functions, in order. Where a history has none of them no row is looked at.
-    pub fn rows_of(&self, is_meant: impl Fn(&F) -> bool) -> impl Iterator<Item = usize> {
-        let meant: Vec<bool> = self.f_table.iter().map(is_meant).collect();
-        let rows = if meant.contains(&true) { self.len() } else { 0 };
-        (0..rows).filter(move |i| meant[usize::from(self.fs[*i])])
-    }
-
     /// Whether there is such a function.
     pub fn has(&self, is_meant: impl Fn(&F) -> bool) -> bool {
         self.f_table.iter().any(is_meant)
-    }
-
-    /// The rows that have more than micro-operations, in order.
-    pub fn rows_with_extra(&self) -> impl Iterator<Item = usize> {
-        (0..).step_by(64).zip(&self.has_extra).flat_map(|(first, (rows, _))| {
-            let without_first = |rows: &u64| Some(rows & rows.wrapping_sub(1));
-            let rows = successors(Some(*rows), without_first).take_while(|rows| *rows != 0);
-            rows.map(move |rows| first + rows.trailing_zeros() as usize)
-        })
     }
 
     /// The function of this number; `None` when the history has none.
@@ -332,7 +329,7 @@ impl History {
         answered.flat_map(PollRef::groups)
     }
 
-    #[inline]
+    #[inline(always)]
     fn mop_ref(&self, mop: MopRow) -> MopRef<'_> {
         let key = KeyId(mop.head & KEY_MASK);
         let at = usize::try_from(mop.word).unwrap_or(usize::MAX);
@@ -367,11 +364,12 @@ impl History {
         self.extras.iter().map(Extra::weight).sum()
     }
 
-    fn extra_id(&self, i: usize) -> Option<u32> {
-        let (rows, before) = *self.has_extra.get(i / 64)?;
-        let bit = 1 << (i % 64);
-        let at = before + (rows & (bit - 1)).count_ones();
-        (rows & bit != 0).then(|| self.extra_ids[at as usize])
+    /// The number of what row `i` has beside its micro-operations, dense from 0. Rows that have the same may share one.
+    #[inline]
+    pub fn extra_id(&self, i: usize) -> Option<u32> {
+        let (block, bit) = (self.blocks.get(i / 64)?, 1 << (i % 64));
+        let at = || block.extras_before + (block.extras & (bit - 1)).count_ones();
+        (block.extras & bit != 0).then(|| self.extra_ids[at() as usize])
     }
 
     /// The index of the first event: 0 but in a later part of a history.
@@ -413,7 +411,12 @@ impl History {
 
     /// How many polled records there are, repeats included.
     pub fn records_len(&self) -> usize {
-        self.groups.iter().map(|group| group.len()).sum()
+        self.records_of(|_| true)
+    }
+
+    /// How many of them are of such keys.
+    pub fn records_of(&self, is_meant: impl Fn(KeyId) -> bool) -> usize {
+        self.groups.iter().filter(|group| is_meant(group.key())).map(|group| group.len()).sum()
     }
 
     /// How many stretches of logs there are: see [`Place`].

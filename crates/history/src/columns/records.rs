@@ -49,6 +49,16 @@ impl Group {
         &stretches[self.stretch as usize]
     }
 
+    /// What it costs to take its records once more.
+    #[inline]
+    pub(super) fn cost(self, stretches: &[Stretch]) -> u64 {
+        if self.stretch(stretches).metas.is_empty() {
+            self.len.into()
+        } else {
+            self.records(stretches).cost()
+        }
+    }
+
     /// Its records.
     pub(super) fn records(self, stretches: &[Stretch]) -> Records<'_> {
         self.stretch(stretches).records(self.at as usize, self.len())
@@ -348,6 +358,7 @@ impl Logs {
     }
 
     /// The records of a key from this offset on, as many as asked for, if all are known.
+    #[inline]
     pub(super) fn known(
         &self,
         stretches: &[Stretch],
@@ -356,8 +367,12 @@ impl Logs {
         len: usize,
     ) -> Option<Group> {
         let log = self.by_key.get(key.index())?;
-        let next = log.partition_point(|id| stretches[*id as usize].first <= first);
-        let id = log[next.checked_sub(1)?];
+        let before = |id: &u32| stretches[*id as usize].first <= first;
+        let id = log
+            .last()
+            .copied()
+            .filter(before)
+            .or_else(|| log[..log.partition_point(before)].last().copied())?;
         let stretch = &stretches[id as usize];
         let at = stretch.find(first)?;
         let end = stretch.values.len();

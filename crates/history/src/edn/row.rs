@@ -87,7 +87,7 @@ impl RowReader {
         }
         let rare = Rare { value: fields.value, error: fields.error, others: &self.others };
         let extra = self.extras.of_row(text, &f, rare, builder, build_extra)?;
-        builder.finish_row_shared(fields.time, fields.process, kind, f, extra);
+        builder.finish_row_shared(fields.time, fields.process, kind, &f, extra);
         Ok(true)
     }
 

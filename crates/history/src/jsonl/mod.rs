@@ -122,7 +122,7 @@ fn read_rows<R: BufRead>(
         check_order(&parsed, first, &builder, last_time, options).map_err(fault)?;
         let time = parsed.time.map(|(time, _)| time);
         last_time = time.map_or(last_time, |time| last_time.max(time));
-        builder.finish_row_shared(time, parsed.process, parsed.kind, parsed.f, parsed.extra);
+        builder.finish_row_shared(time, parsed.process, parsed.kind, &parsed.f, parsed.extra);
         if builder.is_full() {
             let kind = ReadErrorKind::TooMany { limit: options.events_max };
             return Err(fault(Fault { at: 0, kind }));
@@ -142,7 +142,7 @@ pub fn read_event(text: &[u8], name: &str, line: u64) -> Result<Event, ReadError
     let parsed =
         parsed.and_then(|p| p.ok_or_else(missing)).map_err(|f| f.in_line(name, line, text))?;
     let time = parsed.time.map(|(t, _)| t);
-    builder.finish_row_shared(time, parsed.process, parsed.kind, parsed.f, parsed.extra);
+    builder.finish_row_shared(time, parsed.process, parsed.kind, &parsed.f, parsed.extra);
     let mut event = builder.so_far().event(0);
     event.index = parsed.index.map_or(0, |(i, _)| i);
     Ok(event)

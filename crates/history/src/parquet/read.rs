@@ -1,7 +1,7 @@
 //! Reading a history in batches of rows.
 
 use super::columns::Column;
-use super::items::{self, Name};
+use super::items::{Items, Name};
 use super::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
 use super::words::Words;
 use super::{AGAIN_PER_ITEM, room};
@@ -312,7 +312,7 @@ impl State {
         let mut time = group.time.rows.levels(1);
         let mut process = group.process.rows.levels(1);
         let mut extra = group.extra.rows.levels(1);
-        let mut items = items::rows_of(group);
+        let mut items = Items::of(group);
         for (kind, f) in group.kind.rows().values.iter().zip(&group.f.rows().values) {
             let row = self.builder.len() as u64 + 1;
             let too_many = || {
@@ -328,9 +328,10 @@ impl State {
             let process = process.transpose().map_err(bad)?;
             let kind = group.kind.meaning(*kind).copied().flatten();
             let kind = kind.ok_or_else(|| bad("type is not known".into()))?;
-            let f = group.f.meaning(*f).cloned().flatten();
+            let f = group.f.meaning(*f).and_then(Option::as_ref);
             let f = f.ok_or_else(|| bad("f is not text".into()))?;
-            items(&mut self.builder, &mut self.again_left)
+            items
+                .row(&mut self.builder, &mut self.again_left)
                 .map_err(|(item, message)| flaw(row, item, message))?;
             let extra = match extra.next().flatten() {
                 None => None,

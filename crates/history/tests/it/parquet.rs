@@ -168,7 +168,7 @@ fn a_history_so_regular_that_it_takes_hardly_a_byte_is_read_again() {
         builder.record(Some(i), value, None);
     }
     builder.end_poll();
-    builder.finish_row_shared(None, None, Kind::Ok, F::Poll, None);
+    builder.finish_row_shared(None, None, Kind::Ok, &F::Poll, None);
     let before = builder.finish();
     let after = read(written(&before)).unwrap();
     assert_eq!((after.len(), after.records_len()), (1, before.records_len()));
@@ -200,14 +200,14 @@ fn a_row_that_repeats_more_than_its_file_may_is_refused_at_that_item() {
             builder.record(Some(i), value, Some(&meta).filter(|_| text > 0));
         }
         builder.end_poll();
-        builder.finish_row_shared(None, None, Kind::Ok, F::Poll, None);
+        builder.finish_row_shared(None, None, Kind::Ok, &F::Poll, None);
         builder.begin_poll();
         for _ in 0..times {
             let len = usize::try_from(records).unwrap();
             builder.begin_group_again(key, 0, len, u64::MAX).unwrap();
         }
         builder.end_poll();
-        builder.finish_row_shared(None, None, Kind::Ok, F::Poll, None);
+        builder.finish_row_shared(None, None, Kind::Ok, &F::Poll, None);
         let before = builder.finish();
         let bytes = written(&before);
         let error = read(without_padding(&bytes)).unwrap_err();

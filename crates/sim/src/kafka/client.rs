@@ -198,7 +198,7 @@ impl Recorder {
 
     fn row(&mut self, process: u32, kind: Kind, f: F, extra: Option<ExtraId>) {
         let process = Some(Process::Client(process));
-        self.builder.finish_row_shared(Some(self.time), process, kind, f, extra);
+        self.builder.finish_row_shared(Some(self.time), process, kind, &f, extra);
     }
 
     /// A row of the nemesis or the cluster.

@@ -1,19 +1,13 @@
 //! Builds the index in one walk over the rows.
 
 use super::key::KeyIndex;
-use super::tables::Span;
-use super::{Index, is_client, is_data, reads_count, writes_count};
+use super::{Index, has_data, reads_count, writes_count};
 use crate::facts::promises::isolation_levels;
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
-
-#[derive(Debug, Clone, Copy, Default)]
-struct Spans {
-    offsets: Span,
-    values: Span,
-}
 
 /// For each key whether the history has its records.
 pub(crate) fn own(history: &History) -> Vec<bool> {
@@ -22,8 +16,7 @@ pub(crate) fn own(history: &History) -> Vec<bool> {
 }
 
 pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
-    let spans = measure(history);
-    par::by_key(&own(history), threads, |mine| fill(history, &spans, mine))
+    par::by_key(&own(history), threads, |mine| fill(history, mine))
 }
 
 pub(super) fn complete<'h>(
@@ -37,70 +30,31 @@ pub(super) fn complete<'h>(
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
     });
-    Index { history, keys, own: own(history), proved, shows_uncommitted }
-}
-
-/// Finds the spans of offsets and sent values of each key, so that arrays can be sized. Polled offsets are taken from
-/// both ends of what a poll returned; whatever lies outside goes to the hash maps.
-fn measure(history: &History) -> Vec<Spans> {
-    let mut spans = vec![Spans::default(); history.keys_len()];
-    for i in 0..history.len() {
-        if !is_data(history, i) {
-            continue;
-        }
-        for mop in history.mops(i) {
-            match mop {
-                MopRef::Send { key, value, offset, .. } => {
-                    let span = &mut spans[key.index()];
-                    span.values.show(value.0);
-                    if let Some(offset) = offset {
-                        span.offsets.show(offset);
-                    }
-                }
-                MopRef::Poll(None) => {}
-                MopRef::Poll(Some(poll)) => {
-                    for group in poll.groups() {
-                        let len = group.len();
-                        let ends = [0, len.saturating_sub(1)];
-                        let ends = ends.into_iter().filter(|i| *i < len);
-                        let span = &mut spans[group.key.index()].offsets;
-                        ends.filter_map(|i| group.offset(i)).for_each(|o| span.show(o));
-                        span.count(len as u64);
-                    }
-                }
-            }
-        }
-    }
-    spans
+    Index { history, keys, own: own(history), named: named(history), proved, shows_uncommitted }
 }
 
 /// Fills the tables of the keys of one thread.
-fn fill(history: &History, spans: &[Spans], mine: &par::Keys) -> Vec<KeyIndex> {
-    let spans = mine.ids().map(|id| spans[id.index()]);
-    let mut keys: Vec<KeyIndex> = spans.map(|s| KeyIndex::new(s.offsets, s.values)).collect();
+fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
+    let mut keys: Vec<KeyIndex> = mine.ids().map(|_| KeyIndex::default()).collect();
     // Up to where each stretch of a log was read by ok operations: doing so again changes nothing.
     let mut known = vec![0; history.stretches_len()];
-    for i in 0..history.len() {
+    let open = history.client_rows(writes_count, |kind| kind == Kind::Invoke);
+    let open = open.filter(|i| history.pair(*i).is_none());
+    for i in merged(history.client_rows(has_data, Kind::is_completion), open) {
         let Ok(row) = u32::try_from(i) else { break };
-        if !is_data(history, i) {
-            continue;
-        }
         let kind = history.kind(i);
         let open = kind == Kind::Invoke;
-        if open && history.pair(i).is_some() {
-            continue;
-        }
         let (reads, writes) = (reads_count(history.f(i)), writes_count(history.f(i)));
         let partly = is_partly_answered(history, i);
-        let invoked = history.pair(i).and_then(|at| u32::try_from(at).ok()).unwrap_or(row);
+        let invoked = history.pair(i).and_then(|at| u32::try_from(at).ok());
         for mop in history.mops(i) {
             match mop {
                 MopRef::Send { key, value, offset, done } => {
                     let Some(at) = mine.place(key).filter(|_| writes) else { continue };
                     if open || (partly && !done) {
-                        keys[at].send_open(if open { row } else { invoked }, value);
+                        keys[at].send_open(invoked.unwrap_or(row), value);
                     } else {
-                        keys[at].send(row, kind, value, offset);
+                        keys[at].send((invoked, row), kind, value, offset);
                     }
                 }
                 MopRef::Poll(Some(poll)) if reads && !open => {
@@ -108,6 +62,9 @@ fn fill(history: &History, spans: &[Spans], mine: &par::Keys) -> Vec<KeyIndex> {
                         let Some(at) = mine.place(group.key) else { continue };
                         let key = &mut keys[at];
                         let again = kept(&mut known, group, kind == Kind::Ok);
+                        if again == group.len() {
+                            continue;
+                        }
                         for (offset, value) in group.rest(again).iter() {
                             key.record(row, kind == Kind::Ok, offset, value);
                         }
@@ -118,6 +75,32 @@ fn fill(history: &History, spans: &[Spans], mine: &par::Keys) -> Vec<KeyIndex> {
         }
     }
     keys
+}
+
+/// Two ascending sequences as one.
+fn merged(
+    many: impl Iterator<Item = usize>,
+    few: impl Iterator<Item = usize>,
+) -> impl Iterator<Item = usize> {
+    let (mut many, mut few) = (many.peekable(), few.peekable());
+    std::iter::from_fn(move || {
+        few.next_if(|one| many.peek().is_none_or(|other| one < other)).or_else(|| many.next())
+    })
+}
+
+/// The keys that assignments and subscriptions name, ascending, by the number of their extra.
+fn named(history: &History) -> FxHashMap<u32, Vec<KeyId>> {
+    let mut all = FxHashMap::default();
+    for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
+        let Some(extra) = history.extra_id(row) else { continue };
+        all.entry(extra).or_insert_with(|| {
+            let keys = history.keys_of(row).unwrap_or_default().iter();
+            let mut ids: Vec<KeyId> = keys.filter_map(|key| history.key_id(key)).collect();
+            ids.sort_unstable();
+            ids
+        });
+    }
+    all
 }
 
 /// How many of these records ok operations had read before, one after the other from the beginning of what is known of the log.
@@ -135,7 +118,7 @@ fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
 /// not: their outcome is unknown. Recorders that write no answers at all leave none of them open.
 fn is_partly_answered(history: &History, i: usize) -> bool {
     let is_done = |mop| matches!(mop, MopRef::Send { done: true, .. });
-    let several = *history.f(i) == F::Send && history.mops(i).len() > 1;
+    let several = history.mops(i).len() > 1 && *history.f(i) == F::Send;
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)
 }
 
@@ -157,8 +140,7 @@ fn prove(history: &History, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<us
         let key = &keys[key.index()];
         key.first_read(key.slot_of(value).filter(|slot| !key.was_sent_again(*slot))?)
     };
-    let unknown = (0..history.len()).filter(|i| history.kind(*i) == Kind::Info);
-    let unknown = unknown.filter(|i| writes_count(history.f(*i)) && is_client(history, *i));
+    let unknown = history.client_rows(writes_count, |kind| kind == Kind::Info);
     peers.least(
         unknown.filter_map(|i| Some((i, history.mops(i).filter_map(first_read).min()?))).collect(),
     )

@@ -1,7 +1,7 @@
 //! The tables of one key.
 
 use super::NONE;
-use super::tables::{NumberMap, Span};
+use super::tables::NumberMap;
 use perjury_history::{Kind, ValueId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,8 @@ pub(crate) struct KeyIndex {
     by_value: NumberMap,
     values: Vec<i64>,
     writers: Vec<u32>,
+    /// The invocations of the writers: here, so that rules which go through a key need not jump through all rows.
+    invocations: Vec<u32>,
     first_reads: Vec<u32>,
     indices: Vec<u32>,
     flags: Vec<u8>,
@@ -95,6 +97,11 @@ impl KeyIndex {
             return None;
         }
         some(self.writers[slot.at()]).map(|row| row as usize)
+    }
+
+    /// The row of the invocation that sent the value, completed or not.
+    pub(crate) fn sent_at(&self, slot: Slot) -> Option<usize> {
+        some(self.invocations[slot.at()]).map(|row| row as usize)
     }
 
     /// The row of the first ok operation that polled the value.
@@ -210,15 +217,6 @@ impl KeyIndex {
 
 /// Building.
 impl KeyIndex {
-    /// An empty table that suits these spans of offsets and values.
-    pub(super) fn new(offsets: Span, values: Span) -> Self {
-        KeyIndex {
-            by_offset: NumberMap::for_span(offsets),
-            by_value: NumberMap::for_span(values),
-            ..KeyIndex::default()
-        }
-    }
-
     fn intern(&mut self, value: ValueId) -> u32 {
         let known = self.by_value.get(value.0);
         if known != NONE {
@@ -228,6 +226,7 @@ impl KeyIndex {
         self.by_value.set(value.0, slot);
         self.values.push(value.0);
         self.writers.push(NONE);
+        self.invocations.push(NONE);
         self.first_reads.push(NONE);
         self.indices.push(NONE);
         self.flags.push(0);
@@ -239,6 +238,7 @@ impl KeyIndex {
         let slot = self.intern(value);
         if self.writers[slot as usize] == NONE {
             self.writers[slot as usize] = row;
+            self.invocations[slot as usize] = row;
             self.flags[slot as usize] |= SENT_OPEN;
         } else {
             self.flags[slot as usize] |= SENT_AGAIN;
@@ -246,7 +246,13 @@ impl KeyIndex {
     }
 
     /// Takes in a send of a completion.
-    pub(super) fn send(&mut self, row: u32, kind: Kind, value: ValueId, offset: Option<i64>) {
+    pub(super) fn send(
+        &mut self,
+        (invoked, row): (Option<u32>, u32),
+        kind: Kind,
+        value: ValueId,
+        offset: Option<i64>,
+    ) {
         let slot = self.intern(value);
         let flags = &mut self.flags[slot as usize];
         if self.writers[slot as usize] != NONE && *flags & SENT_OPEN == 0 {
@@ -259,6 +265,7 @@ impl KeyIndex {
             Kind::Info | Kind::Invoke => SENT_INFO,
         };
         self.writers[slot as usize] = row;
+        self.invocations[slot as usize] = invoked.unwrap_or(NONE);
         match (kind, offset) {
             (Kind::Ok, Some(offset)) => self.put(offset, slot),
             (Kind::Info, Some(offset)) => self.pending.push((row, offset, slot)),

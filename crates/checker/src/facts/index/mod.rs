@@ -47,6 +47,7 @@ pub(crate) use misnamed::{Misnamed, take_out};
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// Stands for "no slot", "no row", "no index" in the arrays.
@@ -60,6 +61,7 @@ pub(crate) struct Index<'h> {
     keys: Vec<KeyIndex>,
     /// For each key whether its records are here and not in another shard.
     pub(super) own: Vec<bool>,
+    named: FxHashMap<u32, Vec<KeyId>>,
     /// The info completions that must have committed, each with the first read of one of its sends.
     proved: BTreeMap<usize, usize>,
     /// Whether consumers may be shown records of transactions that are aborted, so that a read proves no commit.
@@ -93,6 +95,11 @@ impl<'h> Index<'h> {
         self.own[key.index()]
     }
 
+    /// The keys that the assignment or subscription names which completed at row `i`, ascending.
+    pub(crate) fn named(&self, i: usize) -> &[KeyId] {
+        self.history.extra_id(i).and_then(|id| self.named.get(&id)).map_or(&[], Vec::as_slice)
+    }
+
     /// How many keys there are. Their ids are dense from 0.
     pub(crate) fn keys_len(&self) -> usize {
         self.keys.len()
@@ -110,7 +117,7 @@ impl<'h> Index<'h> {
 
     /// Whether row `i` belongs to a client and is a send, poll or txn, in whatever state.
     pub(crate) fn is_data(&self, i: usize) -> bool {
-        is_data(self.history, i)
+        has_data(self.history.f(i)) && is_client(self.history, i)
     }
 
     /// Whether row `i` is the completion of a client's send, poll or txn.
@@ -120,7 +127,7 @@ impl<'h> Index<'h> {
 
     /// The rows of completions of clients' sends, polls and txns, in order.
     pub(crate) fn data_completions(&self) -> impl Iterator<Item = usize> + '_ {
-        (0..self.history.len()).filter(|i| self.is_data_completion(*i))
+        self.history.client_rows(has_data, Kind::is_completion)
     }
 
     /// Whether the operation that completed at row `i` definitely took effect: it is ok, or it is info and an ok
@@ -199,8 +206,9 @@ pub(crate) fn is_client(history: &History, i: usize) -> bool {
     history.process(i).is_none_or(Process::is_client)
 }
 
-fn is_data(history: &History, i: usize) -> bool {
-    matches!(history.f(i), F::Send | F::Poll | F::Txn) && is_client(history, i)
+/// Whether rows of this function send or poll.
+pub(crate) fn has_data(f: &F) -> bool {
+    matches!(f, F::Send | F::Poll | F::Txn)
 }
 
 /// Whether polls in rows of this function count.

@@ -1,91 +1,60 @@
-//! Maps from offsets and values to slots: an array where the numbers are dense, a hash map where they are not.
+//! Maps from offsets and values to slots: an array where the numbers are dense, a tree where they are not. Numbers come
+//! about in order, so that both touch few pages at a time, which may stand on disk.
 
 use super::NONE;
-use rustc_hash::FxHashMap;
-
-/// The smallest and largest of the numbers shown to it, and how many there were.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Span {
-    min: i64,
-    max: i64,
-    count: u64,
-}
-
-impl Default for Span {
-    fn default() -> Self {
-        Span { min: i64::MAX, max: i64::MIN, count: 0 }
-    }
-}
-
-impl Span {
-    /// Takes one number into account.
-    pub(super) fn show(&mut self, n: i64) {
-        self.min = self.min.min(n);
-        self.max = self.max.max(n);
-        self.count += 1;
-    }
-
-    /// Counts numbers that lie inside of what was shown.
-    pub(super) fn count(&mut self, n: u64) {
-        self.count += n;
-    }
-}
+use std::collections::BTreeMap;
 
 /// From numbers to slots.
 #[derive(Debug, Default)]
 pub(super) struct NumberMap {
     base: i64,
     direct: Vec<u32>,
-    sparse: FxHashMap<i64, u32>,
+    /// Those that the array did not reach when they came.
+    sparse: BTreeMap<i64, u32>,
+    count: usize,
 }
 
-/// An array is chosen if at least one in this many of its entries will be used.
-const ENTRIES_PER_NUMBER_MAX: u64 = 8;
-/// An array of up to this many entries is always chosen.
-const ENTRIES_FREE: u64 = 1024;
+/// The array grows as long as one in this many of its entries is used.
+const ENTRIES_PER_NUMBER_MAX: usize = 16;
+/// It begins so far below the first number: neighbours overtake each other.
+const ENTRIES_BELOW: u8 = 64;
 
 impl NumberMap {
-    /// A map that suits numbers within `span`; others may be put in as well.
-    pub(super) fn for_span(span: Span) -> Self {
-        let width = (i128::from(span.max) - i128::from(span.min) + 1).max(0);
-        let limit = span.count.saturating_mul(ENTRIES_PER_NUMBER_MAX).saturating_add(ENTRIES_FREE);
-        match usize::try_from(width) {
-            Ok(n) if n > 0 && width <= i128::from(limit) => {
-                NumberMap { base: span.min, direct: vec![NONE; n], sparse: FxHashMap::default() }
-            }
-            _ => NumberMap::default(),
-        }
-    }
-
-    fn place(&self, n: i64) -> Option<usize> {
-        usize::try_from(n.checked_sub(self.base)?).ok().filter(|at| *at < self.direct.len())
+    #[inline]
+    fn place(&self, n: i64) -> usize {
+        n.checked_sub(self.base).and_then(|at| usize::try_from(at).ok()).unwrap_or(usize::MAX)
     }
 
     /// The slot of this number, or [`NONE`].
+    #[inline]
     pub(super) fn get(&self, n: i64) -> u32 {
-        match self.place(n) {
-            Some(at) => self.direct[at],
-            None if self.sparse.is_empty() => NONE,
-            None => self.sparse.get(&n).copied().unwrap_or(NONE),
+        match self.direct.get(self.place(n)).copied().unwrap_or(NONE) {
+            NONE if !self.sparse.is_empty() => self.sparse.get(&n).copied().unwrap_or(NONE),
+            slot => slot,
         }
     }
 
     /// Sets the slot of this number.
     pub(super) fn set(&mut self, n: i64, slot: u32) {
-        match self.place(n) {
-            Some(at) => self.direct[at] = slot,
-            None => {
-                self.sparse.insert(n, slot);
-            }
+        if self.count == 0 {
+            self.base = n.saturating_sub(ENTRIES_BELOW.into());
+        }
+        self.count += 1;
+        let (at, room) = (self.place(n), usize::from(ENTRIES_BELOW));
+        if at >= self.direct.len() && at < (self.count + room) * ENTRIES_PER_NUMBER_MAX {
+            self.direct.resize(at + room, NONE);
+        }
+        match self.direct.get_mut(at) {
+            Some(entry) if !self.sparse.contains_key(&n) => *entry = slot,
+            _ => drop(self.sparse.insert(n, slot)),
         }
     }
 
     /// Takes the slot of this number away.
     pub(super) fn remove(&mut self, n: i64) {
-        match self.place(n) {
-            Some(at) => self.direct[at] = NONE,
-            None => drop(self.sparse.remove(&n)),
-        }
+        let at = self.place(n);
+        self.direct.get_mut(at).into_iter().for_each(|entry| *entry = NONE);
+        self.sparse.remove(&n);
     }
 
     /// All numbers that have a slot, ascending.

@@ -94,8 +94,13 @@ impl Commits {
 
     /// Whether any commit that was invoked before this row has this offset.
     pub(crate) fn has(&self, offset: i64, row: usize) -> bool {
-        let all = self.known.iter().chain(&self.unknown);
-        all.into_iter().any(|commit| commit.invoked < row && commit.offset == offset)
+        // What is told was committed shortly before, as a rule.
+        let begun = &self.known[..self.known.partition_point(|commit| commit.invoked < row)];
+        begun
+            .iter()
+            .rev()
+            .chain(&self.unknown)
+            .any(|commit| commit.invoked < row && commit.offset == offset)
     }
 
     /// The same for commits that may have taken effect after the row `from`.

@@ -87,7 +87,7 @@ impl Members {
     /// Nobody is a member yet. A static member may be named in some rows alone, such as those of its commits (KIP-345).
     pub(super) fn of(history: &History) -> Self {
         let mut names = BTreeMap::new();
-        for row in history.rows_with_extra() {
+        for row in history.rows_that_may_have(&["member"]) {
             let said = history.extra(row).and_then(|extra| extra.ext.get("member"));
             if let (Some(name), Some(process)) = (said, client(history, row)) {
                 names.entry(process).or_insert_with(|| word(name));

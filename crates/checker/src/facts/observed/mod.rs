@@ -7,17 +7,20 @@ mod members;
 pub(crate) use commits::{Commits, Range};
 pub(crate) use members::{Assignment, Overlap, Start};
 
-use crate::facts::index::is_client;
 use members::Members;
 use perjury_history::{F, History, Kind, Payload, Process, Scalar};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// What functions of administrators begin with that remove groups or their offsets, or set these.
+const REMOVALS: [&str; 5] =
+    ["delete-consumer-group", "delete-group", "delete-offsets", "alter-", "reset-offsets"];
+const REBALANCE_LOGS: [&str; 2] = ["rebalance_log", "rebalance-log"];
+
 /// The entries of the operation's rebalance log, if it has one.
 pub(crate) fn rebalance_log(history: &History, row: usize) -> Option<&Vec<Value>> {
     let extra = history.extra(row)?;
-    let names = ["rebalance_log", "rebalance-log"];
-    names.iter().find_map(|name| extra.ext.get(*name))?.as_array()
+    REBALANCE_LOGS.iter().find_map(|name| extra.ext.get(*name))?.as_array()
 }
 
 /// What a group did with topic-partitions of a member.
@@ -47,7 +50,8 @@ pub(crate) fn is_rebalance(f: &F) -> bool {
 
 /// Whether an operation of this function moves its consumer on purpose: `seek`, or one of Java's `seekToBeginning` and `seekToEnd`.
 pub(crate) fn is_seek(f: &F) -> bool {
-    f.as_str().trim_start_matches(':').to_ascii_lowercase().starts_with("seek")
+    let F::Other(f) = f else { return false };
+    f.trim_start_matches(':').get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("seek"))
 }
 
 /// Whether the operation moves its consumer of this topic-partition on purpose, and the offset to which it does if it names one.
@@ -91,7 +95,9 @@ pub(crate) const SEEKS: [&str; 3] =
 
 /// Whether an assign also moves the consumer to the beginning.
 pub(crate) fn seeks(history: &History, row: usize) -> bool {
-    SEEKS.iter().any(|name| beside(history, row, name).is_some_and(|said| said == true))
+    let has_fields = |row: usize| history.extra(row).is_some_and(|extra| !extra.ext.is_empty());
+    (has_fields(row) || history.pair(row).is_some_and(has_fields))
+        && SEEKS.iter().any(|name| beside(history, row, name).is_some_and(|said| said == true))
 }
 
 /// One answer about the end of a topic-partition.
@@ -206,6 +212,10 @@ pub(crate) struct Observed {
     pub(crate) peeks: Vec<usize>,
     /// Operations by which clients moved their consumers on purpose.
     pub(crate) seeks: Vec<usize>,
+    /// The rows in which anybody removes or moves the offsets of a group by hand.
+    pub(crate) removals: Vec<usize>,
+    /// The rows in which anybody deletes topics.
+    pub(crate) topic_deletions: Vec<usize>,
 }
 
 /// A further field of the row, else of its invocation.
@@ -253,9 +263,22 @@ pub(crate) fn keys(history: &History, row: usize) -> Vec<String> {
 impl Observed {
     /// Reads the rows of clients. `taken` gives the row by which an operation of unknown outcome had certainly taken effect.
     pub(crate) fn read(history: &History, taken: impl Fn(usize) -> Option<usize>) -> Self {
-        let mut all = Observed::default();
+        let rows = |names: &[&str]| {
+            let is_meant = |f: &F| {
+                names.iter().any(|name| f.as_str().trim_start_matches(':').starts_with(name))
+            };
+            history.rows_of(is_meant).collect()
+        };
+        let mut all = Observed {
+            removals: rows(&REMOVALS),
+            topic_deletions: rows(&["delete-topic"]),
+            ..Observed::default()
+        };
         let mut members = Members::of(history);
-        for row in (0..history.len()).filter(|i| is_client(history, *i)) {
+        let fields = ["group", "offsets", "derived"].into_iter().chain(REBALANCE_LOGS);
+        let has_groups =
+            history.has(is_rebalance) || fields.into_iter().any(|name| history.has_field(name));
+        for row in history.client_rows(|f| has_groups || matches!(f, F::Other(_)), |_| true) {
             all.row(history, &mut members, row);
         }
         all.assignments = members.assignments;

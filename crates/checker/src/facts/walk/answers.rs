@@ -7,6 +7,7 @@ use perjury_history::{History, KeyId, Kind, RecordsRef};
 
 /// The first and the last record of an answer whose records are neighbours in the version order, as far as that can be
 /// told without looking at each of them.
+#[inline]
 pub(super) fn run(table: &KeyIndex, group: RecordsRef<'_>) -> Option<(At, At)> {
     let first = group.consecutive_from().filter(|_| table.is_plain() && !group.is_empty())?;
     let last = first + i64::try_from(group.len() - 1).ok()?;

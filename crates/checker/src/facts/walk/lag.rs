@@ -50,8 +50,10 @@ pub(super) struct Reach {
 impl Reach {
     /// A completion at `time` showed `offset`.
     pub(super) fn show(&mut self, offset: i64, time: i64) {
-        if self.steps.last().is_none_or(|(o, _)| *o < offset) {
-            self.steps.push((offset, time));
+        match self.steps.last_mut() {
+            Some((reached, _)) if *reached >= offset => {}
+            Some((reached, at)) if *at == time => *reached = offset,
+            _ => self.steps.push((offset, time)),
         }
     }
 

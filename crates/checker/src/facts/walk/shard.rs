@@ -3,7 +3,7 @@
 use super::answers::{delta, goes_back, moved, passed_over, place, run};
 use super::lag::{Followed, Longest, Polls, Reach};
 use super::{Gap, Jump, Keep, Walk};
-use crate::facts::index::{Index, KeyIndex, NONE, Slot, is_client, reads_count, writes_count};
+use crate::facts::index::{Index, KeyIndex, NONE, Slot, reads_count, writes_count};
 use crate::facts::observed::{beside, is_rebalance, is_seek, moves, rebalance_log, seeks, sought};
 use crate::par;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process, RecordsRef};
@@ -89,6 +89,8 @@ struct Shard<'a, 'h> {
     mine: &'a par::Keys,
     keys: Vec<KeyState>,
     clients: FxHashMap<u32, Client>,
+    /// The tables of clients that have ended, for those that begin: a long run has millions, and few at a time.
+    spare: Vec<Client>,
     lag: Longest,
     /// Keys of this shard that the operation under way polled, and those that it sent to.
     polled: Vec<u32>,
@@ -118,14 +120,23 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
         mine,
         keys: keys.collect(),
         clients: FxHashMap::default(),
+        spare: Vec::new(),
         lag: Longest::default(),
         polled: Vec::new(),
         sent: Vec::new(),
         shown: Vec::new(),
     };
-    for (row, i) in (0u32..).zip(0..index.history.len()) {
-        state.row(row, i);
+    let mut ends: Vec<_> =
+        index.history.lifetimes().map(|(process, rows)| (*rows.end(), process)).collect();
+    ends.sort_unstable_by_key(|(row, _)| *row);
+    let mut ends = ends.into_iter().peekable();
+    for i in index.history.client_rows(|_| true, Kind::is_completion) {
+        while let Some((_, process)) = ends.next_if(|(last, _)| *last < i) {
+            state.retire(process);
+        }
+        state.row(small(i), i);
     }
+    ends.for_each(|(_, process)| state.retire(process));
     state.finish()
 }
 
@@ -136,9 +147,6 @@ impl Shard<'_, '_> {
 
     fn row(&mut self, row: u32, i: usize) {
         let kind = self.history.kind(i);
-        if kind == Kind::Invoke || !is_client(self.history, i) {
-            return;
-        }
         match self.history.f(i) {
             F::Send | F::Poll | F::Txn => {
                 self.operation(row, i);
@@ -158,16 +166,25 @@ impl Shard<'_, '_> {
     }
 
     /// Looks at what the operation did, key by key.
+    #[inline(never)]
     fn operation(&mut self, row: u32, i: usize) {
         self.polled.clear();
         self.sent.clear();
         let f = self.history.f(i);
         let (reads, writes) = (reads_count(f), writes_count(f));
         let (index, history) = (self.index, self.history);
-        for mop in history.mops(i) {
+        // A send without a known offset hides the offsets of the sends before it, as in the source of the lag's definition.
+        let is_unknown =
+            |(_, mop): &(usize, MopRef<'_>)| matches!(mop, MopRef::Send { offset: None, .. });
+        let unknown = (history.mops(i).len() > 1)
+            .then(|| history.mops(i).enumerate().filter(is_unknown).last());
+        let hidden = unknown.flatten().map_or(0, |(n, _)| n);
+        let time = history.time(i).filter(|_| history.kind(i) != Kind::Fail);
+        for (n, mop) in history.mops(i).enumerate() {
             match mop {
                 MopRef::Send { key, value, offset, .. } if writes => {
                     let Some(local) = self.local(key) else { continue };
+                    self.show(local, offset.filter(|_| n >= hidden), time);
                     let table = index.key(key);
                     let Some(slot) = table.slot_of(value) else { continue };
                     self.send(row, local, table, (slot, offset));
@@ -182,13 +199,11 @@ impl Shard<'_, '_> {
                             self.polled.push(small(local));
                         }
                         state.group(history, table, group, i);
+                        self.show(local, group.highest(), time);
                     }
                 }
                 MopRef::Send { .. } | MopRef::Poll(_) => {}
             }
-        }
-        if history.kind(i) != Kind::Fail {
-            self.show(i, reads, writes);
         }
     }
 
@@ -213,60 +228,30 @@ impl Shard<'_, '_> {
         }
     }
 
-    /// Collects the highest offset that the operation shows of each key. A send without a known offset hides the
-    /// offsets of the sends before it in the same operation, as in the definition's source.
-    fn show(&mut self, i: usize, reads: bool, writes: bool) {
-        let Some(time) = self.history.time(i) else { return };
-        self.shown.clear();
-        let (history, mine) = (self.history, self.mine);
-        let mut hidden = 0;
-        if writes && history.mops(i).len() > 1 {
-            let unknown = |m| matches!(m, MopRef::Send { offset: None, .. });
-            hidden = (0..)
-                .zip(history.mops(i))
-                .filter(|(_, m)| unknown(*m))
-                .map(|(n, _)| n)
-                .last()
-                .unwrap_or(0);
+    /// The operation under way shows that the log of a key reaches this offset.
+    #[inline]
+    fn show(&mut self, local: usize, offset: Option<i64>, time: Option<i64>) {
+        let (Some(offset), Some(time)) = (offset, time) else { return };
+        let state = &mut self.keys[local];
+        if state.shown == i64::MIN {
+            self.shown.push(small(local));
         }
-        let (keys, shown) = (&mut self.keys, &mut self.shown);
-        let mut see = |key: KeyId, offset: i64| {
-            let Some(local) = mine.place(key) else { return };
-            let state = &mut keys[local];
-            if state.shown == i64::MIN {
-                shown.push(small(local));
-            }
-            state.shown = state.shown.max(offset);
-        };
-        for (n, mop) in history.mops(i).enumerate() {
-            match mop {
-                MopRef::Send { key, offset: Some(offset), .. } if writes && n >= hidden => {
-                    see(key, offset);
-                }
-                MopRef::Poll(Some(poll)) if reads => {
-                    for group in poll.groups() {
-                        if let Some(offset) = group.highest() {
-                            see(group.key, offset);
-                        }
-                    }
-                }
-                _ => {}
-            }
-        }
-        for local in &*shown {
-            let state = &mut keys[*local as usize];
-            state.reach.show(state.shown, time);
-        }
+        state.shown = state.shown.max(offset);
+        state.reach.show(offset, time);
     }
 
     /// Compares the operation with the earlier ones of its process, and moves the process on.
+    #[inline(never)]
     fn process(&mut self, row: u32, i: usize, kind: Kind) {
         if let Some(Process::Client(process)) = self.history.process(i) {
-            let client = self.clients.entry(process).or_default();
+            let client =
+                self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
+            let is_rebalanced = rebalance_log(self.history, i).is_some();
             for local in &self.polled {
                 let state = &mut self.keys[*local as usize];
                 let table = self.index.key(state.id);
-                let moved = moved(self.history, i, state.id);
+                let moved =
+                    if is_rebalanced { moved(self.history, i, state.id) } else { Moved::Not };
                 let past = client.keys.entry(*local).or_default();
                 let stand = past.polled;
                 if let Some(stand) = stand {
@@ -275,8 +260,9 @@ impl Shard<'_, '_> {
                 }
                 if moved != Moved::Not || stand.is_none_or(|stand| stand.moved) {
                     // Meanwhile the log may have been cut beyond it.
-                    let sought =
-                        client.sought.remove(local) && !(client.waited && state.keep.may_be_moved);
+                    let sought = !client.sought.is_empty()
+                        && client.sought.remove(local)
+                        && !(client.waited && state.keep.may_be_moved);
                     // Otherwise it may have begun anywhere: where its group had committed, at the end that the log had by
                     // then, or where it was told to.
                     let began_there = !client.came
@@ -308,7 +294,7 @@ impl Shard<'_, '_> {
                     client.polls.add(time);
                 }
             }
-            if rebalance_log(self.history, i).is_some() {
+            if is_rebalanced {
                 let (history, keys) = (self.history, &self.keys);
                 client.came = true;
                 for (local, stand) in client.polled() {
@@ -336,7 +322,8 @@ impl Shard<'_, '_> {
     /// Something else than its polls moved the process of row `i` in these keys.
     fn moved(&mut self, i: usize, is_moved: impl Fn(&str) -> bool) {
         let Some(Process::Client(process)) = self.history.process(i) else { return };
-        let client = self.clients.entry(process).or_default();
+        let client =
+            self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
         client.came = true;
         let name = |local: u32| self.history.key(self.keys[local as usize].id).to_string();
         for (local, stand) in client.polled() {
@@ -346,16 +333,16 @@ impl Shard<'_, '_> {
     }
 
     /// A completed assign or subscribe: the process keeps its place only in the keys that it names.
+    #[inline(never)]
     fn assigned(&mut self, i: usize) {
         let Some(Process::Client(process)) = self.history.process(i) else { return };
-        let named = self.history.keys_of(i).unwrap_or_default();
-        let ids = named.iter().filter_map(|k| self.history.key_id(k));
-        let mut locals: Vec<u32> = ids.filter_map(|id| self.local(id)).map(small).collect();
-        locals.sort_unstable();
+        let locals: Vec<u32> =
+            self.index.named(i).iter().filter_map(|id| self.local(*id)).map(small).collect();
         let stays = |local: &u32| locals.binary_search(local).is_ok();
         let (is_sought, is_ok) = (seeks(self.history, i), self.history.kind(i) == Kind::Ok);
         let is_assign = *self.history.f(i) == F::Assign;
-        let client = self.clients.entry(process).or_default();
+        let client =
+            self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
         client.came = true;
         client.sought.retain(stays);
         if is_sought {
@@ -387,16 +374,20 @@ impl Shard<'_, '_> {
         }
     }
 
-    fn finish(mut self) -> Vec<Walk> {
-        let (keys, lag) = (&self.keys, &mut self.lag);
-        self.clients.iter().for_each(|(process, client)| {
-            let followed =
-                client.keys.iter().filter_map(|(local, past)| Some((*local, past.followed?)));
-            followed.for_each(|(local, old)| {
-                let state = &keys[local as usize];
-                lag.end(old, client.polls, &state.reach, (*process, state.id));
-            });
-        });
+    /// The process does nothing more.
+    fn retire(&mut self, process: Process) {
+        let Process::Client(process) = process else { return };
+        let Some(Client { mut keys, polls, .. }) = self.clients.remove(&process) else { return };
+        keys.drain().filter_map(|(local, past)| Some((local, past.followed?))).for_each(
+            |(local, old)| {
+                let state = &self.keys[local as usize];
+                self.lag.end(old, polls, &state.reach, (process, state.id));
+            },
+        );
+        self.spare.push(Client { keys, ..Client::default() });
+    }
+
+    fn finish(self) -> Vec<Walk> {
         let mut lag = self.lag.0;
         let walks = self.keys.into_iter().map(|mut state| {
             state.walk.lag = lag.take();
@@ -447,6 +438,7 @@ impl KeyState {
     }
 
     /// One polled record of the operation at row `i`; `in_group` if the record before it came with the same answer.
+    #[inline(always)]
     fn read(&mut self, history: &History, table: &KeyIndex, at: At, i: usize, in_group: bool) {
         if self.polls.first.0.0 == NONE {
             self.polls.first = at;
@@ -507,6 +499,11 @@ impl KeyState {
     ) {
         let (from, to) = (stand.last, self.polls.first);
         if to.0.0 == NONE {
+            return;
+        }
+        if table.is_plain()
+            && from.1.zip(to.1).is_some_and(|(from, to)| from.checked_add(1) == Some(to))
+        {
             return;
         }
         let delta = delta(table, from.0, to.0);

@@ -1,0 +1,148 @@
+//! Finding rows without looking at each.
+//!
+//! What a row is cannot be foreseen, and a processor that guesses wrongly loses more time than most analyses spend on a row. So rows
+//! are chosen 64 at a time, by arithmetic.
+
+use super::{History, PROCESS_CLUSTER, PROCESS_NEMESIS};
+use crate::event::{F, Kind, Process};
+use std::ops::RangeInclusive;
+
+/// For 64 rows, one bit a row.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Block {
+    /// By [`Kind`].
+    kinds: [u64; 4],
+    /// For each of the first functions of [`F`], and for all the others together.
+    fs: [u64; 6],
+    /// Those of nemesis and cluster.
+    notes: u64,
+    pub(super) extras: u64,
+    /// How many rows before these have an extra.
+    pub(super) extras_before: u32,
+}
+
+const KINDS: [Kind; 4] = [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info];
+pub(super) const OTHERS: usize = 5;
+
+/// Where a function stands in a [`Block`].
+#[inline]
+pub(super) fn class(f: &F) -> usize {
+    match f {
+        F::Send => 0,
+        F::Poll => 1,
+        F::Txn => 2,
+        F::Assign => 3,
+        F::Subscribe => 4,
+        _ => OTHERS,
+    }
+}
+
+impl Block {
+    pub(super) fn after(extras_before: u32) -> Self {
+        Block { extras_before, ..Block::default() }
+    }
+
+    #[inline]
+    pub(super) fn mark(&mut self, row: usize, process: u32, kind: Kind, class: usize) {
+        self.kinds[kind as usize] |= 1 << (row % 64);
+        self.fs[class] |= 1 << (row % 64);
+        self.notes |= u64::from(matches!(process, PROCESS_CLUSTER | PROCESS_NEMESIS)) << (row % 64);
+    }
+}
+
+/// The bits that are set, ascending.
+#[inline]
+fn ones(mut bits: u64) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let at = (bits != 0).then_some(bits.trailing_zeros() as usize);
+        bits &= bits.wrapping_sub(1);
+        at
+    })
+}
+
+#[inline]
+fn union<const N: usize>(all: [u64; N], meant: [bool; N]) -> u64 {
+    all.into_iter().zip(meant).fold(0, |rows, (of_one, is)| rows | (of_one * u64::from(is)))
+}
+
+impl History {
+    /// The rows that `choose` names of each block, which begins with the row that it is given.
+    #[inline]
+    fn chosen(&self, choose: impl Fn(usize, &Block) -> u64) -> impl Iterator<Item = usize> {
+        let blocks = (0..).step_by(64).zip(&self.blocks);
+        blocks.flat_map(move |(first, block)| ones(choose(first, block)).map(move |at| first + at))
+    }
+
+    /// Chooses the rows of such functions.
+    fn of_functions(&self, is_meant: impl Fn(&F) -> bool) -> impl Fn(usize, &Block) -> u64 {
+        let meant: Vec<bool> = self.f_table.iter().map(is_meant).collect();
+        let mut classes = [false; OTHERS + 1];
+        self.f_table.iter().zip(&meant).for_each(|(f, is)| classes[class(f)] |= is);
+        move |first, block| {
+            let rows = union(block.fs, classes);
+            let others =
+                ones(rows & block.fs[OTHERS]).filter(|at| !meant[usize::from(self.fs[first + at])]);
+            others.fold(rows, |rows, at| rows & !(1 << at))
+        }
+    }
+
+    /// The rows of such functions, in order.
+    pub fn rows_of(&self, is_meant: impl Fn(&F) -> bool) -> impl Iterator<Item = usize> {
+        self.chosen(self.of_functions(is_meant))
+    }
+
+    /// The rows of clients with such functions and of such kinds, in order. Rows that name no process are those of clients.
+    pub fn client_rows(
+        &self,
+        fs: impl Fn(&F) -> bool,
+        kinds: impl Fn(Kind) -> bool,
+    ) -> impl Iterator<Item = usize> {
+        let (of_functions, kinds) = (self.of_functions(fs), KINDS.map(kinds));
+        self.chosen(move |first, block| {
+            of_functions(first, block) & union(block.kinds, kinds) & !block.notes
+        })
+    }
+
+    /// The rows that have more than micro-operations, in order.
+    pub fn rows_with_extra(&self) -> impl Iterator<Item = usize> {
+        self.chosen(|_, block| block.extras)
+    }
+
+    /// The same, but none where no row has a field of one of these names.
+    pub fn rows_that_may_have(&self, fields: &[&str]) -> impl Iterator<Item = usize> {
+        let has_any = fields.iter().any(|name| self.has_field(name));
+        has_any.then(|| self.rows_with_extra()).into_iter().flatten()
+    }
+
+    /// The rows of nemesis and cluster, and those of clients that neither send, poll, assign nor subscribe, in order.
+    pub fn other_rows(&self) -> impl Iterator<Item = usize> {
+        self.chosen(|_, block| block.notes | block.fs[OTHERS])
+    }
+
+    /// Whether any row has a field of this name beside its value.
+    pub fn has_field(&self, name: &str) -> bool {
+        self.fields.contains(name)
+    }
+
+    /// Every client with the rows from its first to its last, in no order.
+    pub fn lifetimes(&self) -> impl Iterator<Item = (Process, RangeInclusive<usize>)> {
+        self.clients.iter().map(|(process, rows)| {
+            (Process::Client(*process), rows.first as usize..=rows.last as usize)
+        })
+    }
+
+    /// The greatest time of any row.
+    pub fn latest(&self) -> Option<i64> {
+        self.latest
+    }
+
+    /// How many rows there are up to this time, in a history that [is timed](Self::is_timed).
+    pub fn rows_until(&self, time: i64) -> Option<usize> {
+        self.is_timed().then(|| self.times.partition_point(|at| *at <= time))
+    }
+
+    /// Whether every row has a time, and none is before that of an earlier row.
+    pub fn is_timed(&self) -> bool {
+        !self.is_untimed
+    }
+}
