@@ -359,7 +359,7 @@ impl CampaignStore {
         let queued: usize = unfinished.iter().map(|c| c.counts().queued).sum();
         if queued + runs > QUEUED_RUNS_MAX {
             let message =
-                format!("{queued} runs wait already, and {runs} more are beyond {QUEUED_RUNS_MAX}");
+                format!("{queued} runs are queued, and {runs} more would exceed {QUEUED_RUNS_MAX}");
             return Err(CampaignStoreError::Full(message));
         }
         Ok(())

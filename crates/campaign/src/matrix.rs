@@ -303,10 +303,10 @@ impl CampaignPlan {
             ));
         }
         if self.repeats == 0 {
-            errors.push(PlanError::new("repeats", "0 repeats make no run", "give 1 or more"));
+            errors.push(PlanError::new("repeats", "repeats must be at least 1", "give 1 or more"));
         }
         if self.replay.is_none() && self.seeds.all().is_empty() {
-            errors.push(PlanError::new("seeds", "no seed makes no run", "give one or more"));
+            errors.push(PlanError::new("seeds", "the plan has no seeds", "give one or more"));
         }
         errors
     }

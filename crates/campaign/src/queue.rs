@@ -287,7 +287,7 @@ async fn writer_gone(dir: &RunDir, stop: &CancellationToken) -> bool {
             return true;
         }
         if look == looks {
-            tracing::warn!(run = %dir.id(), pid = status.pid, "a run of an earlier service does not end and is killed");
+            tracing::warn!(run = %dir.id(), pid = status.pid, "killing a run of an earlier server that does not stop");
             if let Ok(pid) = i32::try_from(status.pid) {
                 // It may have ended by itself in this moment.
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);

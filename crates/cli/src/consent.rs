@@ -26,10 +26,10 @@ pub(crate) fn agreed<'a>(
     let list: String = asked.iter().map(|access| format!("\n  {access}")).collect();
     if !std::io::stdin().is_terminal() {
         return Err(usage(format!(
-            "the plan makes this machine use:{list}\nNothing was started. Give --yes if that is what you want."
+            "the plan would use, on this machine:{list}\nNothing was started. Give --yes if that is what you want."
         )));
     }
-    eprint!("The plan makes this machine use:{list}\nGo on? [y/N] ");
+    eprint!("The plan would use, on this machine:{list}\nContinue? [y/N] ");
     let mut answer = String::new();
     std::io::stdin().lock().read_line(&mut answer)?;
     if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {

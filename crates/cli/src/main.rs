@@ -60,7 +60,7 @@ enum Command {
     Workloads(commands::workloads::Args),
     /// Serve the web pages and the API, and execute campaigns.
     Serve(commands::serve::Args),
-    /// Make many runs from one plan file.
+    /// Execute many runs from one plan file.
     Campaign(commands::campaign::Args),
     /// Repeat a run with exactly the same plan.
     Replay(commands::store::Replay),

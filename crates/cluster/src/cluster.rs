@@ -150,7 +150,7 @@ impl Cluster {
         let outcome = loop {
             match self.attempt(timeout).await {
                 Err(error) if self.worth_another_attempt(&error, attempts) => {
-                    tracing::warn!(%error, "ports are chosen anew");
+                    tracing::warn!(%error, "choosing new ports");
                     let seen = Observation::FormationRetried(error.as_ref().into());
                     self.driver.events().emit(error.node, seen);
                     to_each(&self.driver.nodes(), |node| {

@@ -119,7 +119,7 @@ impl fmt::Display for LikelyCause {
                 write!(f, "port {port} is held by {owner}")
             }
             Self::PortTaken { port, owner: None } => {
-                write!(f, "port {port} was taken, by whom cannot be seen")
+                write!(f, "port {port} was taken by an unknown process")
             }
             Self::ProgramMissing { path } => write!(f, "{path} does not exist"),
             Self::ProgramNotExecutable { path } => write!(f, "{path} is not executable"),
@@ -131,7 +131,7 @@ impl fmt::Display for LikelyCause {
                 write!(f, "{path} has {free_mib} MiB left, {least_mib} MiB are needed")
             }
             Self::Setup { text } => f.write_str(text),
-            Self::Ended { text } if text.is_empty() => f.write_str("it ended without a word"),
+            Self::Ended { text } if text.is_empty() => f.write_str("it exited without any output"),
             Self::Ended { text } => write!(f, "its last words: {text}"),
             Self::NotListening { address } => write!(f, "nothing listens at {address}"),
             Self::NotAnswering { text } => write!(f, "it does not answer: {text}"),
@@ -325,6 +325,6 @@ mod tests {
             assert_eq!(cause["cause"], expected, "{line}");
             assert_eq!(cause["text"], line);
         }
-        assert_eq!(explain(&[], &free).to_string(), "it ended without a word");
+        assert_eq!(explain(&[], &free).to_string(), "it exited without any output");
     }
 }

@@ -20,10 +20,10 @@ pub enum DriverError {
     #[error("there is no node {0}")]
     UnknownNode(NodeId),
     /// The node must run for this.
-    #[error("node {0} does not run")]
+    #[error("node {0} is not running")]
     NotRunning(NodeId),
     /// The node must not run for this.
-    #[error("node {node} runs already as {process}")]
+    #[error("node {node} is already running as {process}")]
     AlreadyRunning {
         /// The node.
         node: NodeId,

@@ -92,7 +92,7 @@ impl Entered {
     /// Strikes it out.
     pub(crate) fn forget(&self) {
         if let Err(error) = fs::remove_file(&self.place) {
-            tracing::debug!(%error, place = %self.place.display(), "an entry cannot be struck out");
+            tracing::debug!(%error, place = %self.place.display(), "cannot remove an entry of the undo journal");
         }
     }
 }

@@ -65,13 +65,12 @@ impl Placement {
                 if self.proxy {
                     "its nodes reach each other past the proxy: run as root with --network namespaces"
                 } else {
-                    "it lives on the host's network: give --network namespaces (as root) or --network proxy"
+                    "it runs on the host's network: give --network namespaces (as root) or --network proxy"
                 },
             ),
-            FaultDomain::Frames => when(
-                self.proxy,
-                "there is no proxy before it that knows Kafka's frames: give --network proxy",
-            ),
+            FaultDomain::Frames => {
+                when(self.proxy, "there is no Kafka proxy in front of it: give --network proxy")
+            }
             FaultDomain::Disk => when(
                 self.disk_mib.is_some(),
                 "its data is on the host's disk: run as root with --own-disk",

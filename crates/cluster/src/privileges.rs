@@ -58,7 +58,7 @@ fn tried_network() -> Result<Network, String> {
     tool::run("nft", &["--version"], "")
         .map_err(|error| format!("{error}; install Debian's package nftables"))?;
     let (trial, node) = (trial()?, NodeId(1));
-    let said = |error: io::Error| explained(format!("a network namespace was tried, and {error}"));
+    let said = |error: io::Error| explained(format!("cannot create a network namespace: {error}"));
     let namespaces = Namespaces::create(&[node], trial.journal()).map_err(said)?;
     let cut = BlockedPath { from: Member::Clients, to: Member::Node(node) };
     namespaces.cut(&BTreeSet::from([cut])).map_err(said)?;
@@ -69,7 +69,7 @@ fn tried_network() -> Result<Network, String> {
 
 fn tried_disk() -> Result<(), String> {
     if !geteuid().is_root() {
-        return Err("a disk of a node's own needs root".to_owned());
+        return Err("a separate disk for a node needs root".to_owned());
     }
     let missing =
         |error: io::Error, package: &str| format!("{error}; install Debian's package {package}");
@@ -77,8 +77,8 @@ fn tried_disk() -> Result<(), String> {
     tool::run("fsfreeze", &["--version"], "").map_err(|e| missing(e, "util-linux"))?;
     let trial = trial()?;
     let disk = Disk::create(NodeId(1), trial.path(), TRIAL_MIB, trial.journal());
-    let disk = disk.map_err(|error| explained(format!("a disk was tried, and {error}")))?;
-    disk.probe().map(drop).map_err(|error| format!("a disk was tried, and {error}"))
+    let disk = disk.map_err(|error| explained(format!("cannot create a disk: {error}")))?;
+    disk.probe().map(drop).map_err(|error| format!("cannot create a disk: {error}"))
 }
 
 /// What trials on this machine showed.

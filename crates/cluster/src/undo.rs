@@ -198,7 +198,7 @@ fn read(path: &Path) -> io::Result<Contents> {
             }
             Err(error) if line.trim_ascii().is_empty() => drop(error),
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "line of the undo journal passed over");
+                tracing::warn!(path = %path.display(), %error, "skipping a line of the undo journal");
             }
         }
     }

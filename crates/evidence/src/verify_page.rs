@@ -60,7 +60,7 @@ pub(crate) fn verify_page(
     about(v, &manifest);
     let outside = [parts.before.as_bytes(), parts.after.as_bytes()];
     if manifest["page_sha256"] != *sha256(&outside) {
-        v.breach(whole, "what stands round the data does not match the manifest's SHA-256");
+        v.breach(whole, "the page around the data does not match the manifest's SHA-256");
     }
     sections(v, &data, &manifest, prefix);
     v.signature(signed, inside(&manifest).as_bytes(), pin, &format!("{prefix}the signature"));
@@ -170,7 +170,7 @@ fn shown(v: &mut Verification, data: &Map<String, Value>, history: &History, pre
         if recorded.as_ref() != Some(item) {
             let name = format!("{prefix}{}", operation_name(item));
             if !v.breaches.iter().any(|b| b.member == name) {
-                v.breach(name, "the page's history does not hold it so");
+                v.breach(name, "it differs from the page's history");
             }
         }
     }

@@ -21,16 +21,14 @@ const NAME_BYTES_MAX: u64 = 4096;
 const LOGS_MAX: usize = 256;
 
 fn several(one: &str, other: &str) -> String {
-    format!("holds several histories, {one} and {other} among them; hand in one alone")
+    format!("holds several histories, {one} and {other} among them; give only one")
 }
 
 /// The members of an archive or a folder that hold the history, by position, in the order in which they are read.
 pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, IntakeError> {
     let refuse = |what: String| IntakeError::NoHistory { name: archive.to_owned(), what };
     if names.len() > MEMBERS_MAX {
-        return Err(refuse(format!(
-            "has more than {MEMBERS_MAX} members; hand in the history alone"
-        )));
+        return Err(refuse(format!("has more than {MEMBERS_MAX} members; give only the history")));
     }
     let rank = |name: &str| {
         let file = name.rsplit('/').next().unwrap_or_default();
@@ -72,7 +70,7 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
     let mut tests = names.iter().filter(|name| name.ends_with("/test_log.info"));
     if let (Some(one), Some(other)) = (tests.next(), tests.next()) {
         return Err(refuse(format!(
-            "holds the logs of several tests, {one} and {other} among them; hand in those of one alone"
+            "holds the logs of several tests, {one} and {other} among them; give the logs of only one"
         )));
     }
     let plain: Vec<usize> = (0..names.len())

@@ -36,7 +36,7 @@ pub enum IntakeError {
         source: io::Error,
     },
     /// It is packed, and what packs it is damaged.
-    #[error("cannot unpack {name}: {why}. Unpack it yourself, or take the original")]
+    #[error("cannot unpack {name}: {why}. Unpack it yourself, or use the original")]
     Damaged {
         /// The file, or the archive and its member.
         name: String,

@@ -61,7 +61,7 @@ fn layer(mut packed: Plain, scratch: &Path, layers: usize) -> Result<Vec<Plain>,
     packed.file.rewind().map_err(io)?;
     let Some(packing) = Packing::of(&first) else { return Ok(vec![packed]) };
     if layers == 0 {
-        let why = "it is packed again and again".into();
+        let why = "it has too many layers of compression".into();
         return Err(IntakeError::Damaged { name: packed.name, why });
     }
     let bytes = packed.file.metadata().map_err(io)?.len();

@@ -17,7 +17,7 @@ pub(crate) fn limit(events: u64, console: &dyn Console) {
     }
     let folder = perjury_spill::folder();
     console.print(&format!(
-        "the check takes about {} and may use {} of memory: the rest stands in {}",
+        "the check takes about {} and may use {} of memory: the rest is kept in {}",
         ByteSize::b(needed),
         ByteSize::b(most),
         folder.display()

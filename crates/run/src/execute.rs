@@ -317,7 +317,7 @@ fn note_cut(recorder: &Recorder, cut: &Interruption, console: &dyn Console) {
     }
     // If the recorder itself is the trouble this fails too; the report then carries the reason.
     if let Err(error) = recorder.record(Draft::note(note)) {
-        tracing::warn!(%error, "the history does not say why it ends here");
+        tracing::warn!(%error, "cannot record why the history ends here");
     }
 }
 
@@ -360,7 +360,7 @@ async fn awake(recorder: &Recorder) {
         if late >= STALL {
             let ms = u64::try_from(late.as_millis()).unwrap_or(u64::MAX);
             if let Err(error) = recorder.record(Draft::note(RunNote::Stalled { ms })) {
-                tracing::warn!(%error, "the history does not say that nothing was recorded for {ms} ms");
+                tracing::warn!(%error, "cannot record a gap of {ms} ms in the history");
             }
         }
     }
@@ -372,7 +372,7 @@ async fn flushing(recorder: &Arc<Recorder>) {
         tokio::time::sleep(Duration::from_secs(1)).await;
         let recorder = recorder.clone();
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || recorder.sync()).await {
-            tracing::warn!(%error, "the history is not flushed");
+            tracing::warn!(%error, "cannot flush the history");
         }
     }
 }
@@ -445,7 +445,7 @@ async fn work(
     tokio::select! {
         outcome = &mut main => outcome?,
         () = first.ends() => {
-            console.print("the first violation ends clients and faults");
+            console.print("stopping clients and faults after the first violation");
             early.cancel();
             main.await?;
         }

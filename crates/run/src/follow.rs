@@ -122,7 +122,7 @@ impl Follower {
         let segment = match perjury_intake::read_segment(folder, self.parts) {
             Ok(segment) => segment,
             Err(error) => {
-                tracing::warn!(%error, "the verdict that runs along does without a segment");
+                tracing::warn!(%error, "the live check skips a segment");
                 self.unreadable += 1;
                 History::default()
             }

@@ -63,7 +63,7 @@ impl<'a> InForce<'a> {
             }
             Err(error) => {
                 console.print(&format!(
-                    "the cluster does not describe its settings, so that those asked for count: {error}"
+                    "the cluster does not report its settings; assuming the requested ones: {error}"
                 ));
                 Ok(())
             }

@@ -80,6 +80,6 @@ pub(crate) async fn follow(
 fn note(recorder: &Recorder, violation: &LiveViolation) {
     let note = RunNote::FailFast { anomaly: violation.anomaly.to_owned(), event: violation.event };
     if let Err(error) = recorder.record(Draft::note(note)) {
-        tracing::warn!(%error, "the history does not say that the first violation ended the run");
+        tracing::warn!(%error, "cannot record that the first violation ended the run");
     }
 }

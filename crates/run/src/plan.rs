@@ -128,7 +128,7 @@ impl ClusterPlan {
             (None, true) => {
                 Err("--cluster attach needs the cluster's addresses: -b host:port,…".to_owned())
             }
-            (Some(_), false) => Err("-b is for --cluster attach alone".to_owned()),
+            (Some(_), false) => Err("-b works only with --cluster attach".to_owned()),
             _ if self.driver == "command" && self.layout.is_none() => {
                 Err("--cluster command needs the nodes' commands: --layout FILE".to_owned())
             }

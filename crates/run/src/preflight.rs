@@ -50,9 +50,8 @@ pub fn few_brokers(plan: &RunPlan, driver: &dyn Driver) -> Option<Finding> {
     let enough = usize::try_from(replicas).is_ok_and(|replicas| replicas <= brokers);
     let s = if brokers == 1 { "" } else { "s" };
     (!enough).then(|| {
-        let what = format!(
-            "topics are to have {replicas} replicas, and this cluster has {brokers} broker{s}"
-        );
+        let what =
+            format!("topics need {replicas} replicas, but this cluster has {brokers} broker{s}");
         let fix = format!(
             "give --replication-factor {brokers}, in a plan replication_factor = {brokers}"
         );

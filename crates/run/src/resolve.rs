@@ -76,7 +76,12 @@ impl Settings {
         let mut settings = described.map_or_else(|| self.clone(), |described| described.with(self));
         settings.cluster = Some(driver.to_owned());
         let run = settings.named_plan.as_deref().map(|run| {
-            let known = || format!("there is no run {run:?}; the runs are: {}", NamedRun::names());
+            let known = || {
+                format!(
+                    "there is no predefined run {run:?}; the predefined runs are: {}",
+                    NamedRun::names()
+                )
+            };
             NamedRun::named(run).ok_or_else(known)
         });
         let run = run.transpose()?;

@@ -15,7 +15,7 @@ fn written(value: Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text),
         Value::Number(_) | Value::Bool(_) => Ok(value.to_string()),
-        other => Err(format!("a number or a text is wanted, not {other}")),
+        other => Err(format!("expected a number or a string, not {other}")),
     }
 }
 

@@ -41,7 +41,7 @@ fn sent(process: u32, kind: Kind, value: i64) -> Draft {
 #[test]
 #[ignore = "another test starts it as a process"]
 fn recorder() {
-    let Some(folder) = std::env::var_os(FOLDER) else { return };
+    let folder = std::env::var_os(FOLDER).expect("the folder of the test that starts this");
     let path = Path::new(&folder).join("history.jsonl");
     let recorder = Recorder::create(&path, &Header::default(), Instant::now()).unwrap();
     let recorder = Arc::new(recorder.with_segments(SEGMENT_BYTES));

@@ -174,7 +174,7 @@ async fn attend(
     // The system ends a connection whose other end takes nothing of what was sent.
     let taken = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(limits.answer));
     if let Err(error) = taken {
-        tracing::debug!(%error, "answers that nobody reads are not ended");
+        tracing::debug!(%error, "cannot set a timeout for unread responses");
     }
     let leave = handle.0.leave.clone();
     let service = service_fn(move |request: hyper::Request<Incoming>| {

@@ -90,7 +90,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::METHOD_NOT_ALLOWED,
             "method-not-allowed",
-            "this path does not take that method",
+            "this path does not support that method",
             "The description of the API at /docs names the methods of each path.",
         )
     }
@@ -160,7 +160,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::FORBIDDEN,
             "bad-link",
-            "this link has ended or is not complete",
+            "this link has expired or is incomplete",
             "Ask for a new one.",
         )
     }
@@ -170,7 +170,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::FORBIDDEN,
             "csrf",
-            "the request does not show that a page of this server made it",
+            "the request has no valid CSRF token",
             "Send the token of GET /api/v1/session as X-CSRF-Token, or use Authorization: Bearer TOKEN.",
         )
     }
@@ -180,8 +180,8 @@ impl ApiError {
         ApiError::new(
             StatusCode::TOO_MANY_REQUESTS,
             "too-many-requests",
-            "this address asks too often",
-            "Wait a second and ask again.",
+            "too many requests from this address",
+            "Wait a second and try again.",
         )
     }
 
@@ -190,7 +190,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::REQUEST_TIMEOUT,
             "too-slow",
-            "the body of the request did not come in time",
+            "the request body did not arrive in time",
             "Send it again over a faster connection.",
         )
     }
@@ -227,8 +227,8 @@ impl ApiError {
 
     /// What the answer is read from is being made.
     fn preparing(preparing: Preparing) -> ApiError {
-        let message = "the index of the history is being made";
-        let hint = "Ask again in a second.";
+        let message = "the index of the history is being built";
+        let hint = "Try again in a second.";
         let waits = ApiError::new(StatusCode::ACCEPTED, "preparing", message, hint);
         ApiError { preparing: Some(preparing), ..waits }
     }

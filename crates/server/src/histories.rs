@@ -26,7 +26,7 @@ pub(crate) enum LoadError {
     #[error("{0}")]
     Unreadable(String),
     /// The index of a long history is being made.
-    #[error("the index of the history is being made")]
+    #[error("the index of the history is being built")]
     Preparing(Preparing),
     /// The file system or a thread failed.
     #[error("{0}")]

@@ -144,7 +144,7 @@ pub(crate) struct Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.path) {
-            tracing::warn!(%error, folder = %self.path.display(), "a folder for one request cannot be removed");
+            tracing::warn!(%error, folder = %self.path.display(), "cannot remove the temporary folder of a request");
         }
     }
 }
@@ -166,7 +166,7 @@ impl Scratch {
             held.lock()?;
             Ok(Scratch { path, _held: held })
         };
-        made().map_err(|e| ApiError::internal(format!("there is no place for it: {e}")))
+        made().map_err(|e| ApiError::internal(format!("cannot create a temporary folder: {e}")))
     }
 
     /// Removes what servers left that were killed.

@@ -190,7 +190,7 @@ impl AppState {
 
     fn stream(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let place = self.streams.free(&caller.client_key());
-        place.ok_or_else(|| ApiError::busy("too many pages watch already"))
+        place.ok_or_else(|| ApiError::busy("too many event streams are open"))
     }
 }
 
@@ -220,7 +220,7 @@ pub enum ServeError {
     },
     /// Everybody who reaches this address would be an admin.
     #[error(
-        "without a token the server listens on loopback alone, and {0} is beyond it: leave out --no-token, or bind it to 127.0.0.1"
+        "without a token the server listens only on loopback, and {0} is not a loopback address: leave out --no-token, or bind it to 127.0.0.1"
     )]
     OpenBeyondLoopback(SocketAddr),
 }
@@ -231,9 +231,9 @@ fn advice(error: &std::io::Error) -> &'static str {
     match error.kind() {
         AddrInUse => "choose another port or end the process that holds it",
         AddrNotAvailable => {
-            "this machine has no such address: choose 127.0.0.1, or 0.0.0.0 for all that it has"
+            "this machine has no such address: choose 127.0.0.1, or 0.0.0.0 for all its addresses"
         }
-        PermissionDenied => "ports below 1024 are for root: choose another port",
+        PermissionDenied => "ports below 1024 need root: choose another port",
         _ => "choose another address or port",
     }
 }
@@ -344,7 +344,7 @@ impl Server {
             tokio::spawn(async move {
                 let worked = queue.work(&stop, &Until::Stopped).await;
                 if let Err(error) = &worked {
-                    tracing::error!(%error, "campaigns are no longer worked off");
+                    tracing::error!(%error, "the campaign queue has stopped");
                 }
                 worked
             })
@@ -381,7 +381,7 @@ async fn look_at_all(index: Arc<Index>) {
         let index = Arc::clone(&index);
         let looked = tokio::task::spawn_blocking(move || index.refresh_all()).await;
         if let Ok(Err(error)) = looked {
-            tracing::warn!(%error, "the run directories cannot be looked at");
+            tracing::warn!(%error, "cannot scan the run directories");
         }
         tokio::time::sleep(LOOK_AT_ALL_EVERY).await;
     }

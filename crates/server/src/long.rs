@@ -98,7 +98,7 @@ impl LongHistories {
         match made {
             Some(made) => made.map(|(paged, _)| paged),
             None if given_up => {
-                Err(LoadError::Broken("making the index of the history failed".into()))
+                Err(LoadError::Broken("building the index of the history failed".into()))
             }
             None => {
                 let done = slot.read.load(Ordering::Relaxed).min(slot.stamp.1);

@@ -48,7 +48,7 @@ impl IncomingBody {
         let next = timeout_at(self.began + self.patience + earned, self.parts.next()).await;
         let Some(part) = next.map_err(|_| ApiError::too_slow())? else { return Ok(None) };
         let part = part.map_err(|e| {
-            ApiError::bad_request(format!("the body broke off: {e}"), "Send it again.")
+            ApiError::bad_request(format!("the request body is incomplete: {e}"), "Send it again.")
         })?;
         self.taken += part.len();
         if self.taken > self.most { Err(too_large(self.most)) } else { Ok(Some(part)) }

@@ -72,7 +72,7 @@ type Runs = BTreeMap<String, Watched>;
 fn look(state: &AppState, mut before: Runs, told: &Sender<Message>) -> Runs {
     let tell = |message| {
         if told.try_send(message).is_err() {
-            tracing::warn!("the webhook does not answer, and a message to it is left out");
+            tracing::warn!("the webhook does not answer; dropping a message");
         }
     };
     let mut runs = Runs::new();
@@ -123,7 +123,7 @@ async fn deliver(url: Arc<str>, mut waiting: Receiver<Message>, first_pause: Dur
             // The address may be a secret by itself.
             let why = error.to_string().replace(&*url, "it");
             if attempt == ATTEMPTS || is_final(&error) {
-                tracing::warn!(%why, run = %message.run, "the webhook was not told");
+                tracing::warn!(%why, run = %message.run, "cannot deliver a message to the webhook");
                 break;
             }
             tokio::time::sleep(pause).await;

@@ -30,7 +30,7 @@ pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 #[non_exhaustive]
 pub enum AskError {
     /// librdkafka did not come back. The consumer is of no use any more.
-    #[error("librdkafka did not come back within its own time limit and {} s more", STUCK.as_secs())]
+    #[error("librdkafka did not return within its own time limit and {} s more", STUCK.as_secs())]
     Stuck,
     /// librdkafka's answer is an error.
     #[error(transparent)]

@@ -248,7 +248,7 @@ impl Recorder {
         match closed {
             Ok(closed) => segments.close(&closed).map_err(|error| self.unwritten(error)),
             Err(error) => {
-                tracing::warn!(%error, "the history goes on in one file");
+                tracing::warn!(%error, "cannot start a new segment; the history continues in one file");
                 segments.limit = segments.limit.saturating_mul(2);
                 Ok(())
             }

@@ -108,7 +108,7 @@ impl Segments {
             drop(jobs);
             if thread.join().is_err() {
                 tracing::warn!(
-                    "turning segments of the history into columns panicked; they stay lines"
+                    "converting segments of the history to Parquet panicked; they stay JSONL"
                 );
             }
         }
@@ -121,7 +121,7 @@ fn sync_folder(folder: &Path) -> io::Result<()> {
 
 fn pack_or_tell(folder: &Path, number: u64) {
     if let Err(error) = pack(folder, number) {
-        tracing::warn!(%error, number, "a segment of the history stays in lines");
+        tracing::warn!(%error, number, "a segment of the history stays JSONL");
     }
 }
 

@@ -113,7 +113,7 @@ async fn call(
             Ok(Ok(Err(error))) => TxnError::of(&error),
             Ok(Err(_)) => TxnError::own(Class::Fatal, "client-panicked", "the call has no answer"),
             Err(_) => {
-                let message = "librdkafka did not come back within its own time limit and 3 s more";
+                let message = "librdkafka did not return within its own time limit and 3 s more";
                 TxnError::own(Class::Fatal, "client-stuck", message)
             }
         };

@@ -67,7 +67,7 @@ export function OwnClusterForm({ wanted, choices, choose }: Props) {
       <p>
         For safety this server takes no address from a browser. Whoever administers its machine adds this to{" "}
         <code>{choices?.clusters_file || "the file that PERJURY_CLUSTERS names"}</code>
-        {(file !== null || own.own) && ", and puts what stands above beside it"}:
+        {(file !== null || own.own) && ", and puts the files above next to it"}:
       </p>
       <Snippet label="Table for clusters.toml" text={description(own)} />
       <p role="status">

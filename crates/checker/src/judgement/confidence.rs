@@ -128,16 +128,16 @@ pub(crate) fn state(
     }
     let per_write = (read >= TRIALS_MIN).then(|| bound(read));
     let per_kill = (leader_kills > 0).then(|| bound(leader_kills));
-    let independent = "were writes independent of each other";
+    let independent = "if losses are independent";
     let of_writes = match (per_write, per_kill) {
         (None, _) => "too few to bound anything".to_owned(),
         (Some(_), Some(kill)) if kill < 1.0 => {
             let one_in = words::count(read / 3);
-            format!("{independent}, at most 1 in {one_in} of them")
+            format!("at most 1 write in {one_in} is lost ({independent})")
         }
         (Some(_), _) => {
             let one_in = words::count(read / 3);
-            format!("{independent}, at 95 % confidence at most 1 in {one_in} of them")
+            format!("at most 1 write in {one_in} is lost (95 % confidence, {independent})")
         }
     };
     let bounds = match per_kill {
@@ -187,7 +187,7 @@ mod tests {
         assert_eq!(
             stated.statement,
             "0 lost of 24,113 acknowledged writes over 4 leader kills: at 95 % confidence at most 75 % of kills lose \
-             any; were writes independent of each other, at most 1 in 8,037 of them"
+             any; at most 1 write in 8,037 is lost (if losses are independent)"
         );
         assert_eq!(stated.per_kill, Some(0.75));
         assert_eq!(state(0, 0, 4, 0, &[]), None);

@@ -399,8 +399,7 @@ fn bitten(history: &History, around: &FaultTimeline, ok: OkOps, gate: &mut Cover
         if gate.coverage.faults_witnessed == 0 {
             gate.reason(
                 "no-fault-witnessed",
-                "No fault was asked for, so none was witnessed: promises that nothing put to the test are not known to \
-                 be kept.",
+                "No fault was injected, so the run does not show that the cluster survives one.",
             );
         }
         return;

@@ -35,7 +35,7 @@ pub(crate) struct Args {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Make the runs of a plan file and wait for them. The exit code is that of the worst verdict.
+    /// Execute the runs of a plan file and wait for them. The exit code is that of the worst verdict.
     Run {
         /// A TOML plan file, or the name of an example; `perjury campaign plans` lists them.
         plan: String,
@@ -45,7 +45,7 @@ enum Command {
         /// Print the resolved plan of each run and exit.
         #[arg(long)]
         dry_run: bool,
-        /// Queue the campaign and exit. A `perjury serve` on the same store makes the runs.
+        /// Queue the campaign and exit. A `perjury serve` on the same store executes it.
         #[arg(long)]
         detach: bool,
         /// Do not ask before using the programs, files, variables and addresses that the plan names.
@@ -58,27 +58,27 @@ enum Command {
     List,
     /// Show one campaign with its runs.
     Show {
-        /// Its identifier.
+        /// Identifier of the campaign.
         id: String,
     },
     /// Start no further runs until the campaign is resumed. A run in progress finishes.
     Pause {
-        /// Its identifier.
+        /// Identifier of the campaign.
         id: String,
     },
     /// Resume a paused campaign.
     Resume {
-        /// Its identifier.
+        /// Identifier of the campaign.
         id: String,
     },
     /// Cancel a campaign. A run in progress is stopped early and checked.
     Cancel {
-        /// Its identifier.
+        /// Identifier of the campaign.
         id: String,
     },
     /// List the example plans, or print one.
     Plans {
-        /// The one to print.
+        /// Name of the example to print.
         name: Option<String>,
     },
     /// Print the JSON Schema of plan files.

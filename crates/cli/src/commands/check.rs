@@ -58,13 +58,13 @@ pub(crate) struct Args {
     store: PathBuf,
     #[command(flatten)]
     memory: MemoryArgs,
-    /// Give up without a verdict rather than use more than this much memory.
+    /// Give up without a verdict if the check needs more memory than this.
     #[arg(long, value_name = "MIB", hide = true)]
     memory_max: Option<u64>,
-    /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then as Spark names it: s3a://bucket/run.
+    /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then a Spark path, such as s3a://bucket/run.
     #[arg(long, value_name = "MASTER", conflicts_with_all = ["save", "keep"])]
     spark: Option<String>,
-    /// Number of Spark's tasks that share the topic-partitions [default: one for 64 MiB of files, one a core at most].
+    /// Number of Spark tasks that share the topic-partitions [default: one per 64 MiB of files, at most one per core].
     #[arg(long, requires = "spark", conflicts_with = "explain")]
     shards: Option<NonZeroUsize>,
     /// The history is a shard: speak to the others through stdout and stdin.
@@ -76,7 +76,7 @@ pub(crate) struct Args {
 #[derive(clap::Args)]
 #[command(next_help_heading = CHECKS)]
 pub(crate) struct JudgingArgs {
-    /// Model to check against, such as kafka, register, cas-register or kv [default: recognised by the history].
+    /// Model to check against, such as kafka, register, cas-register or kv [default: recognised from the history].
     #[arg(long)]
     model: Option<String>,
     /// Consistency model for transactions, by Elle's name, comma-separated [default: strict-serializable].
@@ -164,7 +164,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if let Some(mib) = args.memory_max {
         let bytes = mib.saturating_mul(1 << 20);
         setrlimit(Resource::RLIMIT_AS, bytes, bytes)
-            .map_err(|e| usage(format!("--memory-max {mib}: the system refuses: {e}")))?;
+            .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
     }
     let kept = match &args.keep {
         Some(name) => Some([keep(args, name)?]),

@@ -25,7 +25,7 @@ pub(crate) struct Args {
     /// Format of the output [default: by the file's extension].
     #[arg(long)]
     to: Option<Form>,
-    /// Write a directory of Parquet segments with so many events each, as long runs do.
+    /// Write a directory of Parquet segments with this many events each, as long runs do.
     #[arg(long, value_name = "EVENTS", conflicts_with = "to")]
     segments: Option<NonZeroUsize>,
 }

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 /// Arguments of `perjury doctor`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Those of the run that is to be made.
+    /// The options of the run to examine.
     #[command(flatten)]
     settings: Settings,
     /// Do not start or download anything.
@@ -234,7 +234,7 @@ fn leftovers(store: &std::path::Path) -> Vec<Finding> {
     let kept = CollectedLines::default();
     super::leftovers::undo(store, &kept);
     let told = kept.0.into_inner();
-    let fix = "nothing to do, unless it says that it cannot be cleaned up";
+    let fix = "nothing to do, unless the cleanup failed";
     let finding = |text| Finding::new(Severity::Warning, LikelyCause::known("leftover", text, fix));
     told.into_iter().map(finding).collect()
 }

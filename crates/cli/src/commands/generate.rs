@@ -27,7 +27,7 @@ pub(crate) struct Args {
     /// Defect to inject. Repeatable; --list-defects lists them.
     #[arg(long)]
     defect: Vec<String>,
-    /// What the history is like: native (a run of Perjury), jepsen (transactions, integer keys), sized (long final
+    /// Kind of history: native (a run of Perjury), jepsen (transactions, integer keys), sized (long final
     /// reads).
     #[arg(long, default_value = "native")]
     shape: Shape,
@@ -39,7 +39,7 @@ pub(crate) struct Args {
     /// File to write, or - for stdout.
     #[arg(long, default_value = "-")]
     out: PathBuf,
-    /// Make --out a directory of Parquet segments with so many events each, as long runs write.
+    /// Make --out a directory of Parquet segments with this many events each, as long runs write.
     #[arg(long, value_name = "EVENTS", conflicts_with = "format", requires = "out")]
     segments: Option<NonZeroUsize>,
     /// File for what was injected, and which anomalies a check must and may find, as JSON.
@@ -83,7 +83,11 @@ struct Load {
 
 fn rate(text: &str) -> Result<f64, String> {
     let rate: f64 = text.parse().map_err(|_| format!("{text:?} is not a number"))?;
-    if (0.0..=1.0).contains(&rate) { Ok(rate) } else { Err("a rate is from 0 to 1".into()) }
+    if (0.0..=1.0).contains(&rate) {
+        Ok(rate)
+    } else {
+        Err("a rate must be between 0 and 1".into())
+    }
 }
 
 impl Load {

@@ -21,7 +21,7 @@ pub(crate) struct Args {
     /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     pub(super) store: PathBuf,
-    /// Address to listen on; port 0 picks a free one. Others can reach any address but a loopback one.
+    /// Address to listen on; port 0 picks a free one. Only a loopback address keeps other machines out.
     #[arg(long, default_value = "127.0.0.1:8080", value_parser = address)]
     pub(super) bind: SocketAddr,
     /// Delete runs without violations after this many days. [keep] in a campaign's plan takes precedence.
@@ -44,18 +44,14 @@ pub(crate) struct Args {
 /// An address to listen on.
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     text.replacen("localhost:", "127.0.0.1:", 1).parse().map_err(|_| {
-        "give ADDRESS:PORT in numbers: 127.0.0.1:8080 for this machine alone, 0.0.0.0:8080 for others, too".to_owned()
+        "give ADDRESS:PORT in numbers: 127.0.0.1:8080 for this machine only, 0.0.0.0:8080 for all".to_owned()
     })
 }
 
 /// An address that can be told.
 fn webhook(text: &str) -> Result<String, String> {
     let is_web = ["https://", "http://"].iter().any(|scheme| text.starts_with(scheme));
-    if is_web {
-        Ok(text.to_owned())
-    } else {
-        Err("give an address of the web, https://…".to_owned())
-    }
+    if is_web { Ok(text.to_owned()) } else { Err("give a URL, such as https://…".to_owned()) }
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {

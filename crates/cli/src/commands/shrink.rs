@@ -91,7 +91,7 @@ fn save(history: &History, out: &Path) -> Result<()> {
 fn summary(small: &Shrunk, whole: &History) -> String {
     let how = match small.minimal {
         true => "none of them can be left out",
-        false => "the time was up before it was certain that none of them can be left out",
+        false => "the time limit came before the proof that none of them can be left out",
     };
     format!(
         "{} of {} operations show {}; {how} ({} checks).",

@@ -29,7 +29,7 @@ pub(crate) struct Reindex {
 /// Arguments of `perjury prune`.
 #[derive(clap::Args)]
 pub(crate) struct Prune {
-    /// The folder that holds the runs.
+    /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
     /// Keep runs that started within this many days.
@@ -38,7 +38,7 @@ pub(crate) struct Prune {
     /// Keep this many runs of each name, the newest ones.
     #[arg(long)]
     keep_newest: Option<usize>,
-    /// Name the runs that would go, and delete nothing.
+    /// List the runs that would be deleted, and delete nothing.
     #[arg(long)]
     dry_run: bool,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Prune {
 pub(crate) struct Replay {
     /// The run: a directory such as store/latest, NAME/TIME in the store, or an evidence bundle.
     run: String,
-    /// The folder that holds the runs.
+    /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
     /// Path of the program that a node runs [default: the plan's].

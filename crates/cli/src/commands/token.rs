@@ -23,7 +23,7 @@ pub(crate) struct Args {
 enum Command {
     /// Create a token and print it. Only its hash is stored, so it cannot be shown again.
     Create {
-        /// What people call it.
+        /// Name of the token.
         name: String,
         /// read: see runs; run: also start them; admin: also delete them.
         #[arg(long, default_value = "run")]

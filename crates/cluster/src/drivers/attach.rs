@@ -234,7 +234,7 @@ fn of_client(complaint: &str) -> Option<&'static str> {
 }
 
 /// The hint where a broker misses a client's certificate.
-const CLIENT_CERTIFICATE: &str = "it wants a certificate of the client: ssl.certificate.location and ssl.key.location, or \
+const CLIENT_CERTIFICATE: &str = "it requires a client certificate: ssl.certificate.location and ssl.key.location, or \
                                   ssl.keystore.location";
 
 /// Whether the node's answers before and after show the fault.

@@ -181,7 +181,7 @@ impl Disk {
         let Some(slowdown) = self.slowdown.lock().take() else { return };
         slowdown.stop.store(true, Ordering::Relaxed);
         if slowdown.thread.join().is_err() {
-            tracing::error!(mount = %self.mount.display(), "what slowed the disk panicked");
+            tracing::error!(mount = %self.mount.display(), "the thread that slows the disk panicked");
         }
         self.undo_log.undo(&UndoAction::Frozen { path: self.mount.clone() });
     }

@@ -50,7 +50,8 @@ impl LocalProcesses {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         };
-        let after = seen.map_or("no word of it".to_owned(), |ms| format!("it jumped by {ms} ms"));
+        let after =
+            seen.map_or("nothing was logged".to_owned(), |ms| format!("it jumped by {ms} ms"));
         let shows = seen.is_some_and(|seen| went(seen, moved));
         let (what, at_ns) = (format!("what node {node} logs of its clock"), self.now_ns());
         Ok(vec![Sight { what, before: None, after, at_ns, shows }])

@@ -155,7 +155,7 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
             let delay = Duration::from_millis(settings.delay_ms);
             (Direction::Down, FrameAction::Delay(delay), "Produce")
         }
-        other => return Err(unsupported(other, "it is no fault of frames".to_owned())),
+        other => return Err(unsupported(other, "it is not a frame fault".to_owned())),
     };
     let asked = settings.api.as_deref().unwrap_or(usual);
     let only = match action {
@@ -164,7 +164,7 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
         _ => None,
     };
     if let Some(only) = only.filter(|only| !only.eq_ignore_ascii_case(asked)) {
-        let text = format!("{kind} is possible for {only} alone, not for {asked}");
+        let text = format!("{kind} works only for {only}, not for {asked}");
         return Err(DriverError::Settings(text));
     }
     let api = api_number(asked).map_err(DriverError::Settings)?;

@@ -54,10 +54,7 @@ impl LocalProcesses {
                 witness.sights = self.set_clock(&environment, node, settings.skew_ms).await?
             }
             FaultDomain::Process | FaultDomain::Network => {
-                return Err(unsupported(
-                    fault.kind,
-                    "it is no fault of one node's environment".to_owned(),
-                ));
+                return Err(unsupported(fault.kind, "it is not a disk or clock fault".to_owned()));
             }
         }
         Ok(witness.judge())

@@ -72,8 +72,7 @@ impl LocalProcesses {
             _ => {
                 let cuts = cuts(fault.kind, nodes, &self.nodes());
                 if cuts.is_empty() {
-                    let why =
-                        "the victims are all nodes, so that nobody is left to be cut off from";
+                    let why = "all nodes are targets, so nobody is left on the other side";
                     return Err(unsupported(fault.kind, why.to_owned()));
                 }
                 self.split(&environment, Split { kind: fault.kind, victims: nodes.to_vec(), cuts })

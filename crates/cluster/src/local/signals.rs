@@ -72,7 +72,7 @@ impl LocalProcesses {
                 self.signal_and_watch(&mut witness, process, ProcessSignal::Continue).await?;
                 self.mark_resumed(slot).await;
             }
-            other => return Err(unsupported(other, "it is no fault of a process".to_owned())),
+            other => return Err(unsupported(other, "it is not a process fault".to_owned())),
         }
         Ok(witness.judge())
     }

@@ -19,7 +19,9 @@ fn within<T: Send + 'static>(
         setns(file, CloneFlags::CLONE_NEWNET)?;
         Ok(f())
     })?;
-    thread.join().map_err(|_| io::Error::other("the look into the namespace panicked"))?
+    thread
+        .join()
+        .map_err(|_| io::Error::other("the thread that inspects the namespace panicked"))?
 }
 
 /// Tries a TCP connection from within a namespace, or from the host without one, for at most

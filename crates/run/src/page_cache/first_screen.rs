@@ -27,10 +27,10 @@ pub fn keep_first_screen(dir: &RunDir, history: &History, report: &Report, bytes
         return;
     }
     if let Err(error) = dir.write_first_screen(&first_screen(history, report, bytes)) {
-        tracing::warn!(%error, run = %dir.id(), "the first screen of the report is not kept");
+        tracing::warn!(%error, run = %dir.id(), "cannot cache the first screen of the report");
     }
     if let Err(error) = windows(dir, &AtomicU64::new(0)) {
-        tracing::warn!(%error, run = %dir.id(), "the index of the history is not kept");
+        tracing::warn!(%error, run = %dir.id(), "cannot cache the index of the history");
     }
 }
 

@@ -23,10 +23,10 @@ pub fn windows(run: &RunDir, read: &AtomicU64) -> Result<Paged, PagedError> {
     {
         return Ok(paged);
     }
-    tracing::info!(run = %run.id(), "making the index of the history");
+    tracing::info!(run = %run.id(), "building the index of the history");
     match placed(run, read) {
         Err(PagedError::Io(error)) => {
-            tracing::debug!(%error, "the index has no place in the run directory");
+            tracing::debug!(%error, "cannot write the index into the run directory");
             Paged::make(run, u64::MAX, tempfile::tempfile()?, BLOCK_BYTES, read)
         }
         made => made,

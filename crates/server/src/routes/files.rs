@@ -19,7 +19,7 @@ pub(crate) async fn file(
     let At((_, _, path)) = place;
     let Some(on_disk) = run.file(&path)? else {
         return Err(ApiError::not_found(
-            format!("the run has no file {path:?} to take away"),
+            format!("the run has no file {path:?} to download"),
             "The run's answer lists its files.",
         ));
     };

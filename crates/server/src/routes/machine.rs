@@ -137,8 +137,7 @@ pub(crate) async fn doctor(
 
 /// Runs `perjury doctor` for this plan.
 async fn looked(program: &PathBuf, store: PathBuf, plan: &RunPlan) -> Result<Doctor, ApiError> {
-    let failed =
-        |why: String| ApiError::internal(format!("the cluster cannot be looked at: {why}"));
+    let failed = |why: String| ApiError::internal(format!("cannot examine the cluster: {why}"));
     let plan = serde_json::to_vec(plan).map_err(|e| failed(e.to_string()))?;
     let mut child = Command::new(program)
         .args(["--quiet", "doctor", "--json", "--no-start", "--plan", "/dev/stdin", "--store"])
@@ -172,7 +171,7 @@ impl Doctor {
     fn without(stderr: &[u8]) -> Doctor {
         let said = String::from_utf8_lossy(stderr);
         let said = said.rsplit_once("perjury: ").map_or(&*said, |(_, told)| told).trim();
-        let fix = "put that right, then look again".to_owned();
+        let fix = "fix that, then try again".to_owned();
         let finding = Finding { severity: Severity::Error, what: said.to_owned(), fix };
         Doctor { healthy: false, findings: vec![finding], faults: Vec::new() }
     }

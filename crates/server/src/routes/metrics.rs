@@ -71,7 +71,7 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
     let (page, running, campaigns) = looked.await??;
     let mut registry = Registry::with_prefix("perjury");
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
-    registry.register("build", "The version that runs", Info::new(version));
+    registry.register("build", "The running version", Info::new(version));
     registry.register(
         "http_requests",
         "Requests that were answered",
@@ -104,7 +104,7 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
     registry.register("campaigns", "Campaigns by state", by_state);
     let queued = Gauge::<i64>::default();
     queued.set(size(campaigns.iter().map(|c| c.counts().queued).sum()));
-    registry.register("queued_runs", "Runs of campaigns that wait", queued);
+    registry.register("queued_runs", "Queued runs of campaigns", queued);
     let mut text = String::new();
     encode(&mut text, &registry)
         .map_err(|e| ApiError::internal(format!("the metrics cannot be written: {e}")))?;

@@ -66,7 +66,7 @@ pub(crate) struct OperationsAnswer {
 /// Operations by index or by search.
 #[utoipa::path(get, path = "/runs/{name}/{time}/operations", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), OperationsQuery),
     responses((status = 200, description = "a page of them", body = OperationsAnswer),
-        (status = 202, description = "the index of a long history is being made; ask again", body = PreparingAnswer)))]
+        (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn operations(
     State(state): State<AppState>,
     InRun(run): InRun,
@@ -227,7 +227,7 @@ pub(crate) struct LogAnswer(LogView);
 /// Who wrote and who read each offset of a key.
 #[utoipa::path(get, path = "/runs/{name}/{time}/log", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), LogQuery),
     responses((status = 200, description = "who wrote and who read each offset of a key", body = LogAnswer),
-        (status = 202, description = "the index of a long history is being made; ask again", body = PreparingAnswer)))]
+        (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn log(
     State(state): State<AppState>,
     InRun(run): InRun,

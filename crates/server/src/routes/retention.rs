@@ -73,7 +73,7 @@ fn named(runs: &[RunId]) -> Vec<String> {
 
 /// What the rules of retention would delete now. Nothing is deleted.
 #[utoipa::path(get, path = "/retention", tag = "runs",
-    responses((status = 200, description = "the rules, and the runs that would go", body = RetentionPreview)))]
+    responses((status = 200, description = "the rules, and the runs that they would delete", body = RetentionPreview)))]
 pub(crate) async fn outlook(
     State(state): State<AppState>,
 ) -> Result<Json<RetentionPreview>, ApiError> {
@@ -96,7 +96,7 @@ pub(crate) async fn outlook(
 
 /// Deletes now what the next round would delete.
 #[utoipa::path(post, path = "/retention", tag = "runs",
-    responses((status = 200, description = "the runs that went", body = Round)))]
+    responses((status = 200, description = "the deleted runs", body = Round)))]
 pub(crate) async fn round(State(state): State<AppState>) -> Result<Json<Round>, ApiError> {
     Ok(Json(tokio::task::spawn_blocking(move || go_round(&state)).await??))
 }
@@ -106,7 +106,7 @@ fn go_round(state: &AppState) -> Result<Round, ApiError> {
     let campaigns = state.queue.campaigns();
     let gone = prune(&state.index, campaigns, &policy(campaigns, state.keeping.rules), now)?;
     if !gone.is_empty() {
-        tracing::info!(runs = gone.len(), "runs went by the rules of retention");
+        tracing::info!(runs = gone.len(), "retention deleted runs");
     }
     let at = now.to_rfc3339_opts(SecondsFormat::Millis, true);
     let round = Round { at, gone: gone.len(), runs: named(&gone) };
@@ -126,7 +126,7 @@ pub(crate) async fn keep(state: AppState, stop: CancellationToken) {
         let state = state.clone();
         let gone = tokio::task::spawn_blocking(move || go_round(&state)).await;
         if let Ok(Err(error)) = gone {
-            tracing::warn!(?error, "the rules of retention could not be followed");
+            tracing::warn!(?error, "retention failed");
         }
     }
 }

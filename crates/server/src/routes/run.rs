@@ -92,7 +92,7 @@ pub(crate) async fn judge(
     let summary = tokio::task::spawn_blocking(move || store.load(&dir)).await??.summary;
     if summary.status == RunStatus::Running {
         let message = format!("{id} is in progress and writes its own report");
-        return Err(ApiError::conflict(message, "Wait for its end."));
+        return Err(ApiError::conflict(message, "Wait until it has finished."));
     }
     let hint = "Copy its history.jsonl into the run directory.";
     let done = state.judge.check(&caller, &state.store, &run, &["--save"], hint).await?;
@@ -116,7 +116,7 @@ pub(crate) struct TimelineAnswer(#[schemars(with = "Timeline")] Value);
 /// Latency points, rates, fault bands and leader changes.
 #[utoipa::path(get, path = "/runs/{name}/{time}/timeline", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), TimelineQuery),
     responses((status = 200, description = "latency points, rates, fault bands, leader changes", body = TimelineAnswer),
-        (status = 202, description = "the index of a long history is being made; ask again", body = PreparingAnswer)))]
+        (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn timeline(
     State(state): State<AppState>,
     InRun(run): InRun,

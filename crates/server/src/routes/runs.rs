@@ -400,7 +400,7 @@ pub(crate) async fn remove(
         if !sure && !is_dispensable(&summary) {
             return Err(ApiError::conflict(
                 format!("{} has a violation, or has not been checked", run.id()),
-                "Ask again with violation=yes to delete it all the same.",
+                "Repeat the request with violation=yes to delete it anyway.",
             ));
         }
         store.remove_run(run.id())?;

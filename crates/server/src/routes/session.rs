@@ -106,7 +106,7 @@ pub(crate) struct LoginQuery {
 
 /// The page to sign in at. With a token in its address, as `perjury serve` prints it, it signs in at once.
 #[utoipa::path(get, path = "/login", tag = "access", params(LoginQuery),
-    responses((status = 200, description = "the page"), (status = 303, description = "to the list of runs; sets the cookie"), (status = 403, description = "the token is worth nothing; the page says so")))]
+    responses((status = 200, description = "the page"), (status = 303, description = "to the list of runs; sets the cookie"), (status = 403, description = "the token is not valid; the page says so")))]
 pub(crate) async fn enter(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
@@ -259,7 +259,7 @@ pub(crate) async fn unshare(
 
 /// Opens a link: a session that sees its run and nothing else.
 #[utoipa::path(get, path = "/share/{link}", tag = "access", params(("link", description = "the link's text")),
-    responses((status = 303, description = "to the run's page; sets the cookie"), (status = 403, description = "the link has ended or is none")))]
+    responses((status = 303, description = "to the run's page; sets the cookie"), (status = 403, description = "the link has expired or is not valid")))]
 pub(crate) async fn open_share(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,

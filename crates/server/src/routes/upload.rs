@@ -55,7 +55,7 @@ fn broken(error: io::Error) -> ApiError {
 
 /// Takes a history in any known format, or a bundle that holds one, and checks it. It becomes a run.
 #[utoipa::path(post, path = "/histories", tag = "runs", params(UploadQuery), request_body(content = Vec<u8>, description = "the file, at most 256 MB", content_type = "application/octet-stream"),
-    responses((status = 201, description = "the run that it became", body = JudgedRun), (status = 413, description = "too large, or it takes too much memory or time to judge"), (status = 422, description = "no history")))]
+    responses((status = 201, description = "the new run", body = JudgedRun), (status = 413, description = "too large, or it takes too much memory or time to judge"), (status = 422, description = "no history")))]
 pub(crate) async fn upload(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
@@ -126,7 +126,7 @@ async fn judged(
     args.extend([scratch.path.as_os_str(), file.as_os_str()]);
     args.push(OsStr::new(&search));
     args.extend(facts.iter().map(OsStr::new));
-    let hint = "Hand in a history that `perjury check` reads, or an archive that holds one.";
+    let hint = "Upload a history that `perjury check` reads, or an archive that holds one.";
     let memory_mib = Some(memory);
     let (name, scratch) = ("the upload", &scratch.path);
     let task = Task { caller, name, scratch, args: &args, memory_mib, hint };

@@ -91,7 +91,7 @@ impl Index {
             Ok(Some(db)) => db,
             Ok(None) => rebuilt(&path)?,
             Err(IndexError::Sqlite(error)) if is_damage(&error) => {
-                tracing::warn!(%error, path = %path.display(), "the index is damaged and made anew");
+                tracing::warn!(%error, path = %path.display(), "the index is damaged; rebuilding it");
                 rebuilt(&path)?
             }
             Err(error) => return Err(error),

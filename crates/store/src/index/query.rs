@@ -42,7 +42,7 @@ impl FromStr for Sort {
         let (_, column) = sort.ok_or_else(|| {
             let names = SORTS.map(|(name, _)| name).join(", ");
             format!(
-                "the list is not sorted by {name:?}; it is by one of {names}, with a minus before it for falling order"
+                "cannot sort by {name:?}; choose one of {names}, with a minus before it for descending order"
             )
         })?;
         Ok(Sort { column, falling: text.starts_with('-') })

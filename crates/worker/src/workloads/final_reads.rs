@@ -84,7 +84,7 @@ pub(super) async fn final_phase(
             reads.targets = targets.into_iter().map(|(p, end)| (topic.key(p), end)).collect();
         }
         Err(error) => {
-            reads.trouble.push(format!("the end offsets could not be asked: {error}"));
+            reads.trouble.push(format!("the end offsets could not be fetched: {error}"));
         }
     }
     reads.beginnings = beginnings(&shared, topic).await;

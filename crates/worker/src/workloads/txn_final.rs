@@ -147,7 +147,7 @@ async fn read(
 ) -> Result<(), SessionError> {
     let topic = observer.session.role.topic.clone();
     let Some(ends) = settled(shared, observer, stop).await? else {
-        reads.trouble.push(format!("the end offsets of {} could not be asked", topic.topic));
+        reads.trouble.push(format!("the end offsets of {} could not be fetched", topic.topic));
         return Ok(());
     };
     reads.targets.extend(ends.iter().map(|(p, (_, high))| (topic.key(*p), *high)));

@@ -33,7 +33,7 @@ pub(super) async fn check_java(java: &Path, kafka: &str) -> Option<Finding> {
         }
         Ok(Ok(output)) => {
             let said = String::from_utf8_lossy(&output.stderr);
-            let line = said.lines().next().unwrap_or("no word").to_owned();
+            let line = said.lines().next().unwrap_or("no output").to_owned();
             ("java-broken", format!("{shown} does not run: {line}"), INSTALL.to_owned())
         }
         Ok(Err(error)) => {
@@ -96,7 +96,7 @@ const KNOWN: [(&str, &str, &str, &str); 6] = [
     (
         "Could not find or load main class",
         "jars-missing",
-        "the folder of jars is not whole",
+        "the folder of jars is incomplete",
         "delete the version's folder in the cache; the next run fetches it again",
     ),
     (

@@ -149,7 +149,7 @@ impl Kafka {
         };
         let output = tokio::time::timeout(FORMAT_LIMIT, run)
             .await
-            .map_err(|_| failed(format!("no end within {} s", FORMAT_LIMIT.as_secs())))?
+            .map_err(|_| failed(format!("did not finish within {} s", FORMAT_LIMIT.as_secs())))?
             .map_err(|error| failed(error.to_string()))?;
         let said = [output.stdout, output.stderr].concat();
         let said = String::from_utf8_lossy(&said);
@@ -157,7 +157,7 @@ impl Kafka {
         if output.status.success() {
             return Ok(());
         }
-        let complaint = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no word");
+        let complaint = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no output");
         Err(failed(complaint.to_owned()))
     }
 }

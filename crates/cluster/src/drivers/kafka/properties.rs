@@ -33,7 +33,7 @@ const OWN: [&str; 8] = [
 pub(super) fn check(settings: &BTreeMap<String, String>) -> Result<(), DriverError> {
     for (key, value) in settings {
         if OWN.contains(&key.as_str()) {
-            let text = format!("the setting {key} is the driver's own");
+            let text = format!("the setting {key} is set by the driver");
             return Err(DriverError::Settings(text));
         }
         if perjury_secrets::is_secret_name(key) {

@@ -94,7 +94,7 @@ impl Testbed {
             return complain(format!("{} pairs of ports for {nodes} nodes", ports.len()));
         }
         match RESERVED.iter().find(|name| self.options.settings.contains_key(**name)) {
-            Some(name) => complain(format!("the setting {name} is the driver's own")),
+            Some(name) => complain(format!("the setting {name} is set by the driver")),
             None => Ok(()),
         }
     }
