@@ -1,8 +1,8 @@
 //! Tests whether concurrent objects are linearizable: whether every operation seems to take effect at one moment between its
 //! invocation and its return.
 //!
-//! Tell what your object should do by a [`Model`], of which [`models`] has the usual ones. Record with a [`Recorder`] what
-//! threads ask of it and what it answers. [`assert_linearizable!`] then passes, or panics with the reason and a picture.
+//! Describe what your object should do with a [`Model`]; [`models`] has the usual ones. Record the operations of your threads
+//! with a [`Recorder`]. [`assert_linearizable!`] then passes, or panics with the reason and a picture.
 //!
 //! ```
 //! use perjury_linear::models::{Map, MapInput::{Get, Insert}};
@@ -37,7 +37,8 @@
 //! |---|---|---|
 //! | [`register`] | registers and keys of maps, compare-and-set chains included, where written values are unique | near-linear |
 //! | [`queue`] | queues, stacks and priority queues with unique values | near-linear |
-//! | [`log`] | append logs whose answers carry offsets, also while they grow | near-linear |
+//! | [`models::Set`] | sets, value by value | near-linear |
+//! | [`log`] | append logs whose answers carry offsets, also while they grow ([`log::LogStream`]) | near-linear |
 //! | [`search`] | everything else | exponential in the operations open at once at worst, within a [`budget`] |
 //!
 //! These modules are the lower level, which takes numbered values and events. An answer comes with a certificate: an order that

@@ -152,14 +152,16 @@ fn priority_queue() {
 
 #[test]
 fn set() {
-    agrees(&Set::new(), &|rng| {
-        let value = rng.random_range(0..2);
-        match rng.random_range(0..3) {
-            0 => SetInput::Insert(value),
-            1 => SetInput::Remove(value),
-            _ => SetInput::Contains(value),
-        }
-    });
+    for values in [1, 2] {
+        agrees(&Set::new(), &|rng| {
+            let value = rng.random_range(0..values);
+            match rng.random_range(0..3) {
+                0 => SetInput::Insert(value),
+                1 => SetInput::Remove(value),
+                _ => SetInput::Contains(value),
+            }
+        });
+    }
 }
 
 #[test]

@@ -1,14 +1,12 @@
 //! Real objects under real threads, right ones and broken ones.
 
 use perjury_linear::models::{
-    Counter, CounterInput, Map, MapInput, Queue, QueueInput, Register, RegisterInput,
-    RegisterOutput,
+    Map, MapInput, Queue, QueueInput, Register, RegisterInput, RegisterOutput, Set, SetInput,
 };
 use perjury_linear::{
     Limits, Model, Operation, Recorder, Verdict, assert_linearizable, check, check_within,
 };
 use std::collections::{HashMap, VecDeque};
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Barrier, Mutex, RwLock};
 
 #[test]
@@ -58,31 +56,36 @@ fn a_queue_behind_a_lock_is_linearizable() {
     assert_linearizable!(Queue::new(), recorder.operations());
 }
 
-/// Two threads read the same number before either writes it back: an update is lost.
+/// The map's insert reads and writes under two separate locks, so two threads both find the key empty.
 #[test]
-fn an_update_that_is_lost_fails_with_a_picture() {
-    let (number, both_read) = (AtomicI64::new(0), Barrier::new(2));
+fn a_map_with_a_race_fails_with_a_picture() {
+    let (store, both_read) = (RwLock::new(HashMap::new()), Barrier::new(2));
     let recorder = Recorder::new();
     std::thread::scope(|scope| {
-        for _ in 0..2 {
-            let (number, both_read, client) = (&number, &both_read, recorder.client());
+        for value in 0..2 {
+            let (store, both_read, client) = (&store, &both_read, recorder.client());
             scope.spawn(move || {
-                client.call(CounterInput::FetchAdd(1), || {
-                    let before = number.load(Ordering::SeqCst);
+                client.call(MapInput::Insert(7, value), || {
+                    let before = store.read().unwrap().get(&7).copied();
                     both_read.wait();
-                    number.store(before + 1, Ordering::SeqCst);
-                    Some(before)
+                    store.write().unwrap().insert(7, value);
+                    before
                 })
             });
         }
     });
-    let failed = std::panic::catch_unwind(|| assert_linearizable!(Counter, recorder.operations()));
-    let message = *failed.expect_err("an update was lost").downcast::<String>().unwrap();
-    assert!(message.contains("FetchAdd(1) → Some(0)"), "{message}");
+    let failed =
+        std::panic::catch_unwind(|| assert_linearizable!(Map::new(), recorder.operations()));
+    let message = *failed.expect_err("an insert was lost").downcast::<String>().unwrap();
+    assert!(message.starts_with("not linearizable") && message.contains("Insert(7, "), "{message}");
     let path = message.split("A picture of it: ").nth(1).expect("the name of a file").trim();
     let html = std::fs::read_to_string(path).unwrap();
     std::fs::remove_file(path).unwrap();
-    assert!(html.contains("class=\"culprit\"") && html.contains("FetchAdd(1) → Some(0)"));
+    assert!(
+        html.contains("class=\"culprit\"")
+            && html.contains("Insert(7, 0)")
+            && html.contains("Insert(7, 1)")
+    );
     assert!(!html.contains("http"), "the page needs nothing else");
 }
 
@@ -105,6 +108,22 @@ fn compare_and_sets_that_lose_need_no_search() {
     let mut few = Limits::new(10, 1 << 30);
     let verdict = check_within(&Register::new(0), &recorder.operations(), &mut few);
     assert!(matches!(verdict, Verdict::Linearizable(_)), "{verdict:?}");
+}
+
+/// 300 operations on one value, all open at once. No search could do it in ten steps.
+#[test]
+fn a_set_needs_no_search() {
+    let decide = |inserts: u32| {
+        let operation = |client| {
+            let input = if client < inserts { SetInput::Insert(7) } else { SetInput::Remove(7) };
+            Operation { client, input, invoked: 0, returned: Some((u64::from(client) + 1, true)) }
+        };
+        let operations: Vec<_> = (0..300).map(operation).collect();
+        check_within(&Set::new(), &operations, &mut Limits::new(10, 1 << 30))
+    };
+    assert!(matches!(decide(150), Verdict::Linearizable(_)));
+    let Verdict::NotLinearizable(found) = decide(151) else { panic!("a remove is missing") };
+    assert_eq!((found.operation, &found.others[..]), (150, &[149][..]), "{found}");
 }
 
 #[test]
