@@ -13,6 +13,7 @@ mod layers;
 mod mutants;
 mod porcupine;
 mod process;
+mod purity;
 mod soak;
 mod test;
 mod tidy;

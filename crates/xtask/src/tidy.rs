@@ -1,7 +1,7 @@
 //! `cargo xtask tidy`: the rules of the house that no compiler checks.
 
-use crate::layers;
 use crate::process::{cargo, root};
+use crate::{layers, purity};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,19 +12,6 @@ use std::process::Command;
 const LINES_MAX: usize = 600;
 /// The largest file of the golden corpus, in bytes: anything larger is a seed for the simulator.
 const CORPUS_BYTES_MAX: u64 = 256 * 1024;
-
-/// Crates without I/O, clock, randomness or async, and what must never be among their dependencies.
-const PURE: [&str; 7] = [
-    "perjury-history",
-    "perjury-isolation",
-    "perjury-linear",
-    "perjury-checker",
-    "perjury-sim",
-    "perjury-secrets",
-    "perjury-view",
-];
-const IMPURE: [&str; 8] =
-    ["tokio", "rdkafka", "rdkafka-sys", "axum", "hyper", "openraft", "mio", "rusqlite"];
 
 /// On what tests of a crate that depends on `perjury-history` may depend besides: histories with a known truth.
 const FOR_TESTS: &str = "perjury-sim";
@@ -53,6 +40,8 @@ pub(crate) fn run() -> Result<()> {
     let files = tracked()?;
     let mut breaches = Vec::new();
     breaches.extend(dependencies()?);
+    breaches.extend(purity::dependencies()?);
+    breaches.extend(without_readme(&files));
     breaches.extend(manifests(&files)?);
     breaches.extend(top_level(&files));
     for file in &files {
@@ -84,68 +73,41 @@ fn tracked() -> Result<Vec<PathBuf>> {
     Ok(files.into_iter().filter(|f| root().join(f).is_file()).collect())
 }
 
-/// Pure crates stay pure through their whole dependency tree, and our own arrows point one way.
+/// Our crates depend on one another as the code map says.
 fn dependencies() -> Result<Vec<String>> {
     let output = Command::new(cargo())
-        .args(["metadata", "--format-version", "1"])
+        .args(["metadata", "--format-version", "1", "--no-deps"])
         .current_dir(root())
         .output()?;
     let metadata: Value =
         serde_json::from_slice(&output.stdout).context("cargo metadata gave no JSON")?;
-    let packages = metadata["packages"].as_array().context("no packages")?;
-    let name_of: BTreeMap<&str, &str> =
-        packages.iter().filter_map(|p| Some((p["id"].as_str()?, p["name"].as_str()?))).collect();
-    let mut edges: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut direct: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for node in metadata["resolve"]["nodes"].as_array().context("no resolved graph")? {
-        let Some(from) = node["id"].as_str().and_then(|id| name_of.get(id)) else { continue };
-        for dep in node["deps"].as_array().into_iter().flatten() {
-            let Some(to) = dep["pkg"].as_str().and_then(|id| name_of.get(id)) else { continue };
-            direct.entry(from).or_default().insert(to);
-            let kinds = dep["dep_kinds"].as_array();
-            if kinds.is_none_or(|k| k.iter().any(|k| k["kind"].is_null())) {
-                edges.entry(from).or_default().insert(to);
-            }
-        }
-    }
-    let mut breaches = Vec::new();
-    for pure in PURE {
-        let mut seen = BTreeSet::from([pure]);
-        let mut todo = vec![pure];
-        while let Some(at) = todo.pop() {
-            for next in edges.get(at).into_iter().flatten() {
-                if seen.insert(next) {
-                    todo.push(next);
-                }
-            }
-        }
-        breaches.extend(
-            IMPURE
-                .iter()
-                .filter(|i| seen.contains(*i))
-                .map(|i| format!("{pure} is pure and yet depends on {i}")),
-        );
-    }
     let map = code_map(&read(Path::new("crates/README.md"))?);
-    for entry in std::fs::read_dir(root().join("crates"))? {
-        let entry = entry?;
-        if !entry.path().is_dir() {
-            continue;
-        }
-        let folder = entry.file_name().to_string_lossy().into_owned();
-        if !entry.path().join("README.md").is_file() {
-            breaches.push(format!("crates/{folder} has no README.md"));
-        }
-        let Some(allowed) = map.get(&folder) else {
+    let mut breaches = Vec::new();
+    for member in metadata["packages"].as_array().context("no packages")? {
+        let manifest = Path::new(member["manifest_path"].as_str().context("no manifest")?);
+        let folder = manifest.parent().and_then(Path::file_name).unwrap_or_default();
+        let folder = folder.to_string_lossy();
+        let Some(allowed) = map.get(&*folder) else {
             breaches
                 .push(format!("the code map in crates/README.md does not name crates/{folder}"));
             continue;
         };
-        let name = package(&folder);
-        let [known, with_tests] = [&edges, &direct].map(|of| ours(of.get(name.as_str())));
-        breaches.extend(arrows(&folder, allowed, &known, &with_tests));
+        let all = || member["dependencies"].as_array().into_iter().flatten();
+        let known = ours(all().filter(|dependency| dependency["kind"].is_null()));
+        breaches.extend(arrows(&folder, allowed, &known, &ours(all())));
     }
     Ok(breaches)
+}
+
+/// The crates that have no README.md.
+fn without_readme(files: &[PathBuf]) -> Vec<String> {
+    let manifests = files.iter().filter(|file| file.ends_with("Cargo.toml"));
+    manifests
+        .filter_map(|manifest| manifest.parent())
+        .filter(|folder| folder.parent() == Some(Path::new("crates")))
+        .filter(|folder| !files.contains(&folder.join("README.md")))
+        .map(|folder| format!("{} has no README.md", folder.display()))
+        .collect()
 }
 
 /// The package that lives in a folder of `crates`.
@@ -157,10 +119,10 @@ fn package(folder: &str) -> String {
     }
 }
 
-/// The packages of ours among these.
-fn ours(packages: Option<&BTreeSet<&str>>) -> BTreeSet<String> {
-    let all = packages.into_iter().flatten().filter(|d| d.starts_with("perjury"));
-    all.map(ToString::to_string).collect()
+/// The packages of ours among these dependencies.
+fn ours<'m>(dependencies: impl Iterator<Item = &'m Value>) -> BTreeSet<String> {
+    let names = dependencies.filter_map(|dependency| dependency["name"].as_str());
+    names.filter(|name| name.starts_with("perjury")).map(ToString::to_string).collect()
 }
 
 /// The code map: each folder of `crates` with the packages on which it may depend, `None` where that is all of them.
@@ -209,13 +171,6 @@ fn manifests(files: &[PathBuf]) -> Result<Vec<String>> {
             breaches.push(format!("{} does not take the workspace's lints", file.display()));
         }
     }
-    for pure in ["history", "isolation", "linear", "checker", "sim", "secrets", "view"] {
-        if !read(Path::new(&format!("crates/{pure}/src/lib.rs")))?
-            .contains("#![warn(clippy::disallowed_methods)]")
-        {
-            breaches.push(format!("crates/{pure}/src/lib.rs does not forbid I/O and clocks"));
-        }
-    }
     Ok(breaches)
 }
 
@@ -232,21 +187,26 @@ fn top_level(files: &[PathBuf]) -> Vec<String> {
 }
 
 fn one_file(file: &Path) -> Result<Vec<String>> {
+    let bytes = std::fs::metadata(root().join(file))?.len();
+    let text = std::fs::read_to_string(root().join(file)).unwrap_or_default();
+    Ok(contents(file, bytes, &text))
+}
+
+/// What is wrong with a file of this size and text.
+fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
     let mut breaches = Vec::new();
     let name = file.display();
-    if file.starts_with("histories")
-        && std::fs::metadata(root().join(file))?.len() > CORPUS_BYTES_MAX
-    {
+    if file.starts_with("histories") && bytes > CORPUS_BYTES_MAX {
         breaches.push(format!(
             "{name} is larger than {CORPUS_BYTES_MAX} bytes: make it a seed of the simulator"
         ));
     }
-    let Ok(text) = std::fs::read_to_string(root().join(file)) else { return Ok(breaches) };
     let extension = file.extension().and_then(|e| e.to_str()).unwrap_or_default();
     if extension == "rs" {
-        breaches.extend(layers::breaches(file, &text));
+        breaches.extend(layers::breaches(file, text));
+        breaches.extend(purity::source(file, text));
     }
-    if matches!(extension, "rs" | "ts" | "tsx" | "css") {
+    if matches!(extension, "rs" | "ts" | "tsx" | "css" | "py") {
         let lines = text.lines().count();
         if lines > LINES_MAX {
             breaches.push(format!("{name} has {lines} lines, more than {LINES_MAX}"));
@@ -275,14 +235,14 @@ fn one_file(file: &Path) -> Result<Vec<String>> {
             "{name} holds download addresses: install with omit-lockfile-registry-resolved=true"
         ));
     }
-    Ok(breaches)
+    breaches
 }
 
 /// Every history of the corpus is judged by hand.
 fn corpus(files: &[PathBuf]) -> Vec<String> {
     let mut breaches = Vec::new();
     for file in files.iter().filter(|f| f.starts_with("histories") && is_history(f)) {
-        if !root().join(file.with_extension("expected.json")).is_file() {
+        if !files.contains(&file.with_extension("expected.json")) {
             breaches
                 .push(format!("{} has no hand-judged .expected.json beside it", file.display()));
         }
@@ -308,6 +268,48 @@ mod tests {
 
     fn set(names: &[&str]) -> BTreeSet<String> {
         names.iter().map(ToString::to_string).collect()
+    }
+
+    fn paths(names: &[&str]) -> Vec<PathBuf> {
+        names.iter().map(PathBuf::from).collect()
+    }
+
+    #[test]
+    fn a_crate_without_a_readme_is_a_breach() {
+        let files = paths(&[
+            "Cargo.toml",
+            "crates/a/Cargo.toml",
+            "crates/a/README.md",
+            "crates/a/benches/others/Cargo.toml",
+            "crates/b/Cargo.toml",
+            "crates/b/python/README.md",
+        ]);
+        assert_eq!(without_readme(&files), ["crates/b has no README.md"]);
+    }
+
+    #[test]
+    fn a_stray_file_and_a_history_without_expectation_are_breaches() {
+        let files = paths(&[
+            "README.md",
+            "notes.txt",
+            "histories/a.jsonl",
+            "histories/a.expected.json",
+            "histories/b.edn",
+        ]);
+        assert_eq!(top_level(&files), ["notes.txt does not belong at the top level"]);
+        assert_eq!(corpus(&files), ["histories/b.edn has no hand-judged .expected.json beside it"]);
+    }
+
+    #[test]
+    fn long_files_unfinished_work_and_download_addresses_are_breaches() {
+        let count = |file: &str, bytes, text: &str| contents(Path::new(file), bytes, text).len();
+        assert_eq!(count("web/a.ts", 0, &"\n".repeat(LINES_MAX)), 0);
+        assert_eq!(count("web/a.ts", 0, &"\n".repeat(LINES_MAX + 1)), 1);
+        assert_eq!(count("histories/a.jsonl", CORPUS_BYTES_MAX, ""), 0);
+        assert_eq!(count("histories/a.jsonl", CORPUS_BYTES_MAX + 1, ""), 1);
+        assert_eq!(count("crates/run/src/a.rs", 0, concat!("#[ig", "nore]")), 1);
+        assert_eq!(count("crates/run/src/a.rs", 0, "#[ignore = \"needs java\"]"), 0);
+        assert_eq!(count("web/package-lock.json", 0, "\"resolved\": \"https://a.example\""), 1);
     }
 
     #[test]
