@@ -10,6 +10,8 @@ import { OpLinks } from "./basics";
 
 const GUTTER = 76;
 const FOOT = 20;
+/** Paper is about as wide; a wider picture would be shrunk, and its words with it. */
+const NARROWEST = 720;
 
 /** `links`: this is the page of its run, where operations can be opened. */
 export function SpaceTime({ finding, links = true }: { finding: Finding; links?: boolean }) {
@@ -47,8 +49,10 @@ function savePicture(button: HTMLElement, name: string) {
 
 function Picture({ finding }: { finding: Finding }) {
   const [box, room] = useWidth<HTMLDivElement>();
-  const width = Math.max(720, room);
+  const width = printing.value ? NARROWEST : Math.max(NARROWEST, room);
   const diagram = layout(finding, width - GUTTER);
+  // The last thing that a client was told shows what broke.
+  const shown = finding.chain.findLast((link) => link.process !== undefined);
   return (
     <div ref={box} class="scroll" tabIndex={0} role="region" aria-label="Space-time diagram">
       {room > 0 && (
@@ -78,7 +82,7 @@ function Picture({ finding }: { finding: Finding }) {
               <Lane key={actor.id} actor={actor} finding={finding} of={diagram} width={width - GUTTER} />
             ))}
             {diagram.marks.map((mark, i) => (
-              <Event key={i} mark={mark} />
+              <Event key={i} mark={mark} bad={BAD.has(mark.link.step) || mark.link === shown} />
             ))}
           </g>
         </svg>
@@ -122,9 +126,8 @@ function Lane({ actor, finding, of, width }: { actor: Actor; finding: Finding; o
 
 const BAD = new Set(["fault", "truncated"]);
 
-function Event({ mark: { link, actor, peer, x, label } }: { mark: Mark }) {
+function Event({ mark: { link, actor, peer, x, label }, bad }: { mark: Mark; bad: boolean }) {
   const middle = actor.y + BAR / 2;
-  const bad = BAD.has(link.step);
   const from = peer === null ? 0 : peer.y < actor.y ? peer.y + BAR : peer.y;
   return (
     <g>

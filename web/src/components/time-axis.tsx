@@ -75,7 +75,10 @@ export function TimeAxis() {
       ),
     [shown, operations],
   );
-  const about = run.report && currentCase(run.report, place.value.anomaly)?.example.key;
+  const current = run.report && currentCase(run.report, place.value.anomaly);
+  // What is legal and not open says less than the faults do.
+  const matters = current?.anomaly.judgement === "violation" || place.value.anomaly !== null;
+  const about = matters ? current?.example.key : undefined;
   const tracks = useMemo(() => {
     if (timeline === null) return [];
     const led = about ?? timeline.bands.find((b) => b.key !== null)?.key ?? null;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { Report } from "../api/types";
+import type { ChainLink, Report } from "../api/types";
 import { factsOf } from "./facts";
 
 const coverage = {
@@ -46,6 +46,20 @@ it("says of an invalid run what was broken, by what, how much, and what proves i
     "Extent: 3 of 500 acknowledged records (also 2 duplicates)",
     "Proof: 2 operations (of 900 operations in 1,810 numbered events)",
   ]);
+});
+
+it("takes fault and extent from what the headline speaks of", () => {
+  const examples = [{ sentence: "", ops: [7, 9], fault: 1 }];
+  const anomaly = { count: 20, violations: 9, judgement: "violation", rule: "", title: "", analysis: "" } as const;
+  const finding = { signature: "s", anomaly: "G1a", judgement: "violation", count: 9, cause: "s", why: "" } as const;
+  const of = (chain: ChainLink[]) => {
+    const anomalies = { G1a: { ...anomaly, examples } };
+    return factsOf(report({ verdict: "invalid", headline: "", anomalies, findings: [{ ...finding, chain }] }));
+  };
+  const sent: ChainLink = { step: "acknowledged", node: 1, process: 7, label: "", text: "" };
+  const kill = (node: number): ChainLink => ({ step: "fault", node, op: node, label: "kill", text: "" });
+  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill node 1");
+  expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["none in the proof", "9 cases of G1a"]));
 });
 
 it("says of a valid run how much it proves, and of an unknown one that it proves nothing", () => {

@@ -31,16 +31,30 @@ function promise(report: Report): Fact {
   return { name: "Promise", value: value[report.verdict], note: report.verdict === "unknown" ? "" : terms };
 }
 
-function fault({ coverage: c, ...report }: Report): Fact {
-  const worst = report.verdict === "invalid" ? currentCase(report as Report, null) : null;
-  const own = report.availability.faults.find((f) => f.fault === worst?.example.fault);
+/** The fault in the proof of the worst violation, as in the headline; where no cause is proved, the one next to its first case. */
+function struck(report: Report): string | undefined {
+  const worst = report.verdict === "invalid" ? currentCase(report, null) : null;
+  if (worst === null) return undefined;
+  const chain = provedIn(report).find((f) => f.anomaly === worst.anomaly.name)?.chain;
+  if (chain === undefined) {
+    const own = report.availability.faults.find((f) => f.fault === worst.example.fault);
+    return own && (own.nodes.length === 0 ? own.f : `${own.f} node ${own.nodes.join(", ")}`);
+  }
+  const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
+  const faults = chain.filter((link) => link.step === "fault");
+  const own = faults.find((link) => link.node === promised) ?? faults[0];
+  if (own === undefined) return "none in the proof";
+  return `${own.label} node ${faults.flatMap((link) => (link.op === own.op ? link.node : [])).join(", ")}`;
+}
+
+function fault(report: Report): Fact {
+  const c = report.coverage;
   const asked = c.faults_asked.length === 0 ? "none asked for" : c.faults_asked.join(", ");
-  const where = own === undefined || own.nodes.length === 0 ? "" : ` node ${own.nodes.join(", ")}`;
   const note =
     c.faults_injected === 0
       ? ""
       : `${integer(c.faults_witnessed)} of ${plural(c.faults_injected, "fault")} witnessed, ${plural(c.leader_kills, "leader kill")}`;
-  return { name: "Fault", value: own === undefined ? asked : `${own.f}${where}`, note };
+  return { name: "Fault", value: struck(report) ?? asked, note };
 }
 
 function extent(report: Report): Fact {
@@ -55,7 +69,7 @@ function extent(report: Report): Fact {
           value: `${integer(lost)} of ${plural(counts.acknowledged, "acknowledged record")}`,
           note: also,
         }
-      : { name: "Extent", value: `${plural(worst.count, "case")} of ${worst.name}`, note: also };
+      : { name: "Extent", value: `${plural(worst.violations || worst.count, "case")} of ${worst.name}`, note: also };
   }
   const during = coverage.ok_sends_during_faults + coverage.ok_polls_during_faults;
   const note = coverage.faults_injected === 0 ? "" : `${integer(during)} of them ended well during faults`;

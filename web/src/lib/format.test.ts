@@ -16,6 +16,7 @@ describe("durations", () => {
 describe("moments of the run", () => {
   it("count from its start", () => {
     expect(clock(13_031_400_000)).toBe("13.031 s");
+    expect(clock(59_999_900_000)).toBe("59.999 s");
     expect(clock(185_120_000_000)).toBe("3:05.120");
     expect(clock(undefined)).toBe("–");
   });

@@ -36,7 +36,8 @@ export const nanos = (ns: number): string => millis(ns / 1e6);
 /** A moment of the run, given in nanoseconds since its start: "13.031 s", "3:05.120". */
 export function clock(ns: number | null | undefined): string {
   if (ns === null || ns === undefined) return "–";
-  const s = ns / 1e9;
+  // Cut, not rounded: so sentences and tickets give it.
+  const s = Math.trunc(ns / 1e6) / 1000;
   if (s < 60) return `${s.toFixed(3)} s`;
   const minutes = Math.floor(s / 60);
   return `${minutes}:${(s - minutes * 60).toFixed(3).padStart(6, "0")}`;

@@ -275,6 +275,12 @@ const line = (label: string, colour: string, more: Partial<uPlot.Series> = {}): 
   ...more,
 });
 
+/** The marks of a low chart: 0, and a round number near its top. */
+function ends(_u: uPlot, _axis: number, _min: number, max: number): number[] {
+  const unit = 10 ** Math.floor(Math.log10(max));
+  return [0, Math.floor(max / unit) * unit];
+}
+
 export function rateChart(element: HTMLElement, setup: Setup, width: number, height: number): uPlot {
   const { timeline, colours } = setup;
   const step = timeline.rate_step / 1e9;
@@ -291,7 +297,7 @@ export function rateChart(element: HTMLElement, setup: Setup, width: number, hei
     height,
     moments: true,
     scale: { range: (_u, _min, max) => [0, Math.max(1, (max ?? 0) * 1.08)] },
-    axis: { space: 28, values: (_u, ticks) => ticks.map((v) => (v === 0 ? "0" : `${v} /s`)) },
+    axis: { splits: ends, values: (_u, ticks) => ticks.map((v) => (v === 0 ? "0" : `${v} /s`)) },
     series: [
       line("ok", colours.ok, { fill: faint }),
       line("info", colours.info, { dash: [5, 3] }),
@@ -317,7 +323,7 @@ export function unseenChart(
   return chart(element, setup, width, {
     height,
     scale: { range: () => [0, highest * 1.08] },
-    axis: { space: 26, values: (_u, ticks) => ticks.map(String) },
+    axis: { splits: ends, values: (_u, ticks) => ticks.map(String) },
     series: [line("unseen", setup.colours["ink-2"])],
     data: [unseen.map((p) => p.time / 1e9), unseen.map((p) => p.unseen)],
     draw: (u) => drawLeaders(u, setup.timeline, setup.colours),
