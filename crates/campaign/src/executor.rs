@@ -2,7 +2,7 @@
 //! the service.
 
 use async_trait::async_trait;
-use perjury_run::{Access, Offered, RunPlan};
+use perjury_run::{Access, MachineClusters, RunPlan};
 use perjury_store::RunDir;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ pub struct ProcessExecutor {
     pub store: PathBuf,
     /// The clusters of this machine. A store may come from anywhere, with campaigns in it that nobody here has seen: a plan
     /// that names a program, a file, a variable or an address beyond theirs is refused.
-    pub clusters: Arc<Offered>,
+    pub clusters: Arc<MachineClusters>,
     /// What the user of this machine has agreed to besides.
     pub agreed: BTreeSet<Access>,
 }

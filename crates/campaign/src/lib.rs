@@ -23,7 +23,7 @@ pub use deleted_runs::trend;
 pub use examples::{EXAMPLE_PLANS, ExamplePlan};
 pub use executor::{Executor, ProcessExecutor};
 pub use matrix::{
-    CampaignPlan, Earlier, Matrix, PLAN_BYTES_MAX, PlanError, RUNS_MAX, Resolved, Seeds,
+    CampaignPlan, Matrix, PLAN_BYTES_MAX, PlanError, PlanLookup, RUNS_MAX, Resolved, Seeds,
     parse as parse_plan, plan_schema, resolve as resolve_plan,
 };
 pub use overview::{Before, Cell, Column, Facts, Overview, RunFacts, Setting, SettingChange};

@@ -4,7 +4,7 @@
 //! seeds, so that a campaign that is cancelled half-way has tried every cell.
 
 use crate::nearest;
-use perjury_run::{Asked, Author, RunPlan, Settings};
+use perjury_run::{Author, ResolveContext, RunPlan, Settings};
 use perjury_store::{BadId, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
@@ -178,7 +178,7 @@ pub struct Resolved {
 }
 
 /// Gives the plan of an earlier run, for [`CampaignPlan::replay`]; a sentence when there is none.
-pub type Earlier<'a> = &'a dyn Fn(&str) -> Result<Value, String>;
+pub type PlanLookup<'a> = &'a dyn Fn(&str) -> Result<Value, String>;
 
 /// The JSON Schema of a plan file.
 pub fn plan_schema() -> Value {
@@ -213,7 +213,7 @@ pub fn parse(text: &str) -> Result<CampaignPlan, PlanError> {
 pub fn resolve(
     text: &str,
     name: Option<&str>,
-    asked: Asked<'_>,
+    asked: ResolveContext<'_>,
     store: &Store,
 ) -> Result<(CampaignPlan, Vec<Resolved>), Vec<PlanError>> {
     let mut plan = parse(text).map_err(|e| vec![e])?;
@@ -235,8 +235,8 @@ impl CampaignPlan {
     /// Everything that makes no sense or is not allowed, at most 20.
     pub fn expand(
         &self,
-        asked: Asked<'_>,
-        earlier: Earlier<'_>,
+        asked: ResolveContext<'_>,
+        earlier: PlanLookup<'_>,
     ) -> Result<Vec<Resolved>, Vec<PlanError>> {
         let mut errors = self.basics();
         if !errors.is_empty() {
@@ -314,8 +314,8 @@ impl CampaignPlan {
     fn replayed(
         &self,
         id: &str,
-        asked: Asked<'_>,
-        earlier: Earlier<'_>,
+        asked: ResolveContext<'_>,
+        earlier: PlanLookup<'_>,
     ) -> Result<Vec<Resolved>, PlanError> {
         let wrong = |message: String| {
             PlanError::new("replay", message, "name a run of the store that has a plan.json")
@@ -397,7 +397,7 @@ impl CampaignPlan {
         &self,
         (label, settings): &(String, Settings),
         (seed, repeat): (u64, u32),
-        asked: Asked<'_>,
+        asked: ResolveContext<'_>,
     ) -> Result<Resolved, PlanError> {
         let mut name = self.name.clone();
         if !label.is_empty() {

@@ -67,7 +67,7 @@ impl From<FaultKind> for FaultSpec {
 
 /// One observation that is independent of an injection: the same question asked before and after.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sight {
+pub struct FaultObservation {
     /// What was looked at, such as `tcp connect from node 1 to node 2`.
     pub what: String,
     /// The answer before the fault; absent when it was not asked.
@@ -80,7 +80,7 @@ pub struct Sight {
     pub shows: bool,
 }
 
-impl fmt::Display for Sight {
+impl fmt::Display for FaultObservation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.before {
             Some(before) => write!(f, "{}: {before}, then {}", self.what, self.after),

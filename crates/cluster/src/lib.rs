@@ -67,7 +67,7 @@ pub use cluster::{Cluster, ClusterOptions, TopicError};
 pub use diagnosis::{LikelyCause, PortEvidence, Symptoms, explain_exit};
 pub use driver::{Driver, DriverError, Outcomes};
 pub use events::{ClusterNote, EventBus, Observation};
-pub use fault::{FaultDomain, FaultKind, FaultSettings, FaultSpec, Sight};
+pub use fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
 pub use formation::{Formation, FormationError};
 pub use guard::GuardCommand;
 pub use local::{LocalProcesses, RunContext};

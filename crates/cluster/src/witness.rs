@@ -6,7 +6,7 @@
 //! recorded facts alone, so a reader of a history can decide again.
 
 pub(crate) use crate::fault::FaultKind;
-use crate::fault::Sight;
+use crate::fault::FaultObservation;
 use crate::node::NodeId;
 use crate::procfs::ProcessIdentity;
 use perjury_history::note::Exit;
@@ -92,7 +92,7 @@ pub struct FaultWitness {
     pub peers: Vec<PeerView>,
     /// What was seen of a fault that is not a signal, in the order of looking.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub sights: Vec<Sight>,
+    pub sights: Vec<FaultObservation>,
     /// Whether the facts show that the fault bit.
     pub witnessed: bool,
     /// The facts that decided it, as one sentence.

@@ -50,7 +50,7 @@ pub enum Author {
 
 /// Where settings are resolved, and for whom.
 #[derive(Debug, Clone, Copy)]
-pub struct Asked<'a> {
+pub struct ResolveContext<'a> {
     /// The clusters of this machine.
     pub clusters: &'a Clusters,
     /// Who wrote the settings.
@@ -115,8 +115,8 @@ impl Clusters {
 
     /// Settings that this author wrote are resolved against these clusters.
     #[must_use]
-    pub fn asked(&self, author: Author) -> Asked<'_> {
-        Asked { clusters: self, author }
+    pub fn asked(&self, author: Author) -> ResolveContext<'_> {
+        ResolveContext { clusters: self, author }
     }
 
     /// Their names, each with its kind.

@@ -200,7 +200,7 @@ async fn execute(
         outcome = record(plan, &cluster, &recorder, &first, stop, console) => outcome.err(),
         () = live_verdict::follow(&history, &judging.options, &recorder, &first, console) => None,
     };
-    console.print("ending the cluster");
+    console.print("ending the run");
     let bootstrap = cluster.driver().bootstrap_servers();
     cluster.shutdown().await;
     if let Some(cut) = &cut {

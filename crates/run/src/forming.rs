@@ -44,9 +44,8 @@ pub async fn form(
 #[must_use]
 pub fn line(node: &NodeProgress) -> String {
     let mut parts = vec![format!("node {}", node.node)];
-    parts.push(
-        node.process.map_or("not started".to_owned(), |process| format!("pid {}", process.pid)),
-    );
+    // The nodes of a cluster that Perjury did not start have no known process.
+    parts.extend(node.process.map(|process| format!("pid {}", process.pid)));
     parts.push(if node.accepts { "Kafka port accepts" } else { "Kafka port closed" }.to_owned());
     if !node.listening.is_empty() {
         let ports: Vec<_> = node.listening.iter().map(ToString::to_string).collect();

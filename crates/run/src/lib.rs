@@ -30,14 +30,14 @@ mod topics;
 mod values;
 
 pub use access::Access;
-pub use clusters::{Asked, Author, Clusters, ClustersError};
+pub use clusters::{Author, Clusters, ClustersError, ResolveContext};
 pub use command_line::command_line;
 pub use drivers::{driver, fetch, options};
 pub use execute::{Console, Finished, RunError, run};
 pub use follow::Follower;
 pub use forming::{form, line};
 pub use judge::{Calibration, Judging, with_reason};
-pub use offered::Offered;
+pub use offered::MachineClusters;
 pub use page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 pub use page_cache::paged::{Paged, PagedError};
 pub use page_cache::windows::{windows, windows_so_far};

@@ -12,7 +12,7 @@ type Stamp = Option<(SystemTime, u64)>;
 
 /// The clusters of this machine as their file says now. Which file it is never changes.
 #[derive(Debug, Default)]
-pub struct Offered(Mutex<Known>);
+pub struct MachineClusters(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
@@ -21,11 +21,11 @@ struct Known {
     stamp: Stamp,
 }
 
-impl Offered {
+impl MachineClusters {
     /// These, until their file changes.
-    pub fn new(clusters: Clusters) -> Offered {
+    pub fn new(clusters: Clusters) -> MachineClusters {
         let stamp = stamp(clusters.path());
-        Offered(Mutex::new(Known { clusters: Arc::new(clusters), problem: None, stamp }))
+        MachineClusters(Mutex::new(Known { clusters: Arc::new(clusters), problem: None, stamp }))
     }
 
     /// The clusters that there are now. A file that makes no sense changes nothing.
@@ -33,7 +33,7 @@ impl Offered {
         self.look().0
     }
 
-    /// As [`Offered::now`], and why the file as it is now cannot be read.
+    /// As [`MachineClusters::now`], and why the file as it is now cannot be read.
     pub fn look(&self) -> (Arc<Clusters>, Option<String>) {
         let mut known = self.0.lock();
         let path = known.clusters.path().to_owned();
@@ -64,7 +64,7 @@ mod tests {
     fn what_is_added_to_the_file_is_offered_at_once() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("clusters.toml");
-        let offered = Offered::new(Clusters::none_in(path.clone()));
+        let offered = MachineClusters::new(Clusters::none_in(path.clone()));
         let names = || {
             let (clusters, problem) = offered.look();
             let names: Vec<String> = clusters.kinds().map(|(name, _)| name.to_owned()).collect();

@@ -1,6 +1,6 @@
 //! From settings to the plan of a run. Every default of a run stands here.
 
-use crate::clusters::{Asked, Author};
+use crate::clusters::{Author, ResolveContext};
 use crate::defaults::{Timing, placement};
 use crate::plan::{ClusterPlan, DRIVERS, RunPlan};
 use crate::scenarios::NamedRun;
@@ -43,7 +43,7 @@ impl Settings {
         &self,
         name: Option<&str>,
         seed: u64,
-        asked: Asked<'_>,
+        asked: ResolveContext<'_>,
     ) -> Result<RunPlan, String> {
         let (mut plan, settings) = self.settled(name, seed, asked)?;
         // A scenario may have chosen other faults, and they say where nodes live.
@@ -57,7 +57,7 @@ impl Settings {
         &self,
         name: Option<&str>,
         seed: u64,
-        asked: Asked<'_>,
+        asked: ResolveContext<'_>,
     ) -> Result<(RunPlan, Settings), String> {
         let named = self.cluster_meant();
         let described = asked.clusters.described(named);

@@ -33,7 +33,7 @@ use fair_semaphore::{FairSemaphore, Permit};
 use histories::Histories;
 use judge::{Judge, Scratch};
 use perjury_campaign::{CampaignStore, CampaignStoreError, Executor, Queue, Until};
-use perjury_run::{Judging, LONG_HISTORY_BYTES, Offered};
+use perjury_run::{Judging, LONG_HISTORY_BYTES, MachineClusters};
 use perjury_store::{Index, IndexError, Retention, Store, StoreError};
 use routes::metrics::Metrics;
 use routes::retention::RetentionState;
@@ -74,7 +74,7 @@ pub struct AppState {
     store: Arc<Store>,
     index: Arc<Index>,
     queue: Arc<Queue>,
-    clusters: Arc<Offered>,
+    clusters: Arc<MachineClusters>,
     histories: Arc<Histories>,
     tokens: Arc<Tokens>,
     sessions: Arc<Sessions>,
@@ -154,7 +154,7 @@ impl AppState {
 
     /// Plans may name these clusters. Programs, files, variables and addresses come from them alone, never from a request.
     #[must_use]
-    pub fn offering(mut self, clusters: Arc<Offered>) -> AppState {
+    pub fn offering(mut self, clusters: Arc<MachineClusters>) -> AppState {
         self.clusters = clusters;
         self
     }
@@ -267,7 +267,7 @@ impl Server {
 
     /// As [`AppState::offering`].
     #[must_use]
-    pub fn offering(mut self, clusters: Arc<Offered>) -> Server {
+    pub fn offering(mut self, clusters: Arc<MachineClusters>) -> Server {
         self.state = self.state.offering(clusters);
         self
     }

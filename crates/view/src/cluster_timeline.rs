@@ -65,7 +65,7 @@ pub struct ClusterTimeline {
 /// have theirs.
 #[derive(Debug, Default)]
 pub struct TimelineBuilder {
-    world: ClusterTimeline,
+    timeline: ClusterTimeline,
     open: BTreeMap<u64, Band>,
 }
 
@@ -73,20 +73,22 @@ impl TimelineBuilder {
     /// The next event, if it is one of the nemesis or of the cluster.
     pub fn add(&mut self, history: &History, i: usize) {
         let (Some(t), Some(note)) = (history.time(i), history.note(i)) else { return };
-        let world = &mut self.world;
+        let timeline = &mut self.timeline;
         match note {
             Note::Fault(note) => fault(&mut self.open, t, note),
             Note::Run(RunNote::Phase { phase, .. }) => {
-                mark(world, t, "phase", phase.as_str().into())
+                mark(timeline, t, "phase", phase.as_str().into())
             }
             Note::Cluster(ClusterNote { node, seen, .. }) => match (seen, node) {
-                (Observation::Leader(change), _) if world.leaders.len() < MARKS_MAX => {
+                (Observation::Leader(change), _) if timeline.leaders.len() < MARKS_MAX => {
                     let LeaderChange { topic, partition, from, to, epoch } = change;
-                    world.leaders.push(Leader { t, topic, partition, from, to, epoch });
+                    timeline.leaders.push(Leader { t, topic, partition, from, to, epoch });
                 }
-                (Observation::NodeUp {}, Some(node)) => mark(world, t, "node-up", node.to_string()),
+                (Observation::NodeUp {}, Some(node)) => {
+                    mark(timeline, t, "node-up", node.to_string())
+                }
                 (Observation::NodeDown { .. }, Some(node)) => {
-                    mark(world, t, "node-down", node.to_string());
+                    mark(timeline, t, "node-down", node.to_string());
                 }
                 _ => {}
             },
@@ -96,18 +98,18 @@ impl TimelineBuilder {
 
     /// All of it; a fault that was never healed lasts until `end`.
     pub fn finish(mut self, end: i64) -> ClusterTimeline {
-        self.world.bands = self.open.into_values().collect();
-        for band in self.world.bands.iter_mut().filter(|b| !b.healed) {
+        self.timeline.bands = self.open.into_values().collect();
+        for band in self.timeline.bands.iter_mut().filter(|b| !b.healed) {
             band.end = end;
         }
-        self.world.bands.sort_by_key(|b| (b.start, b.fault));
-        self.world
+        self.timeline.bands.sort_by_key(|b| (b.start, b.fault));
+        self.timeline
     }
 }
 
-fn mark(world: &mut ClusterTimeline, t: i64, kind: &'static str, label: String) {
-    if world.marks.len() < MARKS_MAX {
-        world.marks.push(Mark { t, kind: kind.into(), label });
+fn mark(timeline: &mut ClusterTimeline, t: i64, kind: &'static str, label: String) {
+    if timeline.marks.len() < MARKS_MAX {
+        timeline.marks.push(Mark { t, kind: kind.into(), label });
     }
 }
 

@@ -19,7 +19,7 @@ pub fn quotas(counts: &[usize], total: usize) -> Vec<usize> {
 /// stretches the first and the greatest, so that outliers stay and the density stays believable. It holds no more than what
 /// it picks.
 #[derive(Debug)]
-pub struct Picker<T> {
+pub struct Sampler<T> {
     len: usize,
     quota: usize,
     at: usize,
@@ -28,10 +28,10 @@ pub struct Picker<T> {
     greatest: Option<(f64, T)>,
 }
 
-impl<T> Picker<T> {
+impl<T> Sampler<T> {
     /// For a class of `len` things.
-    pub fn new(len: usize, quota: usize) -> Picker<T> {
-        Picker { len, quota, at: 0, stretch: 0, picked: Vec::new(), greatest: None }
+    pub fn new(len: usize, quota: usize) -> Sampler<T> {
+        Sampler { len, quota, at: 0, stretch: 0, picked: Vec::new(), greatest: None }
     }
 
     /// The next thing, with the weight by which it is compared.
@@ -76,7 +76,7 @@ mod tests {
     }
 
     fn pick(weights: &[f64], quota: usize) -> Vec<usize> {
-        let mut picker = Picker::new(weights.len(), quota);
+        let mut picker = Sampler::new(weights.len(), quota);
         weights.iter().enumerate().for_each(|(at, w)| picker.offer(*w, at));
         let mut picked = picker.finish();
         picked.sort_unstable();

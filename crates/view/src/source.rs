@@ -65,7 +65,7 @@ pub trait Source {
     fn duration(&self) -> i64;
 
     /// What happened round the clients.
-    fn world(&self) -> ClusterTimeline;
+    fn cluster_timeline(&self) -> ClusterTimeline;
 
     /// The name of a function.
     fn f_name(&self, f: u8) -> &str;
@@ -101,7 +101,7 @@ impl Source for History {
         (0..self.len()).filter_map(|i| self.time(i)).max().unwrap_or(0).max(0)
     }
 
-    fn world(&self) -> ClusterTimeline {
+    fn cluster_timeline(&self) -> ClusterTimeline {
         let mut gathering = TimelineBuilder::default();
         (0..self.len()).for_each(|i| gathering.add(self, i));
         gathering.finish(self.duration())

@@ -1,7 +1,7 @@
 //! The run over time: latency points, rates, fault bands, leader changes.
 
 use crate::cluster_timeline::{Band, ClusterTimeline, Leader, Mark};
-use crate::sample::{Picker, quotas};
+use crate::sample::{Sampler, quotas};
 use crate::source::{OpSummary, Source};
 use perjury_history::Kind;
 use schemars::JsonSchema;
@@ -84,7 +84,7 @@ pub fn timeline<S: Source>(
     let duration = source.duration();
     let from = from.unwrap_or(0).clamp(0, duration);
     let to = to.unwrap_or(duration).clamp(from, duration);
-    let ClusterTimeline { bands, leaders, marks } = source.world();
+    let ClusterTimeline { bands, leaders, marks } = source.cluster_timeline();
     let rate_step = rate_step(to - from);
     let mut steps = Steps::new(from, to, rate_step);
     let mut classes: BTreeMap<Class, usize> = BTreeMap::new();
@@ -113,7 +113,7 @@ pub fn timeline<S: Source>(
         }
         Ok(())
     })?;
-    let picked = pickers.into_values().flat_map(Picker::finish);
+    let picked = pickers.into_values().flat_map(Sampler::finish);
     let mut points: Vec<Point> = picked.map(|op| point(source, &op)).collect();
     points.sort_by_key(|p| (p.t, p.i));
     Ok(Timeline {
@@ -164,13 +164,13 @@ fn pickers<S: Source>(
     source: &S,
     counts: BTreeMap<Class, usize>,
     points: usize,
-) -> BTreeMap<Class, Picker<OpSummary>> {
+) -> BTreeMap<Class, Sampler<OpSummary>> {
     let mut classes: Vec<(Class, usize)> = counts.into_iter().filter(|(_, n)| *n > 0).collect();
     // By name, so that the share of each does not hang on which came first.
     classes.sort_by_key(|((f, kind), _)| (source.f_name(*f).to_owned(), *kind));
     let counts: Vec<usize> = classes.iter().map(|(_, count)| *count).collect();
     let quotas = quotas(&counts, points);
-    let picker = |((class, count), quota)| (class, Picker::new(count, quota));
+    let picker = |((class, count), quota)| (class, Sampler::new(count, quota));
     classes.into_iter().zip(quotas).map(picker).collect()
 }
 

@@ -32,7 +32,7 @@ pub struct Ends {
 
 /// A client that speaks the protocol by itself.
 #[derive(Debug)]
-pub struct EndAsker {
+pub struct EndOffsetClient {
     topic: String,
     bootstrap: Vec<String>,
     /// `host:port` of the leader of each partition.
@@ -43,10 +43,10 @@ pub struct EndAsker {
     questions: u32,
 }
 
-impl EndAsker {
+impl EndOffsetClient {
     /// A client that knows nothing yet. `bootstrap` is `host:port,…`.
     pub fn new(bootstrap: &str, topic: &TopicSettings) -> Self {
-        EndAsker {
+        EndOffsetClient {
             topic: topic.topic.clone(),
             bootstrap: bootstrap.split(',').map(str::to_owned).collect(),
             leaders: BTreeMap::new(),

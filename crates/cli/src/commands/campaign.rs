@@ -14,7 +14,7 @@ use perjury_campaign::{
     Queue, RequestedState, Until, plan_schema, resolve_plan,
 };
 use perjury_checker::Verdict;
-use perjury_run::{Access, Author, Clusters, Judging, Offered, never_injected};
+use perjury_run::{Access, Author, Clusters, Judging, MachineClusters, never_injected};
 use perjury_store::Store;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -139,7 +139,8 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
             output::write(&campaign.id)?;
             if !detach {
                 super::leftovers::undo(&args.store, &super::run::Stderr { quiet });
-                let executor = executor(&args.store, Arc::new(Offered::new(clusters)), agreed)?;
+                let executor =
+                    executor(&args.store, Arc::new(MachineClusters::new(clusters)), agreed)?;
                 return wait(&campaigns, &campaign.id, executor, &known, quiet);
             }
         }
@@ -284,7 +285,7 @@ fn tell(campaigns: &CampaignStore, id: &str) {
 /// Runs are made by this very program.
 pub(super) fn executor(
     store: &Path,
-    clusters: Arc<Offered>,
+    clusters: Arc<MachineClusters>,
     agreed: BTreeSet<Access>,
 ) -> Result<ProcessExecutor> {
     Ok(ProcessExecutor {

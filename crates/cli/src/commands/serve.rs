@@ -6,7 +6,7 @@ use crate::exit::usage;
 use crate::signals::Signals;
 use crate::stores;
 use anyhow::Result;
-use perjury_run::{Clusters, Offered};
+use perjury_run::{Clusters, MachineClusters};
 use perjury_server::{Server, UPLOAD_MIB};
 use perjury_store::Retention;
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     stores::made(&args.store)?;
     leftovers::undo(&args.store, &Stderr { quiet: false });
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
-    let clusters = Arc::new(Offered::new(clusters));
+    let clusters = Arc::new(MachineClusters::new(clusters));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let executor =

@@ -38,10 +38,10 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
                 let least: Vec<String> = workload
                     .coverage_min
                     .iter()
-                    .map(|(what, least)| format!("{least} operations \"{what}\""))
+                    .map(|(what, least)| format!("{least} × \"{what}\""))
                     .collect();
                 if !least.is_empty() {
-                    writeln!(text, "    counts from {}", least.join(", "))?;
+                    writeln!(text, "    valid  only with at least {}", least.join(", "))?;
                 }
                 writeln!(text)?;
             }

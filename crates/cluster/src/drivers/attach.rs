@@ -9,7 +9,7 @@ use crate::driver::{Driver, DriverError, Outcomes, to_each};
 use crate::drivers::command::{self, Action, CommandLayout, Commands, ForeignNode};
 use crate::error::about;
 use crate::events::EventBus;
-use crate::fault::{FaultKind, FaultSpec, Sight};
+use crate::fault::{FaultKind, FaultObservation, FaultSpec};
 use crate::local::RunContext;
 use crate::node::NodeId;
 use crate::probe::ProbeError;
@@ -137,7 +137,7 @@ impl ForeignDriver {
             after = self.given_up(known).await;
         }
         let told = |seen: Option<String>| seen.unwrap_or_else(|| "in touch with all".to_owned());
-        witness.sights.push(Sight {
+        witness.sights.push(FaultObservation {
             what: format!("node {node}"),
             shows: before.is_none() && after.is_some(),
             before: Some(told(before)),
@@ -157,7 +157,7 @@ impl ForeignDriver {
         let (_, answers) = self.wait_for(&known.address, true).await;
         let after = if answers { "answers" } else { "does not answer" }.to_owned();
         let (what, at_ns) = (known.address.clone(), self.now());
-        witness.sights.push(Sight { what, before: None, after, at_ns, shows: answers });
+        witness.sights.push(FaultObservation { what, before: None, after, at_ns, shows: answers });
         Ok(witness.judge())
     }
 

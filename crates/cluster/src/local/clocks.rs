@@ -5,7 +5,7 @@ use super::inject::{blocking, sight};
 use crate::driver::DriverError;
 use crate::environment::{CLOCK, FaultEnvironment, SkewedClock, clock};
 use crate::error::about;
-use crate::fault::Sight;
+use crate::fault::FaultObservation;
 use crate::node::NodeId;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ impl LocalProcesses {
         environment: &FaultEnvironment,
         node: NodeId,
         skew_ms: i64,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let clock = environment.clocks.get(&node).cloned().ok_or(DriverError::NotPrepared)?;
         if clock.is_read_by_node() {
             self.set_own_clock(clock, node, skew_ms).await
@@ -35,7 +35,7 @@ impl LocalProcesses {
         clock: Arc<SkewedClock>,
         node: NodeId,
         skew_ms: i64,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let last = || {
             let mut lines = self.log_tail(node, usize::MAX).into_iter().rev();
             lines.find(|line| clock::jump(line).is_some())
@@ -54,7 +54,7 @@ impl LocalProcesses {
             seen.map_or("nothing was logged".to_owned(), |ms| format!("it jumped by {ms} ms"));
         let shows = seen.is_some_and(|seen| went(seen, moved));
         let (what, at_ns) = (format!("what node {node} logs of its clock"), self.now_ns());
-        Ok(vec![Sight { what, before: None, after, at_ns, shows }])
+        Ok(vec![FaultObservation { what, before: None, after, at_ns, shows }])
     }
 
     /// Another process with the same clock tells how late it is.
@@ -63,7 +63,7 @@ impl LocalProcesses {
         clock: Arc<SkewedClock>,
         node: NodeId,
         skew_ms: i64,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let worn = self.process_of(node).is_some_and(SkewedClock::is_worn_by);
         let (before, moved, after) = blocking(move || {
             let before = clock.twin_skew_ms();
@@ -85,7 +85,8 @@ impl LocalProcesses {
         let (before, after, at_ns) = (said(before), said(after), self.now_ns());
         let loaded = if worn { "loaded" } else { "not loaded" };
         let what = format!("libfaketime in the memory map of node {node}");
-        let map = Sight { what, before: None, after: loaded.to_owned(), at_ns, shows: worn };
+        let map =
+            FaultObservation { what, before: None, after: loaded.to_owned(), at_ns, shows: worn };
         let what = format!("the clock of a process started beside node {node}");
         Ok(vec![sight(what, before, after, at_ns, shows), map])
     }

@@ -4,7 +4,7 @@ use super::LocalProcesses;
 use super::inject::{sight, unsupported};
 use crate::driver::DriverError;
 use crate::environment::FaultEnvironment;
-use crate::fault::{FaultKind, FaultSettings, FaultSpec, Sight};
+use crate::fault::{FaultKind, FaultObservation, FaultSettings, FaultSpec};
 use crate::node::NodeId;
 use crate::probe::answer_state;
 use crate::proxy::{Direction, FrameAction, FrameRule, Link, LinkCounts, Proxy, api_number};
@@ -26,7 +26,7 @@ impl LocalProcesses {
         environment: &FaultEnvironment,
         fault: &FaultSpec,
         node: NodeId,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let (proxy, link) = before(environment, node)?;
         let settings = &fault.settings;
         if whole(fault) {
@@ -47,7 +47,13 @@ impl LocalProcesses {
     }
 
     /// What the sockets of the link carried since `before`, which shows whether a rule did anything.
-    fn seen_at(&self, link: &Link, node: NodeId, rule: FrameRule, before: &LinkCounts) -> Sight {
+    fn seen_at(
+        &self,
+        link: &Link,
+        node: NodeId,
+        rule: FrameRule,
+        before: &LinkCounts,
+    ) -> FaultObservation {
         let after = link.counts();
         let since = |count: fn(&LinkCounts) -> u64| count(&after).saturating_sub(count(before));
         let text = format!(
@@ -86,7 +92,7 @@ impl LocalProcesses {
         delay: Duration,
         before: &[Option<Duration>],
         after: &[Option<Duration>],
-    ) -> Sight {
+    ) -> FaultObservation {
         let least = |times: &[Option<Duration>]| times.iter().flatten().min().copied();
         let most = |times: &[Option<Duration>]| times.iter().flatten().max().copied();
         let shows = match (most(before), least(after), most(after)) {
@@ -112,7 +118,7 @@ impl LocalProcesses {
         environment: &FaultEnvironment,
         fault: &FaultSpec,
         node: NodeId,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let (proxy, link) = before(environment, node)?;
         if whole(fault) {
             proxy.delay(&[node], Duration::ZERO, false);
@@ -123,7 +129,7 @@ impl LocalProcesses {
         let after = if answered { "answers" } else { "does not answer" }.to_owned();
         let what = format!("node {node} through its link");
         let at_ns = self.now_ns();
-        Ok(vec![Sight { what, before: None, after, at_ns, shows: answered }])
+        Ok(vec![FaultObservation { what, before: None, after, at_ns, shows: answered }])
     }
 }
 

@@ -4,7 +4,7 @@ use super::LocalProcesses;
 use crate::driver::{DriverError, Outcomes, to_each};
 use crate::environment::{DISK, FaultEnvironment, files};
 use crate::error::about;
-use crate::fault::{FaultDomain, FaultKind, FaultSettings, FaultSpec, Sight};
+use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
 use crate::node::NodeId;
 use crate::witness::FaultWitness;
 use std::io;
@@ -108,7 +108,7 @@ impl LocalProcesses {
         kind: FaultKind,
         settings: &FaultSettings,
         node: NodeId,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let disk = environment.disk(node).ok_or(DriverError::NotPrepared)?;
         let stop = Duration::from_millis(settings.delay_ms.clamp(10, 5_000));
         let (before, after, free) = blocking(move || {
@@ -155,7 +155,7 @@ impl LocalProcesses {
         environment: &FaultEnvironment,
         kind: FaultKind,
         node: NodeId,
-    ) -> Result<Vec<Sight>, DriverError> {
+    ) -> Result<Vec<FaultObservation>, DriverError> {
         let disk = environment.disk(node).ok_or(DriverError::NotPrepared)?;
         if kind == FaultKind::DiskError && self.exit_of(node).is_none() {
             // A file system that failed can only be mounted anew when nobody uses it.
@@ -175,7 +175,7 @@ impl LocalProcesses {
         .await
         .map_err(about(DISK))?;
         let what = format!("a write of 64 KiB to the disk of node {node}, forced");
-        let seen = Sight {
+        let seen = FaultObservation {
             what,
             before: None,
             after: outcome(&after),
@@ -216,13 +216,19 @@ fn damage_files(
     }
 }
 
-fn damage_sight(damage: &files::Damage, at_ns: u64) -> Sight {
+fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
     let files::Damage { file, before, after, flipped } = damage;
     let what = file.display();
     if *flipped > 0 || before == after {
         let shows = *flipped > 0 && before == after;
         let seen = format!("{flipped} bits differ from the copy");
-        return Sight { what: what.to_string(), before: None, after: seen, at_ns, shows };
+        return FaultObservation {
+            what: what.to_string(),
+            before: None,
+            after: seen,
+            at_ns,
+            shows,
+        };
     }
     sight(
         what.to_string(),
@@ -240,8 +246,14 @@ pub(super) fn sight(
     after: impl Into<String>,
     at_ns: u64,
     shows: bool,
-) -> Sight {
-    Sight { what: what.into(), before: Some(before.into()), after: after.into(), at_ns, shows }
+) -> FaultObservation {
+    FaultObservation {
+        what: what.into(),
+        before: Some(before.into()),
+        after: after.into(),
+        at_ns,
+        shows,
+    }
 }
 
 /// Runs something that blocks on a thread of its own.

@@ -5,7 +5,7 @@ use super::inject::{blocking, sight, unsupported};
 use crate::driver::{DriverError, Outcomes};
 use crate::environment::{FaultEnvironment, NETWORK, PROXY, Split};
 use crate::error::about;
-use crate::fault::{FaultKind, FaultSpec, Sight};
+use crate::fault::{FaultKind, FaultObservation, FaultSpec};
 use crate::net::{BlockedPath, Member, cuts};
 use crate::node::NodeId;
 use crate::probe::answer_state;
@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 type Connections = BTreeMap<BlockedPath, String>;
 
 /// What was seen, each with the nodes that it is about.
-type Seen = Vec<(Vec<NodeId>, Sight)>;
+type Seen = Vec<(Vec<NodeId>, FaultObservation)>;
 
 impl LocalProcesses {
     pub(super) async fn apply_network(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
@@ -286,7 +286,7 @@ impl LocalProcesses {
         let at_ns = self.now_ns();
         let seen = now.into_iter().map(|(cut, after)| {
             let (what, shows) = (format!("a connection from {cut}"), reaches(&after));
-            (members(cut), Sight { what, before: None, after, at_ns, shows })
+            (members(cut), FaultObservation { what, before: None, after, at_ns, shows })
         });
         Ok(seen.collect())
     }

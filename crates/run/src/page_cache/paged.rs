@@ -242,7 +242,7 @@ impl Source for Paged {
         self.head.duration
     }
 
-    fn world(&self) -> ClusterTimeline {
+    fn cluster_timeline(&self) -> ClusterTimeline {
         self.head.cluster.clone()
     }
 

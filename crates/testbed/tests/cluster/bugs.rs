@@ -6,11 +6,8 @@ use std::collections::BTreeSet;
 use perjury_testbed::Bug;
 
 use crate::support::client::records;
-use crate::support::eventually;
 use crate::support::nodes::{Cluster, View};
-
-/// Attempts at a crash that must fall into a window.
-const ATTEMPTS: u32 = 10;
+use crate::support::{ATTEMPTS, caught, eventually};
 
 fn values(records: &[(i64, String)]) -> BTreeSet<&str> {
     records.iter().map(|(_, value)| value.as_str()).collect()
@@ -124,9 +121,7 @@ async fn forget_unsynced_loses_what_it_acknowledged_when_all_crash() {
         if acked.iter().any(|value| !kept.contains(value.as_str())) {
             let log = std::fs::read_to_string(cluster.log_path(1)).unwrap();
             assert!(log.contains("unsynced"));
-            // The harness keeps back only what the macros print.
-            let said = format!("tries: forget-unsynced: {} of {ATTEMPTS}\n", attempt + 1);
-            return std::io::Write::write_all(&mut std::io::stderr(), said.as_bytes()).unwrap();
+            return caught("forget-unsynced", attempt);
         }
     }
     panic!("nothing was lost in {ATTEMPTS} crashes of all nodes");

@@ -7,9 +7,9 @@ use kafka_protocol::error::ResponseError;
 use perjury_testbed::Bug;
 
 use crate::support::client::records;
-use crate::support::eventually;
 use crate::support::nodes::Cluster;
 use crate::support::txn::{Coordinated, Producer};
+use crate::support::{ATTEMPTS, caught, eventually};
 
 #[tokio::test]
 async fn aborted_visible_hands_out_aborted_records() {
@@ -67,7 +67,7 @@ async fn unordered_end_txn_ends_the_next_transaction() {
     let producer = cluster.init_producer("writer", 60_000).await;
     let mut sequence = 0;
     // On a busy machine the late EndTxn may come before the next transaction has begun.
-    for _ in 0..10 {
+    for attempt in 0..ATTEMPTS {
         sequence = abort_until_one_is_late(&cluster, &producer, sequence).await;
         cluster.begin(&producer, &["queue"]).await;
         let offset = cluster.produce_in(&producer, "queue", sequence, "wanted").await;
@@ -79,7 +79,7 @@ async fn unordered_end_txn_ends_the_next_transaction() {
         {
             let (stable, values) = cluster.read_committed("queue", offset).await;
             assert_eq!((stable, values), (offset + 2, Vec::new()));
-            return;
+            return caught("unordered-end-txn", attempt);
         }
         let _ = client.end_transaction(&producer, true).await;
     }

@@ -7,7 +7,7 @@
 
 use super::final_reads::{self, FinalPhase};
 use super::{Description, queue};
-use crate::ends::{EndAsker, Ends};
+use crate::ends::{EndOffsetClient, Ends};
 use crate::generator::OpStream;
 use crate::pacing::Pacer;
 use crate::session::{Session, SessionError, Shared};
@@ -50,7 +50,7 @@ const WATERMARKS_LIMIT: Duration = Duration::from_secs(2);
 
 /// Who asks on behalf of a thread.
 enum Asker {
-    Protocol(EndAsker),
+    Protocol(EndOffsetClient),
     Librdkafka,
 }
 
@@ -60,7 +60,7 @@ impl Asker {
         let secured = shared.plan.client.properties.get("security.protocol");
         let plain = secured.is_none_or(|name| name.eq_ignore_ascii_case("plaintext"));
         if plain && thread / 2 % 3 != 1 {
-            return Asker::Protocol(EndAsker::new(&shared.bootstrap, &shared.plan.topic));
+            return Asker::Protocol(EndOffsetClient::new(&shared.bootstrap, &shared.plan.topic));
         }
         Asker::Librdkafka
     }

@@ -1,14 +1,14 @@
 //! What is wrong with what the nodes are told, before any of them is started.
 
 use super::diagnostics::{READ_VARIABLES, not_read};
-use super::layout::{Declared, port_of};
+use super::layout::{NodeSettings, port_of};
 use crate::diagnosis::LikelyCause;
 use crate::doctor::{Finding, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Looks at every node by itself and then at all of them together.
 #[must_use]
-pub fn cross_check(nodes: &[Declared]) -> Vec<Finding> {
+pub fn cross_check(nodes: &[NodeSettings]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for node in nodes {
         variables(node, &mut findings);
@@ -31,7 +31,7 @@ fn warning(rule: &str, text: String, fix: impl Into<String>) -> Finding {
 }
 
 /// Variables that the server does not read.
-fn variables(node: &Declared, findings: &mut Vec<Finding>) {
+fn variables(node: &NodeSettings, findings: &mut Vec<Finding>) {
     for name in node.env.keys().filter(|name| name.starts_with("CHRONIK_")) {
         if READ_VARIABLES.contains(&name.as_str()) {
             continue;
@@ -48,7 +48,7 @@ fn variables(node: &Declared, findings: &mut Vec<Finding>) {
 }
 
 /// The list of peers in a variable: `host:kafka:wal:raft,…`, the n-th entry being node n.
-fn peers_variable(node: &Declared, findings: &mut Vec<Finding>) {
+fn peers_variable(node: &NodeSettings, findings: &mut Vec<Finding>) {
     let Some(entries) = node.peers_variable() else { return };
     if let Some(entry) = entries.iter().find(|entry| entry.len() != 4) {
         let what = match entry.len() {
@@ -79,7 +79,7 @@ fn peers_variable(node: &Declared, findings: &mut Vec<Finding>) {
 }
 
 /// The configuration file of one node.
-fn file(node: &Declared, cluster: usize, findings: &mut Vec<Finding>) {
+fn file(node: &NodeSettings, cluster: usize, findings: &mut Vec<Finding>) {
     let Some(parsed) = &node.file else {
         let alone = node.peers_variable().is_none() && cluster > 1;
         if alone && node.args.iter().any(|arg| arg == "start") {
@@ -150,7 +150,7 @@ fn file(node: &Declared, cluster: usize, findings: &mut Vec<Finding>) {
 }
 
 /// Two nodes with one number.
-fn numbers(nodes: &[Declared], findings: &mut Vec<Finding>) {
+fn numbers(nodes: &[NodeSettings], findings: &mut Vec<Finding>) {
     let mut by_id: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for node in nodes {
         if let Some(id) = node.own_id() {
@@ -164,7 +164,7 @@ fn numbers(nodes: &[Declared], findings: &mut Vec<Finding>) {
 }
 
 /// Peers lists that differ, or that differ from where the peer itself listens.
-fn peers_lists(nodes: &[Declared], findings: &mut Vec<Finding>) {
+fn peers_lists(nodes: &[NodeSettings], findings: &mut Vec<Finding>) {
     for node in nodes {
         let Some(config) = node.config() else { continue };
         for peer in &config.peers {
@@ -186,7 +186,7 @@ fn peers_lists(nodes: &[Declared], findings: &mut Vec<Finding>) {
             }
         }
         let ids: BTreeSet<_> = config.peers.iter().map(|peer| peer.id).collect();
-        for other in nodes.iter().filter_map(Declared::own_id).filter(|id| !ids.contains(id)) {
+        for other in nodes.iter().filter_map(NodeSettings::own_id).filter(|id| !ids.contains(id)) {
             if Some(other) == node.own_id() {
                 continue;
             }
@@ -197,7 +197,7 @@ fn peers_lists(nodes: &[Declared], findings: &mut Vec<Finding>) {
 }
 
 /// One port for two purposes, and neighbours that servers which count upwards collide on.
-fn ports(nodes: &[Declared], findings: &mut Vec<Finding>) {
+fn ports(nodes: &[NodeSettings], findings: &mut Vec<Finding>) {
     let mut uses: BTreeMap<u16, Vec<String>> = BTreeMap::new();
     let mut kafka = Vec::new();
     for node in nodes {
@@ -231,7 +231,7 @@ fn ports(nodes: &[Declared], findings: &mut Vec<Finding>) {
 }
 
 /// Two nodes with one data folder.
-fn folders(nodes: &[Declared], findings: &mut Vec<Finding>) {
+fn folders(nodes: &[NodeSettings], findings: &mut Vec<Finding>) {
     let mut seen: BTreeMap<&str, String> = BTreeMap::new();
     for node in nodes {
         let Some(dir) = node.config().and_then(|config| config.data_dir.as_deref()) else {

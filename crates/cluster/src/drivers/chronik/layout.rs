@@ -120,7 +120,7 @@ impl Layout {
 
 /// What one node is told, wherever it was told it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Declared {
+pub struct NodeSettings {
     /// The number that the layout gives it.
     pub node: NodeId,
     /// Its arguments.
@@ -133,7 +133,7 @@ pub struct Declared {
     pub path: Option<PathBuf>,
 }
 
-impl Declared {
+impl NodeSettings {
     /// Puts together what a node is told.
     #[must_use]
     pub fn of(given: &GivenNode) -> Self {

@@ -10,7 +10,7 @@ mod layout;
 mod replicas;
 
 pub use check::cross_check;
-pub use layout::{Addresses, Declared, FIXED, GivenNode, Layout, NodeFile, Peer};
+pub use layout::{Addresses, FIXED, GivenNode, Layout, NodeFile, NodeSettings, Peer};
 
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{self, Finding, Severity};
@@ -70,9 +70,9 @@ impl Chronik {
         Self { options, version }
     }
 
-    fn given(&self) -> Option<Vec<Declared>> {
+    fn given(&self) -> Option<Vec<NodeSettings>> {
         match &self.options.profile {
-            Profile::Given(layout) => Some(layout.nodes.iter().map(Declared::of).collect()),
+            Profile::Given(layout) => Some(layout.nodes.iter().map(NodeSettings::of).collect()),
             Profile::Files | Profile::Variables => None,
         }
     }
@@ -110,7 +110,7 @@ impl Chronik {
         let path = place.write(node, "node.toml", &text)?;
         let (path, host) = (path.display().to_string(), place.host(node).to_string());
         let args = ["start", "--config", &path, "--bind", &host].map(str::to_owned).to_vec();
-        let declared = Declared::of(&GivenNode { id: node.0, args, env: BTreeMap::new() });
+        let declared = NodeSettings::of(&GivenNode { id: node.0, args, env: BTreeMap::new() });
         self.prepared(place, &declared, json!(file))
     }
 
@@ -134,14 +134,14 @@ impl Chronik {
         ]);
         let args =
             vec!["--kafka-port".to_owned(), kafka.unwrap_or_default(), "standalone".to_owned()];
-        let declared = Declared::of(&GivenNode { id: node.0, args, env: env.clone() });
+        let declared = NodeSettings::of(&GivenNode { id: node.0, args, env: env.clone() });
         self.prepared(place, &declared, json!(env))
     }
 
     fn prepared(
         &self,
         place: Place<'_>,
-        declared: &Declared,
+        declared: &NodeSettings,
         config: Value,
     ) -> Result<PreparedNode, DriverError> {
         let mut env = self.environment();
@@ -295,7 +295,7 @@ impl NodeSpec for Chronik {
 
     async fn prepare(&self, place: Place<'_>) -> Result<Vec<PreparedNode>, DriverError> {
         if let Some(declared) = self.given() {
-            let config = |node: &Declared| json!(node.config());
+            let config = |node: &NodeSettings| json!(node.config());
             return declared.iter().map(|node| self.prepared(place, node, config(node))).collect();
         }
         let peers = self.choose(place)?;

@@ -5,7 +5,17 @@ pub(crate) mod nodes;
 pub(crate) mod txn;
 
 use std::future::Future;
+use std::io::Write;
 use std::time::Duration;
+
+/// Attempts at catching a bug that shows only within a short window.
+pub(crate) const ATTEMPTS: u32 = 10;
+
+/// Reports which attempt, counted from 0, caught a bug. The harness would keep back what `eprintln!` prints.
+pub(crate) fn caught(bug: &str, attempt: u32) {
+    let line = format!("tries: {bug}: {} of {ATTEMPTS}\n", attempt + 1);
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
+}
 
 /// Tries of [`eventually`]; with its pause about 40 s.
 const TRIES: usize = 800;
