@@ -50,7 +50,7 @@ impl Parts {
     /// part may have two names.
     ///
     /// # Errors
-    /// When it is no part of a history, when one is missing before it, or when its time goes back.
+    /// When it is no part of this history, when one is missing before it, or when its time goes back.
     pub fn push(&mut self, part: History, name: &str) -> Result<(), ReadError> {
         let error = |kind| ReadError { name: name.into(), line: 1, column: 1, kind };
         let place = part.header.part.unwrap_or_default();
@@ -58,6 +58,9 @@ impl Parts {
             None => {
                 self.builder = HistoryBuilder::new(Header { part: None, ..part.header.clone() });
                 self.time = i64::MIN;
+            }
+            Some(_) if part.header.part.is_some() && !self.is_of_same_run(&part.header) => {
+                return Err(error(ReadErrorKind::ForeignPart));
             }
             Some([_, last]) if part.header.part.is_some() && place.number <= last.number => {
                 return Ok(());
@@ -94,6 +97,12 @@ impl Parts {
             return Err(error(ReadErrorKind::TooMany { limit }));
         }
         Ok(())
+    }
+
+    /// Two runs give out the same offsets for other values: together they would accuse a correct cluster.
+    fn is_of_same_run(&self, other: &Header) -> bool {
+        let own = &self.builder.so_far().header;
+        (&own.started, own.seed, own.shard) == (&other.started, other.seed, other.shard)
     }
 
     /// The history that the parts make. It is a part itself when others are missing before or behind it.

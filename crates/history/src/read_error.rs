@@ -81,6 +81,9 @@ pub enum ReadErrorKind {
         /// The index of the part's first event.
         found: u64,
     },
+    /// A part of a history has another start, seed or shard than those before it.
+    #[error("this is a part of another history than the files before it")]
+    ForeignPart,
     /// Time went backwards.
     #[error("time goes back: {time} ns follows {before} ns")]
     ReversedTime {
@@ -137,7 +140,7 @@ impl ReadErrorKind {
             ReadErrorKind::Index { .. } => {
                 "Lines were lost, doubled or reordered after the recording: take the original file of the run"
             }
-            ReadErrorKind::MissingPart { .. } => {
+            ReadErrorKind::MissingPart { .. } | ReadErrorKind::ForeignPart => {
                 "Give the run directory with all of its segments, or each part alone"
             }
             ReadErrorKind::ReversedIndex { .. } => {

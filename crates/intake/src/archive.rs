@@ -4,17 +4,19 @@
 //! best of its folder. etcd's robustness tests keep the operations of each client in a folder of its own. An archive of anything
 //! else is taken if it holds one file, or nothing but logs of clients.
 
-use crate::unpack::keep;
+use crate::unpack::Room;
 use crate::{IntakeError, Plain};
 use perjury_history::formats;
 use perjury_history::parts::SEGMENTS;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufReader, Read, Seek};
-use std::path::Path;
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 /// A run directory has some tens of members, with the logs of its nodes some hundreds.
 pub(crate) const MEMBERS_MAX: usize = 10_000;
+/// The list of the members of a zip archive is never longer, in bytes. In memory it takes ten times as much.
+const DIRECTORY_BYTES_MAX: u64 = 4 << 20;
 /// A name is never longer, in bytes.
 const NAME_BYTES_MAX: u64 = 4096;
 /// No run has more clients that write logs of their own.
@@ -109,18 +111,46 @@ fn damaged(archive: &str, why: impl std::fmt::Display) -> IntakeError {
     IntakeError::Damaged { name: archive.to_owned(), why: why.to_string() }
 }
 
+/// A file of which only so many more bytes are read.
+struct Metered<'a> {
+    file: BufReader<File>,
+    left: &'a Cell<u64>,
+}
+
+impl Read for Metered<'_> {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        let read = self.file.by_ref().take(self.left.get()).read(buf)?;
+        self.left.set(self.left.get() - read as u64);
+        Ok(read)
+    }
+}
+
+impl Seek for Metered<'_> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.file.seek(to)
+    }
+}
+
 /// The history in a zip archive.
-pub(crate) fn zip(file: File, archive: &str, scratch: &Path) -> Result<Vec<Plain>, IntakeError> {
-    let mut zip =
-        zip::ZipArchive::new(BufReader::new(file)).map_err(|why| damaged(archive, why))?;
+pub(crate) fn zip(
+    file: File,
+    archive: &str,
+    room: &mut Room<'_>,
+) -> Result<Vec<Plain>, IntakeError> {
+    // The crate takes in the whole list of members before it says how many there are.
+    let left = Cell::new(DIRECTORY_BYTES_MAX);
+    let zip = zip::ZipArchive::new(Metered { file: BufReader::new(file), left: &left });
+    if left.replace(u64::MAX) == 0 {
+        return Err(damaged(archive, "its list of members is missing or far too long"));
+    }
+    let mut zip = zip.map_err(|why| damaged(archive, why))?;
     let names: Vec<String> =
         zip.file_names().filter(|name| !name.ends_with(['/', '\\'])).map(str::to_owned).collect();
     // Some programs for Windows write its separators.
     let paths: Vec<String> = names.iter().map(|name| name.replace('\\', "/")).collect();
     let chosen = choose(archive, &paths)?.into_iter().map(|at| {
         let member = zip.by_name(&names[at]).map_err(|why| damaged(archive, why))?;
-        let packed = member.compressed_size();
-        keep(member, packed, format!("{archive}/{}", names[at]), scratch)
+        room.keep(member, format!("{archive}/{}", names[at]))
     });
     chosen.collect()
 }
@@ -129,7 +159,7 @@ pub(crate) fn zip(file: File, archive: &str, scratch: &Path) -> Result<Vec<Plain
 pub(crate) fn tar(
     mut file: File,
     archive: &str,
-    scratch: &Path,
+    room: &mut Room<'_>,
 ) -> Result<Vec<Plain>, IntakeError> {
     let mut names = Vec::new();
     each_file(&file, archive, |name, _| {
@@ -142,8 +172,7 @@ pub(crate) fn tar(
     let mut at = 0;
     each_file(&file, archive, |name, member| {
         if chosen.contains(&at) {
-            let bytes = member.size();
-            kept.push((at, keep(member, bytes, format!("{archive}/{name}"), scratch)?));
+            kept.push((at, room.keep(member, format!("{archive}/{name}"))?));
         }
         at += 1;
         Ok(kept.len() < chosen.len())
@@ -160,7 +189,7 @@ fn each_file(
     archive: &str,
     mut each: impl FnMut(String, Member<'_>) -> Result<bool, IntakeError>,
 ) -> Result<(), IntakeError> {
-    let bad = |why: std::io::Error| damaged(archive, why);
+    let bad = |why: io::Error| damaged(archive, why);
     let mut tar = tar::Archive::new(BufReader::new(file));
     let mut long_name = None;
     // Raw, since the crate takes in whatever length a long name claims to have.

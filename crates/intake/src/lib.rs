@@ -18,8 +18,6 @@ use std::path::{Path, PathBuf};
 
 /// Nothing larger comes out of a packed file or an archive, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 4 << 30;
-/// Histories shrink about tenfold when they are packed; what shrinks more than this is made to fill disks.
-const RATIO_MAX: u64 = 200;
 
 /// So much of a file shows what format it has, in bytes: logs begin with long lists of settings.
 const FIRST_BYTES: usize = 1 << 20;

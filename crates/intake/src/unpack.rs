@@ -1,7 +1,8 @@
 //! Packed files become plain ones.
 
-use crate::{IntakeError, Plain, RATIO_MAX, UNPACKED_BYTES_MAX, archive};
+use crate::{IntakeError, Plain, UNPACKED_BYTES_MAX, archive};
 use encoding_rs_io::DecodeReaderBytes;
+use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::fs::File;
@@ -10,8 +11,11 @@ use std::path::Path;
 
 /// How often a file may be packed: an archive in gzip whose members are packed is three times.
 const LAYERS_MAX: usize = 4;
-/// Where a tar archive says that it is one.
-const TAR_MAGIC_AT: usize = 257;
+/// Histories shrink about tenfold when they are packed, and a member of a packed archive comes out twice. A file of which more than
+/// so many times its size comes out is made to fill disks.
+const RATIO_MAX: u64 = 400;
+/// Where the first block of a tar archive has its checksum.
+const TAR_CHECKSUM: std::ops::Range<usize> = 148..156;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Packing {
@@ -25,15 +29,26 @@ pub(crate) enum Packing {
 
 impl Packing {
     fn of(first: &[u8]) -> Option<Packing> {
-        let tar = first.get(TAR_MAGIC_AT..).is_some_and(|rest| rest.starts_with(b"ustar"));
         match first {
             [0x1f, 0x8b, ..] => Some(Packing::Gzip),
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Packing::Zstd),
+            // A frame, or one to be skipped, with which pzstd begins.
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+                Some(Packing::Zstd)
+            }
             [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Some(Packing::Zip),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Packing::Utf16),
-            _ => tar.then_some(Packing::Tar),
+            _ => is_tar(first).then_some(Packing::Tar),
         }
     }
+}
+
+/// Whether the first block has the checksum of a tar header: the oldest form has no other mark.
+fn is_tar(first: &[u8]) -> bool {
+    let Some(block) = first.get(..512) else { return false };
+    let blanked =
+        block.iter().enumerate().map(|(at, b)| if TAR_CHECKSUM.contains(&at) { b' ' } else { *b });
+    let told = tar::Header::from_byte_slice(block).cksum();
+    told.is_ok_and(|told| told == blanked.map(u32::from).sum::<u32>())
 }
 
 /// Whether a file that begins so is packed.
@@ -47,10 +62,15 @@ pub(crate) fn is_packed(first: &[u8]) -> bool {
 /// # Errors
 /// When it is damaged, holds no history, or more comes out than a history has.
 pub(crate) fn plain(file: Plain, scratch: &Path) -> Result<Vec<Plain>, IntakeError> {
-    layer(file, scratch, LAYERS_MAX)
+    let size = file.file.metadata().map_or(0, |meta| meta.len());
+    // The segments of a long run are larger together than any one file may be.
+    let most = size.saturating_mul(10).max(2 * UNPACKED_BYTES_MAX);
+    let bytes = size.saturating_mul(RATIO_MAX).clamp(4 << 20, most);
+    let mut room = Room { scratch, bytes, files: 2 * archive::MEMBERS_MAX };
+    layer(file, &mut room, LAYERS_MAX)
 }
 
-fn layer(mut packed: Plain, scratch: &Path, layers: usize) -> Result<Vec<Plain>, IntakeError> {
+fn layer(mut packed: Plain, room: &mut Room<'_>, layers: usize) -> Result<Vec<Plain>, IntakeError> {
     let io = |source| IntakeError::Io { name: packed.name.clone(), source };
     // Pipes and devices cannot be read twice, and are not packed as far as anybody knows.
     if packed.file.rewind().is_err() {
@@ -64,28 +84,27 @@ fn layer(mut packed: Plain, scratch: &Path, layers: usize) -> Result<Vec<Plain>,
         let why = "it has too many layers of compression".into();
         return Err(IntakeError::Damaged { name: packed.name, why });
     }
-    let bytes = packed.file.metadata().map_err(io)?.len();
     let name = packed.name;
     let inner = match packing {
         Packing::Gzip => {
-            let decoder = flate2::read::MultiGzDecoder::new(BufReader::new(packed.file));
-            vec![keep(decoder, bytes, unpacked_name(&name), scratch)?]
+            let decoder = GzipMembers(Some(GzDecoder::new(BufReader::new(packed.file))));
+            vec![room.keep(decoder, unpacked_name(&name))?]
         }
         Packing::Zstd => {
             let source = BufReader::new(packed.file);
             let decoder = ZstdFrames { source, decoder: FrameDecoder::new(), begun: false };
-            vec![keep(decoder, bytes, unpacked_name(&name), scratch)?]
+            vec![room.keep(decoder, unpacked_name(&name))?]
         }
-        Packing::Zip => archive::zip(packed.file, &name, scratch)?,
-        Packing::Tar => archive::tar(packed.file, &name, scratch)?,
+        Packing::Zip => archive::zip(packed.file, &name, room)?,
+        Packing::Tar => archive::tar(packed.file, &name, room)?,
         Packing::Utf16 => {
             let decoder = DecodeReaderBytes::new(BufReader::new(packed.file));
-            vec![keep(decoder, bytes, name, scratch)?]
+            vec![room.keep(decoder, name)?]
         }
     };
     let mut plain = Vec::new();
     for file in inner {
-        plain.extend(layer(file, scratch, layers - 1)?);
+        plain.extend(layer(file, room, layers - 1)?);
     }
     Ok(plain)
 }
@@ -99,23 +118,49 @@ fn unpacked_name(name: &str) -> String {
     }
 }
 
-/// Writes what comes out of a decoder into a file without a name. `packed` is how many bytes went in.
-pub(crate) fn keep(
-    source: impl Read,
-    packed: u64,
-    name: String,
-    scratch: &Path,
-) -> Result<Plain, IntakeError> {
-    let most = UNPACKED_BYTES_MAX.min(packed.saturating_mul(RATIO_MAX).max(1 << 20));
-    let io = |source| IntakeError::Io { name: name.clone(), source };
-    let mut file = tempfile::tempfile_in(scratch).map_err(io)?;
-    match io::copy(&mut source.take(most + 1), &mut file) {
-        Ok(written) if written > most => Err(IntakeError::TooLarge { name }),
-        Ok(_) => {
-            file.rewind().map_err(io)?;
-            Ok(Plain { name, file })
+/// How much may yet come out of one file, through all its layers and members together.
+pub(crate) struct Room<'a> {
+    scratch: &'a Path,
+    bytes: u64,
+    files: usize,
+}
+
+impl Room<'_> {
+    /// Writes what comes out of a decoder into a file without a name.
+    pub(crate) fn keep(&mut self, source: impl Read, name: String) -> Result<Plain, IntakeError> {
+        let most = self.bytes.min(UNPACKED_BYTES_MAX);
+        let io = |source| IntakeError::Io { name: name.clone(), source };
+        let mut file = tempfile::tempfile_in(self.scratch).map_err(io)?;
+        match io::copy(&mut source.take(most + 1), &mut file) {
+            Ok(written) if written > most || self.files == 0 => Err(IntakeError::TooLarge { name }),
+            Ok(written) => {
+                self.bytes -= written;
+                self.files -= 1;
+                file.rewind().map_err(io)?;
+                Ok(Plain { name, file })
+            }
+            Err(e) => Err(IntakeError::Damaged { name, why: e.to_string() }),
         }
-        Err(e) => Err(IntakeError::Damaged { name, why: e.to_string() }),
+    }
+}
+
+/// All members of a file one after the other, without the zeros with which BSD's tar fills its last block.
+struct GzipMembers(Option<GzDecoder<BufReader<File>>>);
+
+impl Read for GzipMembers {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        while let Some(mut member) = self.0.take() {
+            let read = member.read(buf)?;
+            if read > 0 || buf.is_empty() {
+                self.0 = Some(member);
+                return Ok(read);
+            }
+            let mut rest = member.into_inner();
+            if rest.fill_buf()?.iter().any(|byte| *byte != 0) {
+                self.0 = Some(GzDecoder::new(rest));
+            }
+        }
+        Ok(0)
     }
 }
 

@@ -19,9 +19,13 @@ fn zstd(content: &[u8]) -> Vec<u8> {
 }
 
 fn tar(members: &[(&str, &[u8])]) -> Vec<u8> {
+    tar_of(tar::Header::new_gnu, members)
+}
+
+fn tar_of(form: fn() -> tar::Header, members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut out = tar::Builder::new(Vec::new());
     for (name, content) in members {
-        let mut header = tar::Header::new_gnu();
+        let mut header = form();
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
         out.append_data(&mut header, name, *content).unwrap();
@@ -62,6 +66,10 @@ fn packed_histories_are_read() {
         ("history.edn.zst", [zstd(&text[..49]), zstd(&text[49..])].concat()),
         ("run.tar", tar(&[("run/test.txt", b"other"), (&long, text)])),
         ("run.tgz", gzip(&tar(&[("run/node/a.log", b"x"), ("run/history.edn.gz", &gzip(text))]))),
+        ("history.edn.gz", [gzip(&text[..49]), gzip(&text[49..]), vec![0; 900]].concat()),
+        ("history.edn.zst", [&b"\x50\x2a\x4d\x18\x01\0\0\0x"[..], &zstd(text)].concat()),
+        ("v7.tar", tar_of(tar::Header::new_old, &[("run/history.edn", text)])),
+        ("run.zip", zip(&[("run/results.json", b"{}"), ("run/history.json", text)])),
         ("run.tar.zst", zstd(&tar(&[("x.edn", text)]))),
         (
             "store.zip",
@@ -155,4 +163,48 @@ fn what_is_made_to_fill_disks_is_refused() {
     let torn = &gzip(HISTORY.as_bytes())[..30];
     assert!(matches!(taken("torn.gz", torn), Err(IntakeError::Damaged { .. })));
     assert!(matches!(taken("nothing.zip", &zip(&[])), Err(IntakeError::NoHistory { .. })));
+}
+
+#[test]
+fn layers_and_members_share_one_limit() {
+    // Neither layer shrinks it by more than a history shrinks, and no member alone is large.
+    let block: Vec<u8> =
+        (0..500u32).flat_map(|n| n.wrapping_mul(0x9E37_79B9).to_le_bytes()).collect();
+    let twice = gzip(&gzip(&block.repeat(3000)));
+    let member = gzip(&[b' '; 500_000]);
+    let names: Vec<String> = (0..100).map(|n| format!("{n}.log")).collect();
+    let many: Vec<(&str, &[u8])> = names.iter().map(|name| (name.as_str(), &member[..])).collect();
+    for (name, bomb) in
+        [("twice.gz", twice), ("many.zip", zip(&many)), ("many.tgz", gzip(&tar(&many)))]
+    {
+        assert!(matches!(taken(name, &bomb), Err(IntakeError::TooLarge { .. })), "{name}");
+    }
+}
+
+#[test]
+fn a_list_of_members_that_is_far_too_long_is_not_taken_in() {
+    let names: Vec<String> = (0..100).map(|n| format!("{n}{}", "x".repeat(50_000))).collect();
+    let members: Vec<(&str, &[u8])> = names.iter().map(|name| (name.as_str(), &b""[..])).collect();
+    let refused = taken("long.zip", &zip(&members)).unwrap_err().to_string();
+    assert!(refused.contains("far too long"), "{refused:.200}");
+}
+
+#[test]
+fn parts_of_different_runs_are_not_one_history() {
+    let part = |seed: u32, number: u32| {
+        let place = format!(r#"{{"number":{number},"first":{number}}}"#);
+        let header =
+            format!(r#"{{"perjury":"history","format":"1.0","seed":{seed},"part":{place}}}"#);
+        let event = r#""process":0,"type":"ok","f":"send","value":[["send","t-0",[0,1]]]"#;
+        format!("{header}\n{{\"index\":{number},{event}}}\n")
+    };
+    let together = |second: String| {
+        let members = [("segments/000000.jsonl", part(1, 0)), ("history.jsonl", second)];
+        taken("run.zip", &zip(&members.each_ref().map(|(name, text)| (*name, text.as_bytes()))))
+    };
+    assert_eq!(together(part(1, 1)).unwrap().len(), 2);
+    for number in [0, 1] {
+        let refused = together(part(2, number)).unwrap_err().to_string();
+        assert!(refused.contains("another history"), "{refused}");
+    }
 }
