@@ -67,7 +67,7 @@ fn check_among(
     budget: &mut dyn Budget,
     peers: &Peers<'_>,
 ) -> Report {
-    let (asked, options) = (&options.rules, &fitted(options, history));
+    let (chosen, asked, options) = (options.words(), &options.rules, &fitted(options, history));
     let around = FaultTimeline::read(history);
     let promises = Promises::new(history, &around, options).strongest();
     let model = general::model_of(history, options);
@@ -88,10 +88,12 @@ fn check_among(
     let judge = Judge { promises: &promises, options };
     let mut report = blank(history, &judge);
     report.model = model.as_str().into();
+    report.contract.options = chosen;
     gate.notes.extend(asked.note());
     report.availability = measured(history, &around, &mut gate);
     if model != Model::Kafka && judged {
         gate.notes.extend(general::numbers_as_text(history));
+        gate.notes.extend(general::failed_unanswered(history));
     }
     report.counts = guarded(&mut gate, "counts", || counts::rows(history)).unwrap_or_default();
     match model {

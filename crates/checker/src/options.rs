@@ -101,6 +101,19 @@ pub struct Budgets {
     pub transaction_ms: Option<u64>,
 }
 
+impl Budgets {
+    /// Those that a caller may declare, by their names.
+    fn named(&mut self) -> [(&'static str, &mut Option<u64>); 5] {
+        [
+            ("gap_ms", &mut self.gap_ms),
+            ("election_ms", &mut self.election_ms),
+            ("recovery_ms", &mut self.recovery_ms),
+            ("stuck_ms", &mut self.stuck_ms),
+            ("delivery_ms", &mut self.delivery_ms),
+        ]
+    }
+}
+
 /// What a caller chooses. The defaults are right for a native history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
@@ -144,6 +157,58 @@ impl Options {
         let mut tried = Configuration::default();
         tried.set(name.trim(), value.trim(), "option").map_err(|error| error.to_string())?;
         self.config.insert(name.trim().to_owned(), value.trim().to_owned());
+        Ok(self)
+    }
+
+    /// The same with a budget, as `NAME=MS`.
+    ///
+    /// # Errors
+    /// One sentence, when there is no such budget or its time is no number.
+    pub fn with_budget(mut self, pair: &str) -> Result<Self, String> {
+        let (name, ms) = pair.split_once('=').unwrap_or((pair, ""));
+        let names = self.budgets.named().map(|(name, _)| name).join(", ");
+        let found = self.budgets.named().into_iter().find(|(known, _)| *known == name);
+        let (_, budget) =
+            found.ok_or_else(|| format!("there is no budget {name:?}; they are: {names}"))?;
+        *budget = Some(ms.parse().map_err(|_| format!("{ms:?} is not a number of milliseconds"))?);
+        Ok(self)
+    }
+
+    /// What a verdict depends on beside contract and consistency models, as options of `perjury check`.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let via = |via: &SubVia| match via {
+            SubVia::Assign => "--sub-via=assign".to_owned(),
+            SubVia::Subscribe => "--sub-via=subscribe".to_owned(),
+        };
+        let mut words = Vec::from_iter(self.model.map(|m| format!("--model={}", m.as_str())));
+        words.extend(self.sub_via.iter().map(via));
+        words.extend(self.config.iter().map(|(name, value)| format!("--config={name}={value}")));
+        let mut budgets = self.budgets;
+        let declared =
+            |(name, ms): (&str, &mut Option<u64>)| Some(format!("--budget={name}={}", (*ms)?));
+        words.extend(budgets.named().into_iter().filter_map(declared));
+        words.extend(self.ww_deps.then(|| "--ww-deps".to_owned()));
+        let left_out = self.rules.left_out().join(",");
+        words.extend((!left_out.is_empty()).then(|| format!("--ignore={left_out}")));
+        words
+    }
+
+    /// The same with one of the [options that a report names](crate::report::ContractReport::options).
+    ///
+    /// # Errors
+    /// One sentence, when it is none of them.
+    pub fn with_word(mut self, word: &str) -> Result<Self, String> {
+        match word.split_once('=').unwrap_or((word, "")) {
+            ("--config", pair) => return self.with_setting(pair),
+            ("--budget", pair) => return self.with_budget(pair),
+            ("--model", name) => self.model = Some(name.parse()?),
+            ("--sub-via", via) => self.sub_via.push(via.parse()?),
+            ("--ww-deps", "") => self.ww_deps = true,
+            ("--ignore", names) => {
+                self.rules = Rules::without(names.split(',')).map_err(|e| e.to_string())?;
+            }
+            _ => return Err(format!("no verdict depends on {word:?}")),
+        }
         Ok(self)
     }
 }

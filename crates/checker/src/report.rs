@@ -328,6 +328,9 @@ pub struct ContractReport {
     /// The consistency models that were asked for; empty for histories of Kafka.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<String>,
+    /// What else was chosen for the check, as options of `perjury check`: with them it gives the same report again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
     /// The consistency models that the history refutes, whether they were asked for or not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refuted: Vec<String>,

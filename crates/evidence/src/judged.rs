@@ -15,16 +15,20 @@ pub struct Judged {
     /// The consistency models that were asked for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<String>,
+    /// What else was chosen, as options of `perjury check`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
 }
 
 impl Judged {
     /// As the report says that it was made.
     pub(crate) fn of(report: &Value) -> Judged {
         let contract = &report["contract"];
-        let models = contract["models"].as_array().into_iter().flatten();
+        let texts = |name: &str| Vec::deserialize(&contract[name]).unwrap_or_default();
         Judged {
             contract: contract["name"].as_str().unwrap_or("kafka").to_owned(),
-            models: models.filter_map(|m| m.as_str().map(str::to_owned)).collect(),
+            models: texts("models"),
+            options: texts("options"),
         }
     }
 
@@ -37,7 +41,28 @@ impl Judged {
         if !self.models.is_empty() {
             options.consistency_models.clone_from(&self.models);
         }
-        options
+        // One that is not understood shows as another outcome, if anything depends on it.
+        self.options
+            .iter()
+            .fold(options, |so_far, word| so_far.clone().with_word(word).unwrap_or(so_far))
+    }
+
+    /// The same as the end of a command line.
+    pub(crate) fn arguments(&self) -> String {
+        let mut words = self.options.clone();
+        match self.contract.as_str() {
+            "jepsen" => words.push("--contract=jepsen".into()),
+            "consistency" if !self.models.is_empty() && self.models != ["linearizable"] => {
+                words.push(format!("--consistency-model={}", self.models.join(",")));
+            }
+            _ => {}
+        }
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.,=".contains(c);
+        let quoted = |word: &String| match word.chars().all(is_plain) {
+            true => format!(" {word}"),
+            false => format!(" '{}'", word.replace('\'', "'\\''")),
+        };
+        words.iter().map(quoted).collect()
     }
 
     /// Checks the history so.

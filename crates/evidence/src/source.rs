@@ -78,7 +78,7 @@ impl Source {
             "started": history.header.started, "finished": null, "problem": null,
         });
         let plan = history.header.plan.clone();
-        let judged = Judged { contract: "kafka".into(), models: Vec::new() };
+        let judged = Judged { contract: "kafka".into(), ..Judged::default() };
         Ok(Source { id: name, text, history, summary, plan, judged, dir: None })
     }
 

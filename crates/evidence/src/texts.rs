@@ -83,13 +83,10 @@ fn reproduce(prepared: &Prepared) -> String {
     let mut out = String::from("# Check this bundle again, from the file alone:\n");
     let _ = writeln!(out, "perjury verify {BUNDLE}");
     out.push_str("\n# Judge the history again, whole and cut down to what shows the anomaly:\n");
-    let contract = match prepared.judged.contract.as_str() {
-        "jepsen" => " --contract jepsen",
-        _ => "",
-    };
-    let _ = writeln!(out, "perjury check history.jsonl{contract}");
+    let options = prepared.judged.arguments();
+    let _ = writeln!(out, "perjury check history.jsonl{options}");
     if prepared.shrunk.is_some() {
-        let _ = writeln!(out, "perjury check shrunk.jsonl{contract}");
+        let _ = writeln!(out, "perjury check shrunk.jsonl{options}");
     }
     if !prepared.plan.is_null() {
         out.push_str(

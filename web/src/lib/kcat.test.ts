@@ -19,6 +19,7 @@ describe("commands to copy", () => {
     const command = "perjury run --acks 1 --seed 18446744073709551615";
     expect(rerun({ plan: { command } })).toBe(command);
     expect(rerun({ plan: { command: null } })).toBeNull();
+    expect(rerun({ plan: { command: `${command}; sh x` } })).toBeNull();
     expect(rerun({})).toBeNull();
     expect(rerun(null)).toBeNull();
   });

@@ -31,5 +31,7 @@ export function kcat(key: string, offset: number, servers: string | null, isolat
 export function rerun(header: { [key: string]: Json } | null): string | null {
   const plan = header?.["plan"];
   const command = plan && typeof plan === "object" && !Array.isArray(plan) ? plan["command"] : null;
-  return typeof command === "string" ? command : null;
+  // A stranger may have written it: a shell must make nothing of it but one run.
+  const oneRun = /^perjury run (?:[\w .:,/=@%+-]|'[^'\p{Cc}]*')*$/u;
+  return typeof command === "string" && oneRun.test(command) ? command : null;
 }

@@ -61,11 +61,16 @@ impl Rules {
         !self.left_out.contains(name)
     }
 
+    /// The anomalies that are not looked for.
+    pub(crate) fn left_out(&self) -> Vec<String> {
+        self.left_out.iter().map(|name| (*name).to_owned()).collect()
+    }
+
     /// The note about what was left out, if anything was.
     pub(crate) fn note(&self) -> Option<String> {
         let all = || super::all().map(|e| e.name);
         let kept: Vec<String> = all().filter(|n| self.looks_for(n)).map(str::to_owned).collect();
-        let left_out: Vec<String> = self.left_out.iter().map(|n| (*n).to_owned()).collect();
+        let left_out = self.left_out();
         if left_out.is_empty() {
             None
         } else if kept.len() < left_out.len() {

@@ -111,7 +111,7 @@ fn place(anomaly: &Anomaly, words: (&str, &str)) -> String {
                 anomaly.told_examples().iter().filter_map(|e| e.offset).collect();
             offsets.sort_unstable();
             if offsets.is_empty() {
-                return format!(" on {key}");
+                return format!(" on {}{key}", if words.0 == "key" { "key " } else { "" });
             }
             let more = anomaly.told() > anomaly.told_examples().len() as u64;
             let text = words::offsets(&offsets, 4);
@@ -164,6 +164,13 @@ impl SummaryWriter<'_> {
             Some(value) if report.contract.name == "invariant" => {
                 format!("{}: {value}", entry.title)
             }
+            // Those who test databases know cycles by their names.
+            _ if !report.contract.models.is_empty()
+                && entry.name.starts_with('G')
+                && place(anomaly, self.places(report)).is_empty() =>
+            {
+                format!("{what} ({})", entry.name)
+            }
             _ => match proved(report, entry.name) {
                 Some((fault, cause)) => format!("{what}{fault}{cause}"),
                 None => format!("{what}{}", place(anomaly, self.places(report))),
@@ -182,15 +189,18 @@ impl SummaryWriter<'_> {
     }
 
     fn valid_headline(&self, report: &Report) -> String {
-        if !report.contract.models.is_empty() {
-            let n = words::counted(report.operations, "operation", "operations");
-            let models = words::list(&report.contract.models);
-            return format!("VALID · {n} of {} agree with {models}", report.model);
-        }
         let mut parts = vec!["VALID".to_owned()];
         if let Some(note) = self.rules.note() {
             let note = note.trim_start_matches("As asked, ").trim_end_matches('.');
             parts.push(note.to_owned());
+        }
+        if !report.contract.models.is_empty() {
+            let n = words::counted(report.operations, "operation", "operations");
+            let models = words::list(&report.contract.models);
+            let but = if parts.len() > 1 { "otherwise " } else { "" };
+            let agree = if report.operations == 1 { "agrees" } else { "agree" };
+            parts.push(format!("{n} of {} {but}{agree} with {models}", report.model));
+            return parts.join(" · ");
         }
         let counts = &report.counts;
         let acked =

@@ -43,7 +43,7 @@ impl Origin {
             seed: header.seed,
             cluster: named,
             versions: header.versions.iter().map(|(n, v)| (n.clone(), text(v))).collect(),
-            command: header.plan["command"].as_str().map(str::to_owned),
+            command: header.plan["command"].as_str().filter(|c| is_one_run(c)).map(str::to_owned),
             bundle: None,
             bundle_sha256: None,
         }
@@ -53,5 +53,29 @@ impl Origin {
     pub(super) fn versions_line(&self) -> String {
         let all: Vec<String> = self.versions.iter().map(|(n, v)| format!("{n} {v}")).collect();
         all.join(", ")
+    }
+}
+
+/// Whether a shell makes nothing of this but one `perjury run`: readers are invited to paste it, and a stranger may have written it.
+fn is_one_run(command: &str) -> bool {
+    let plain = |c: char| c.is_ascii_alphanumeric() || " _.:,/=@%+-".contains(c);
+    let mut unquoted = command.split('\'').step_by(2);
+    command.starts_with("perjury run ")
+        && !command.contains(char::is_control)
+        && unquoted.all(|part| part.chars().all(plain))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_one_run;
+
+    #[test]
+    fn a_history_brings_no_command_of_its_own_into_a_ticket() {
+        assert!(is_one_run("perjury run --seed 7 --schedule 'kill leader at 1s; more'"));
+        for other in
+            ["sh x", "perjury run --seed 7; sh x", "perjury run $(x)", "perjury run \\'; x '"]
+        {
+            assert!(!is_one_run(other), "{other}");
+        }
     }
 }

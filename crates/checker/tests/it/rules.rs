@@ -67,6 +67,20 @@ fn a_rule_alone_finds_what_it_finds_among_all() {
 }
 
 #[test]
+fn a_history_that_is_valid_only_because_nobody_looked_says_so_in_its_headline() {
+    let mut models = std::collections::BTreeSet::new();
+    for (case, history) in read().iter().filter(|(case, _)| case.expected.verdict == "invalid") {
+        let found = case.expected.anomalies.keys().map(String::as_str);
+        let report = judged(case, history, Rules::without(found).expect("names of the catalogue"));
+        if report.verdict.as_str() == "valid" {
+            assert!(report.headline.starts_with("VALID · nobody looked for"), "{}", case.name);
+            models.insert(report.model);
+        }
+    }
+    assert!(models.len() > 1, "{models:?}");
+}
+
+#[test]
 fn every_rule_has_a_history_that_shows_it_and_one_that_nearly_does() {
     let corpus = read();
     let mut shown: BTreeSet<&str> = BTreeSet::new();
