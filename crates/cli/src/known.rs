@@ -68,11 +68,11 @@ impl KnownArgs {
 }
 
 impl Known {
-    /// The exit code of a report: that of *valid* where all that it breaks is known.
+    /// The exit code of a report: where all that it breaks is known, the one that it would have without that.
     pub(crate) fn code(&self, report: &Report, cluster: Option<&str>) -> ExitCode {
         let broken = report.findings.iter().filter(|f| f.judgement == Judgement::Violation);
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
-        exit::of(self.judged(report.verdict, cluster, &signatures))
+        exit::of(self.judged(report.verdict, cluster, &signatures, &report.reasons))
     }
 
     /// The same for a run in the store.
@@ -85,10 +85,16 @@ impl Known {
         let broken = run.findings.iter().filter(|finding| finding.is_violation());
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
         let driver = run.cluster.as_deref().and_then(|cluster| cluster.split(' ').next());
-        Some(self.judged(verdict, driver, &signatures))
+        Some(self.judged(verdict, driver, &signatures, &run.reasons))
     }
 
-    fn judged(&self, verdict: Verdict, cluster: Option<&str>, broken: &[&str]) -> Verdict {
+    fn judged(
+        &self,
+        verdict: Verdict,
+        cluster: Option<&str>,
+        broken: &[&str],
+        reasons: &[String],
+    ) -> Verdict {
         let cluster = cluster.unwrap_or(NO_CLUSTER);
         let is_known =
             |signature: &&str| self.0.contains(&(cluster.to_owned(), (*signature).to_owned()));
@@ -100,7 +106,13 @@ impl Known {
             crate::output::to_stderr(&format!("new     {}", new.join(", ")));
             return verdict;
         }
-        crate::output::to_stderr(&format!("known   {}; nothing new", broken.join(", ")));
+        let known = broken.join(", ");
+        if !reasons.is_empty() {
+            let reasons = reasons.join(", ");
+            crate::output::to_stderr(&format!("known   {known}; the rest is unknown: {reasons}"));
+            return Verdict::Unknown;
+        }
+        crate::output::to_stderr(&format!("known   {known}; nothing new"));
         Verdict::Valid
     }
 }

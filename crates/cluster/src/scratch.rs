@@ -5,12 +5,15 @@ use crate::journals;
 use crate::procfs::ProcessIdentity;
 use crate::undo::{UndoJournal, UndoLog, pending};
 use crate::undo_action::UndoAction;
+use std::fs::DirBuilder;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Counts those of this process, so that each has another name.
+/// Counts those of this process, so that each has another journal.
 static MADE: AtomicU32 = AtomicU32::new(0);
 
 /// A folder with an undo journal of its own, in which it stands itself. Dropping it removes both; after a crash the next
@@ -29,8 +32,9 @@ impl Scratch {
     /// When it cannot be written down; then none is made.
     pub fn new(what: &str) -> io::Result<Self> {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
-        let path =
-            std::env::temp_dir().join(format!("perjury-{what}-{}-{number}", std::process::id()));
+        // Whoever could guess the name would make the folder first, with links to files that are then written over.
+        let random = RandomState::new().hash_one(number);
+        let path = std::env::temp_dir().join(format!("perjury-{what}-{random:016x}"));
         let failed = about(path.display().to_string());
         let this = ProcessIdentity::of(std::process::id());
         let this =
@@ -39,7 +43,7 @@ impl Scratch {
         let journal = Arc::new(UndoJournal::open(&place)?);
         let undo_log = UndoLog::new(Arc::clone(&journal));
         undo_log.note(UndoAction::Folder { path: path.clone() }, None)?;
-        std::fs::create_dir_all(&path).map_err(failed)?;
+        DirBuilder::new().mode(0o700).create(&path).map_err(failed)?;
         Ok(Self { path, journal, undo_log })
     }
 
@@ -79,5 +83,14 @@ mod tests {
         assert_eq!(open[0].action, UndoAction::Folder { path: path.clone() });
         drop(scratch);
         assert!(!path.exists() && !journal.exists());
+    }
+
+    #[test]
+    fn nobody_else_can_prepare_a_folder_for_trials_or_look_into_it() {
+        use std::os::unix::fs::MetadataExt;
+        let scratch = Scratch::new("test").unwrap();
+        let name = scratch.path().file_name().unwrap().to_str().unwrap();
+        assert!(!name.contains(&format!("-{}-", std::process::id())), "{name}");
+        assert_eq!(scratch.path().metadata().unwrap().mode() & 0o077, 0);
     }
 }

@@ -71,12 +71,16 @@ impl Form {
                 other => other.context("cannot write the history"),
             };
         }
-        let file = File::create(into)
+        // Half a history would be taken for a whole one, so a file gets its name at the end. Pipes, devices and links have theirs.
+        let is_file = into.symlink_metadata().map_or(true, |there| there.is_file());
+        let place = if is_file { into.with_added_extension("tmp") } else { into.to_owned() };
+        let file = File::create(&place)
             .map_err(|e| usage(format!("cannot write {}: {e}", into.display())))?;
-        let written = self.write(history, BufWriter::with_capacity(1 << 20, file));
-        if written.is_err() && into.is_file() {
-            // Half a history would be taken for a whole one.
-            let _ = std::fs::remove_file(into);
+        let mut written = self.write(history, BufWriter::with_capacity(1 << 20, file));
+        if is_file {
+            written = written.and_then(|()| std::fs::rename(&place, into));
+            // It is gone unless something failed, and then the first error matters.
+            let _ = std::fs::remove_file(&place);
         }
         written.with_context(|| format!("cannot write {}", into.display()))
     }

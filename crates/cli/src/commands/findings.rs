@@ -45,6 +45,8 @@ fn line(known: &KnownFinding) -> String {
         FindingStatus::Reopened => ("# ", "reopened: seen again after it was fixed"),
     };
     let cluster = if known.cluster.is_empty() { NO_CLUSTER } else { &known.cluster };
+    // A history from elsewhere names its cluster as it likes, and must not write lines of its own.
+    let cluster = cluster.replace(|c: char| c.is_control() || c.is_whitespace() || c == '#', "_");
     let ticket = known.ticket.as_ref().map_or_else(String::new, |ticket| format!(", {ticket}"));
     format!(
         "{mark}{cluster:<8} {:<28} # {status}, in {} of {} runs, last {}{ticket}",

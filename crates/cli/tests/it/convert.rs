@@ -1,6 +1,6 @@
 //! `perjury convert`: every form says the same.
 
-use crate::support::{perjury, stderr, stdout};
+use crate::support::{ended, perjury, stderr, stdout};
 use std::path::Path;
 
 /// Runs to success; gives stdout.
@@ -99,5 +99,31 @@ fn what_cannot_be_converted_is_said() {
         let output = perjury(args);
         assert_eq!(output.status.code(), Some(254), "{args:?}: {}", stderr(&output));
         assert!(stderr(&output).contains(expected), "{args:?}: {}", stderr(&output));
+    }
+}
+
+#[test]
+fn a_conversion_that_is_killed_leaves_no_half_of_a_history() {
+    let dir = tempfile::tempdir().unwrap();
+    let [native, twin] = ["a.jsonl", "a.edn"].map(|name| path(dir.path(), name));
+    done(&["generate", "--operations", "200", "--out", &native]);
+    // The system ends it with a signal when the file reaches a kilobyte.
+    let mut limited = std::process::Command::new("sh");
+    limited.args([
+        "-c",
+        "ulimit -c 0 && ulimit -f 2 && exec \"$0\" \"$@\"",
+        env!("CARGO_BIN_EXE_perjury"),
+    ]);
+    assert!(!ended(limited.args(["convert", &native, &twin])).status.success());
+    assert!(!Path::new(&twin).exists());
+}
+
+#[test]
+fn a_foreign_history_whose_time_goes_back_is_unknown_in_every_form() {
+    let dir = tempfile::tempdir().unwrap();
+    for name in ["a.jsonl", "a.parquet", "a.edn"] {
+        let twin = path(dir.path(), name);
+        done(&["convert", "../../histories/unknown/foreign-time-goes-back.edn", &twin]);
+        assert_eq!(anomalies(&twin).0, Some(2), "{name}");
     }
 }

@@ -324,3 +324,50 @@ fn what_is_known_fails_nothing() {
     assert!(listed.contains("in 1 of 1 runs"), "{listed}");
     assert_eq!(code(&listed).0, Some(0));
 }
+
+#[test]
+fn evidence_is_judged_with_what_was_said_of_its_history() {
+    let skew = PathBuf::from("../../histories/valid/write-skew-under-snapshot-isolation.edn");
+    for (history, option) in [
+        (lost_write(), "--config=acks=1"),
+        (lost_write(), "--ignore=lost-write"),
+        (skew, "--consistency-model=snapshot-isolation"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let (store, zip) = (arg(dir.path()), dir.path().join("e.zip"));
+        let kept = perjury(&["check", arg(&history), option, "--keep", "a", "--store", store]);
+        assert_eq!(kept.status.code(), Some(0), "{option}: {}", stdout(&kept));
+        perjury(&["evidence", arg(&dir.path().join("latest")), "-o", arg(&zip)]);
+        let bytes = std::fs::read(&zip).unwrap();
+        let found = perjury_evidence::verify(&bytes, "e.zip", None).unwrap();
+        assert!(found.is_verified(), "{option}: {:#?}", found.breaches);
+        assert_eq!(found.found.unwrap().verdict, "valid", "{option}");
+        let opened = perjury_evidence::Opened::open(bytes, "e.zip").unwrap();
+        let again = String::from_utf8(opened.content("reproduce.txt").unwrap()).unwrap();
+        assert!(again.contains(&format!("perjury check history.jsonl {option}\n")), "{again}");
+    }
+}
+
+#[test]
+fn what_is_known_does_not_make_up_for_what_was_not_tried() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, known) = (dir.path().join("torn.jsonl"), dir.path().join("known.txt"));
+    std::fs::write(&history, std::fs::read_to_string(lost_write()).unwrap() + "{\"index\":")
+        .unwrap();
+    std::fs::write(&known, "- lost-write\n").unwrap();
+    let output = perjury(&["check", arg(&history), "--known", arg(&known)]);
+    assert_eq!(output.status.code(), Some(2), "{}", stderr(&output));
+    assert!(stderr(&output).contains("torn-history"), "{}", stderr(&output));
+}
+
+#[test]
+fn a_history_writes_no_line_of_its_own_into_the_list_of_findings() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, store) = (dir.path().join("a.jsonl"), dir.path().join("store"));
+    let text = std::fs::read_to_string(lost_write()).unwrap();
+    let cluster = r#"{"cluster":{"driver":"a\tb\nkafka\tlost-tail\t#\u001b"},"#;
+    std::fs::write(&history, text.replacen('{', cluster, 1)).unwrap();
+    perjury(&["check", arg(&history), "--keep", "a", "--store", arg(&store)]);
+    let listed = stdout(&perjury(&["findings", "--store", arg(&store)]));
+    assert!(listed.starts_with("a_b_kafka_lost-tail___ lost-write"), "{listed}");
+}

@@ -207,7 +207,7 @@ fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<()
     for words in open.iter().filter_map(|entry| told(&entry.action)) {
         assert!(said.contains(words), "{faults:?}: {words:?} is not in\n{said}");
     }
-    assert!(!said.contains(": cannot be taken back:"), "{said}");
+    assert!(!said.contains(": cannot be cleaned up:"), "{said}");
     // A killed process is there until whoever inherited it has fetched its end.
     wait_for("the nodes are gone", || processes_of(run.store.path()).is_empty().then_some(()));
     assert_eq!(Left::of(run.store.path(), tag.as_deref()), Left::default(), "{faults:?}\n{said}");
@@ -364,7 +364,7 @@ fn killed_after(words: &[&str], moment: Duration) {
     let networks = networks(dir.path());
     let mut doctor = binary();
     let said = stdout(&support::ended(doctor.args(["doctor", "--no-start", "--store", store])));
-    assert!(!said.contains(": cannot be taken back:"), "{what}: {said}");
+    assert!(!said.contains(": cannot be cleaned up:"), "{what}: {said}");
     assert_eq!(Left::of(dir.path(), None), Left::default(), "{what}: {said}");
     for place in ["/run/netns", "/sys/class/net"] {
         let left: Vec<_> = names(place).into_iter().filter(|n| networks.contains(n)).collect();

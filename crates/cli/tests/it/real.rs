@@ -116,7 +116,19 @@ fn signalled(store: &std::path::Path, signal: Signal) -> Option<i32> {
         store.join("latest").exists() && history(()).contains("\"phase\":\"injected\"")
     });
     assert!(paused, "no fault within a minute");
-    kill(Pid::from_raw(i32::try_from(child.id()).unwrap()), signal).unwrap();
+    let pid = Pid::from_raw(i32::try_from(child.id()).unwrap());
+    if signal == Signal::SIGHUP {
+        // A laptop that was closed loses its terminal: the history says that nobody watched the cluster meanwhile.
+        kill(pid, Signal::SIGSTOP).unwrap();
+        std::thread::sleep(Duration::from_secs(2));
+        kill(pid, Signal::SIGCONT).unwrap();
+        let noticed = (0..600).any(|_| {
+            std::thread::sleep(Duration::from_millis(100));
+            history(()).contains("\"f\":\"stalled\"")
+        });
+        assert!(noticed, "the recorder does not say that it stood still");
+    }
+    kill(pid, signal).unwrap();
     child.wait().unwrap().code()
 }
 
