@@ -4,7 +4,8 @@
 use crate::access::Caller;
 use crate::error::ApiError;
 use crate::fair_semaphore::FairSemaphore;
-use perjury_checker::Verdict;
+use nix::sys::signal::Signal;
+use perjury_checker::{Report, Verdict};
 use perjury_store::{RunDir, Store};
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -76,6 +77,19 @@ impl Judge {
         self.perform(task).await
     }
 
+    /// What the history of a run shows now. Nothing of it is kept.
+    pub(crate) async fn report(
+        &self,
+        caller: &Caller,
+        store: &Store,
+        run: &RunDir,
+    ) -> Result<Report, ApiError> {
+        let hint = "A history begins when the cluster is formed.";
+        let done = self.check(caller, store, run, &["--output", "json"], hint).await?;
+        serde_json::from_slice(&done.stdout)
+            .map_err(|e| ApiError::internal(format!("no report: {e}")))
+    }
+
     /// Waits for its turn and does it.
     pub(crate) async fn perform(&self, task: Task<'_>) -> Result<Done, ApiError> {
         let _turn = self.turn.next(&task.caller.client_key()).await;
@@ -109,6 +123,9 @@ impl Judge {
             Some(1) => Verdict::Invalid,
             Some(2) => Verdict::Unknown,
             Some(254) => return Err(ApiError::unprocessable(said(&stderr, &task), task.hint)),
+            None if status.signal() == Some(Signal::SIGXFSZ as i32) => {
+                return Err(too_much("its room on disk"));
+            }
             // An allocation that fails ends the process by a signal, and so does a system without memory.
             None if status.signal().is_some() => {
                 let bound = task.memory_mib.map(|mib| format!("{mib} MiB of memory"));

@@ -16,6 +16,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// No body but that of an upload is larger: a plan file in JSON.
 const BODY_BYTES_MAX: usize = 600 * 1024;
+/// Who has no token sends nothing but one. Each of his connections holds its body in memory.
+const LOGIN_BYTES_MAX: usize = 4 << 10;
 /// A path with its query is never longer: a filter of the list is some hundred bytes.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 8 << 10;
 /// Once its time is over, a body may go on as long as it has come as fast as this, in bytes a second.
@@ -69,13 +71,17 @@ pub(crate) async fn complete(
 ) -> Response {
     let path = request.uri().path();
     let is_upload = path == upload::PATH;
-    let most = if is_upload { upload::UPLOAD_BYTES_MAX } else { BODY_BYTES_MAX };
+    let shares = need(request.method(), path) != Requirement::Nothing;
+    let most = match (is_upload, shares) {
+        (true, _) => upload::UPLOAD_BYTES_MAX,
+        (false, true) => BODY_BYTES_MAX,
+        (false, false) => LOGIN_BYTES_MAX,
+    };
     let announced = request.headers().get(header::CONTENT_LENGTH);
     let announced = announced.and_then(|v| v.to_str().ok()?.parse::<usize>().ok());
     if announced.is_some_and(|bytes| bytes > most) {
         return too_large(most).into_response();
     }
-    let shares = need(request.method(), path) != Requirement::Nothing;
     let client_key =
         request.extensions().get::<Caller>().filter(|_| shares).map(Caller::client_key);
     let handle = request.extensions().get::<ConnectionHandle>().cloned();

@@ -39,6 +39,9 @@ pub(crate) struct Args {
     format: Option<Format>,
     #[command(flatten)]
     judging: JudgingArgs,
+    /// Time that the cluster must not exceed, such as delivery_ms=5000, as for `perjury run`. Repeatable.
+    #[arg(long, value_name = "NAME=MS")]
+    budget: Vec<String>,
     #[command(flatten)]
     known: KnownArgs,
     /// Format of the report.
@@ -59,6 +62,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     memory: MemoryArgs,
     /// Give up without a verdict if the check needs more memory than this.
+    /// No file is written that is more than twice as large.
     #[arg(long, value_name = "MIB", hide = true)]
     memory_max: Option<u64>,
     /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then a Spark path, such as s3a://bucket/run.
@@ -157,13 +161,18 @@ impl JudgingArgs {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
     let (mut judging, known) = (args.judging.judging()?, args.known.read()?);
+    let declared = args.budget.iter().try_fold(judging.options, |all, one| all.with_budget(one));
+    judging.options = declared.map_err(|why| usage(format!("--budget: {why}")))?;
     if args.spark.is_some() {
         return Err(spark::submit(&args.paths));
     }
     args.memory.apply()?;
     if let Some(mib) = args.memory_max {
         let bytes = mib.saturating_mul(1 << 20);
+        // A small file in columns may stand for terabytes of lines.
+        let on_disk = bytes.saturating_mul(2);
         setrlimit(Resource::RLIMIT_AS, bytes, bytes)
+            .and_then(|()| setrlimit(Resource::RLIMIT_FSIZE, on_disk, on_disk))
             .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
     }
     let kept = match &args.keep {

@@ -201,6 +201,7 @@ fn a_run_that_was_copied_into_the_store_is_judged_and_its_evidence_verified() {
     assert_eq!(service.get(&at("")).1["summary"]["status"], "unchecked");
     let (status, found) = service.get(&at("/findings"));
     assert_eq!((status, &found["findings"][0]["anomaly"]), (200, &json!("lost-write")), "{found}");
+    assert_eq!(service.get(&at("/ticket")).0, 200);
     assert_eq!(service.get(&at("")).1["report"], json!(null), "asking keeps nothing");
     let (status, judged) = service.post(&at("/report"), b"");
     assert_eq!((status, &judged["verdict"]), (200, &json!("invalid")), "{judged}");
@@ -220,4 +221,33 @@ fn a_run_that_was_copied_into_the_store_is_judged_and_its_evidence_verified() {
     assert_eq!(service.get(&at("/report.html?anomaly=G2")).0, 422);
     std::fs::write(run.join("history.jsonl"), "no history").unwrap();
     assert_eq!(service.post(&at("/report"), b"").0, 422);
+}
+
+#[test]
+fn an_upload_whose_report_or_line_in_the_list_would_be_huge_is_refused() {
+    let store = tempfile::tempdir().unwrap();
+    let service = Service::start(store.path(), &[]);
+    let history = String::from_utf8(golden("lost-write/passed-over.jsonl")).unwrap();
+    let long = "x".repeat(1 << 20);
+    let named = history.replacen(
+        '{',
+        &format!("{{\"cluster\":{{\"driver\":\"{long:.60000}{long:.60000}\"}},"),
+        1,
+    );
+    for huge in [history.replace("t-0", &format!("{long}-0")), named] {
+        let (status, refused) = service.post("/api/v1/histories", huge.as_bytes());
+        assert_eq!(status, 422, "{refused}");
+        assert!(refused.to_string().contains("too long for the pages"), "{refused}");
+    }
+}
+
+#[test]
+fn the_name_of_a_run_is_never_taken_for_an_option() {
+    let store = tempfile::tempdir().unwrap();
+    let service = Service::start(store.path(), &[]);
+    let history = golden("lost-write/passed-over.jsonl");
+    let (status, made) = service.post("/api/v1/histories?name=-o", &history);
+    assert_eq!(status, 201, "{made}");
+    let at = format!("/api/v1/runs/{}/evidence", made["id"].as_str().unwrap());
+    assert!(service.saved(&at).1.starts_with(b"PK"));
 }

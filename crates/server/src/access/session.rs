@@ -15,6 +15,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use subtle::ConstantTimeEq;
 
+/// When more sessions of one token were ended, all that it has end: signing in and out again and again fills no memory.
+const ENDED_MAX: usize = 256;
+
 /// Signs with a key that only this store has, and remembers who signed out.
 pub(crate) struct Sessions {
     key: [u8; 32],
@@ -33,13 +36,28 @@ impl std::fmt::Debug for Sessions {
 /// Who signed out, at any server of the store.
 #[derive(Default)]
 struct Ended {
-    /// Sessions that were ended before their time, with that time (seconds since 1970).
+    /// Sessions that were ended before their time, `<token>~<nonce>`, with that time (seconds since 1970). A token alone stands
+    /// for all its sessions up to that time.
     sessions: BTreeMap<String, i64>,
     /// Time, inode and length of the file as it was read last.
     stamp: Option<(SystemTime, u64, u64)>,
 }
 
 impl Ended {
+    fn has(&self, session: &Opened<'_>) -> bool {
+        self.sessions.contains_key(&session.key())
+            || self.sessions.get(session.token).is_some_and(|until| session.expires <= *until)
+    }
+
+    /// Forgets what has expired, and what the entry of its token covers.
+    fn prune(&mut self) {
+        let now = Utc::now().timestamp();
+        let tokens = self.sessions.iter().filter(|(key, _)| !key.contains('~'));
+        let tokens: BTreeMap<String, i64> = tokens.map(|(key, at)| (key.clone(), *at)).collect();
+        let covered = |key: &str| key.split_once('~').and_then(|(token, _)| tokens.get(token));
+        self.sessions.retain(|key, at| *at > now && covered(key).is_none_or(|until| *at > *until));
+    }
+
     /// Adds what the file holds, if it changed.
     fn refresh(&mut self, path: &Path) -> Result<(), StoreError> {
         let failed =
@@ -54,6 +72,7 @@ impl Ended {
             let kept: BTreeMap<String, i64> =
                 serde_json::from_slice(&text).map_err(|e| failed(io::Error::other(e)))?;
             self.sessions.extend(kept);
+            self.prune();
             self.stamp = stamp;
         }
         Ok(())
@@ -65,6 +84,12 @@ struct Opened<'a> {
     token: &'a str,
     expires: i64,
     nonce: &'a str,
+}
+
+impl Opened<'_> {
+    fn key(&self) -> String {
+        format!("{}~{}", self.token, self.nonce)
+    }
 }
 
 impl Sessions {
@@ -126,8 +151,7 @@ impl Sessions {
         let mut ended = self.ended.lock();
         // While it is not known who signed out, nobody is let in.
         ended.refresh(&self.path).ok()?;
-        let has_ended = ended.sessions.contains_key(*nonce);
-        (!has_ended).then_some(Opened { token, expires, nonce })
+        Some(Opened { token, expires, nonce }).filter(|opened| !ended.has(opened))
     }
 
     /// The token that a session was exchanged for, if this server signed it and it has not ended.
@@ -140,17 +164,21 @@ impl Sessions {
     /// # Errors
     /// [`StoreError::Io`] when it cannot be written down; for this server it has ended all the same.
     pub(crate) fn end(&self, session: &str) -> Result<(), StoreError> {
-        let Some(Opened { expires, nonce, .. }) = self.opened(session) else { return Ok(()) };
+        let Some(session) = self.opened(session) else { return Ok(()) };
         let mut ended = self.ended.lock();
-        ended.sessions.insert(nonce.to_owned(), expires);
+        ended.sessions.insert(session.key(), session.expires);
         // No other server writes meanwhile, so that no session comes back that ended there.
         let path = self.path.with_extension("lock");
         let failed = |source| StoreError::Io { action: "lock", path: path.clone(), source };
         let lock = File::create(&path).map_err(failed)?;
         lock.lock().map_err(failed)?;
         ended.refresh(&self.path)?;
-        let now = Utc::now().timestamp();
-        ended.sessions.retain(|_, at| *at > now);
+        let own = ended.sessions.iter().filter(|(key, _)| key.starts_with(session.token));
+        let own: Vec<i64> = own.map(|(_, at)| *at).collect();
+        if let Some(last) = own.iter().max().filter(|_| own.len() > ENDED_MAX) {
+            ended.sessions.insert(session.token.to_owned(), *last);
+        }
+        ended.prune();
         write_whole(&self.path, &serde_json::to_vec(&ended.sessions).unwrap_or_default())
     }
 
@@ -207,6 +235,22 @@ mod tests {
         for sessions in [&sessions, &next] {
             assert_eq!(sessions.token_of(&session), None);
             assert_eq!(sessions.token_of(&another), Some("abc"));
+        }
+    }
+
+    #[test]
+    fn who_signs_in_and_out_again_and_again_fills_no_memory_and_revives_no_session() {
+        let dir = tempfile::tempdir().unwrap();
+        let sessions = Sessions::open(dir.path()).unwrap();
+        let soon = Utc::now().timestamp() + 600;
+        let other = sessions.begin("xyz", soon);
+        let all: Vec<String> = (0..ENDED_MAX + 10).map(|_| sessions.begin("abc", soon)).collect();
+        all.iter().for_each(|session| sessions.end(session).unwrap());
+        for sessions in [sessions, Sessions::open(dir.path()).unwrap()] {
+            assert!(sessions.ended.lock().sessions.len() <= ENDED_MAX);
+            assert!(all.iter().all(|session| sessions.token_of(session).is_none()));
+            assert_eq!(sessions.token_of(&other), Some("xyz"));
+            assert_eq!(sessions.token_of(&sessions.begin("abc", soon + 1)), Some("abc"));
         }
     }
 

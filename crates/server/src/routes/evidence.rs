@@ -9,8 +9,8 @@ use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use perjury_checker::Report;
 use perjury_checker::render::{self, Origin};
-use perjury_checker::{Options, Report, check};
 use perjury_evidence::{Redaction, bundle_name};
 use perjury_store::RunDir;
 use schemars::JsonSchema;
@@ -47,8 +47,10 @@ async fn made(
     let scratch = Scratch::new(state.store.root())?;
     let root = state.store.root().canonicalize().map_err(broken)?;
     let mut args = vec![OsStr::new("evidence"), OsStr::new(&redact), OsStr::new("--store")];
-    args.extend([root.as_os_str(), OsStr::new(&id)]);
+    args.push(root.as_os_str());
     args.extend(anomaly.iter().chain(&out).map(OsStr::new));
+    // The name of a run may begin as an option does.
+    args.extend(["--", &id].map(OsStr::new));
     let hint = "The run's page lists its anomalies.";
     let task =
         Task { caller, name: &id, scratch: &scratch.path, args: &args, memory_mib: None, hint };
@@ -125,6 +127,7 @@ pub(crate) struct Ticket {
     responses((status = 200, description = "title and text", body = Ticket)))]
 pub(crate) async fn ticket(
     State(state): State<AppState>,
+    Extension(caller): Extension<Caller>,
     InRun(run): InRun,
     Asked(query): Asked<TicketQuery>,
 ) -> Result<Json<Ticket>, ApiError> {
@@ -139,20 +142,13 @@ pub(crate) async fn ticket(
     let (store, id) = (Arc::clone(&state.store), run.id().clone());
     let loaded = tokio::task::spawn_blocking(move || store.load(&id)).await??;
     let report = loaded.report.and_then(|report| serde_json::from_value::<Report>(report).ok());
-    let (report, header) = match report {
-        Some(report) => {
-            let header = loaded.header.and_then(|header| serde_json::from_value(header).ok());
-            (report, header.unwrap_or_default())
-        }
+    let report = match report {
+        Some(report) => report,
         // Nobody kept what the checker says of it.
-        None => {
-            let history = state.histories.get(&run).await?;
-            let judged = tokio::task::spawn_blocking(move || {
-                (check(&history, &Options::default()), history.header.clone())
-            });
-            judged.await?
-        }
+        None => state.judge.report(&caller, &state.store, &run).await?,
     };
+    let header = loaded.header.and_then(|header| serde_json::from_value(header).ok());
+    let header = header.unwrap_or_default();
     let id = run.id().to_string();
     let attachment = bundle_name(&id, &report);
     let origin = Origin { run: Some(id), bundle: Some(attachment.clone()), ..Origin::of(&header) };

@@ -62,10 +62,8 @@ pub(crate) async fn of_run(
     Extension(caller): Extension<Caller>,
     InRun(run): InRun,
 ) -> Result<Json<RunFindings>, ApiError> {
-    let hint = "A history begins when the cluster is formed.";
-    let done = state.judge.check(&caller, &state.store, &run, &["--output", "json"], hint).await?;
-    let found = serde_json::from_slice(&done.stdout);
-    Ok(Json(found.map_err(|e| ApiError::internal(format!("no report: {e}")))?))
+    let report = state.judge.report(&caller, &state.store, &run).await?;
+    Ok(Json(RunFindings { findings: report.findings }))
 }
 
 /// What became of a finding.

@@ -89,7 +89,7 @@ fn known(state: &AppState, caller: &Caller, secret: &str) -> Result<Option<Token
 
 /// How long a browser that showed this token stays signed in, in seconds.
 fn seconds(token: &TokenInfo) -> i64 {
-    token.expires.map_or(SESSION_SECONDS, |at| (at - Utc::now()).num_seconds())
+    token.expires.map_or(SESSION_SECONDS, |at| (at - Utc::now()).num_seconds().min(SESSION_SECONDS))
 }
 
 fn begin(state: &AppState, token: &TokenInfo) -> String {

@@ -28,6 +28,11 @@ pub(crate) const PATH: &str = "/api/v1/histories";
 /// No larger body is taken, in bytes.
 pub(crate) const UPLOAD_BYTES_MAX: usize = 256 << 20;
 
+/// A report is taken into memory for each request, and a line of the list of runs for each list. Those of real runs are some ten
+/// times smaller than these, in bytes.
+const REPORT_BYTES_MAX: u64 = 4 << 20;
+const SUMMARY_BYTES_MAX: usize = 64 << 10;
+
 /// What the history is called, and what is known of it beyond what it says.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -122,7 +127,8 @@ async fn judged(
     let (file, memory) = (scratch.upload(), state.judge.memory_mib);
     // What a search may take is a part of it.
     let search = format!("--search-memory={}", memory / 2);
-    let mut args: Vec<&OsStr> = ["check", "--keep", name, "--store"].map(OsStr::new).to_vec();
+    let keep = format!("--keep={name}");
+    let mut args: Vec<&OsStr> = ["check", &keep, "--store"].map(OsStr::new).to_vec();
     args.extend([scratch.path.as_os_str(), file.as_os_str()]);
     args.push(OsStr::new(&search));
     args.extend(facts.iter().map(OsStr::new));
@@ -134,7 +140,18 @@ async fn judged(
     Ok(verdict)
 }
 
-/// The one run in the folder of an upload.
+/// The one run in the folder of an upload, unless showing it would take too much of this server's memory.
 fn only_run(scratch: &Scratch) -> Result<RunDir, ApiError> {
-    Ok(Store::open(&scratch.path)?.latest(None)?)
+    let store = Store::open(&scratch.path)?;
+    let run = store.latest(None)?;
+    if run.report_path().metadata().map_err(broken)?.len() <= REPORT_BYTES_MAX {
+        let summary = serde_json::to_vec(&store.load(run.id())?.summary);
+        if summary.is_ok_and(|text| text.len() <= SUMMARY_BYTES_MAX) {
+            return Ok(run);
+        }
+    }
+    Err(ApiError::unprocessable(
+        "the upload has names or values that are too long for the pages",
+        "`perjury check FILE` judges the history without them.",
+    ))
 }

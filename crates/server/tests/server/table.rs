@@ -240,7 +240,11 @@ async fn nobody_gets_in_without_a_token_or_beyond_his_role() {
 async fn oversized_bodies_are_refused_everywhere() {
     let guarded = Guarded::new();
     for row in rows() {
-        let bytes = if row.takes == Takes::History { 256 << 20 } else { 600 * 1024 };
+        let bytes = match row.takes {
+            Takes::History => 256 << 20,
+            _ if row.path.ends_with("/session") => 4 << 10,
+            _ => 600 * 1024,
+        };
         let method: Method = row.method.to_uppercase().parse().unwrap();
         // It says so of itself, and is refused before any of it is read.
         let request = Request::builder()
