@@ -182,6 +182,7 @@ pub fn check(
     let (problem, unexplained) = Problem::new(transactions, initial);
     let narrowed = real_time::narrow(&problem);
     let mut verdicts = Verdicts { unexplained, ..Verdicts::default() };
+    verdicts.holds.extend(real_time::holds_near(&problem, wanted, spend));
     // The smallest parts that refuted a level: they often refute weaker ones too.
     let mut parts: Vec<(Level, Problem)> = Vec::new();
     for level in std::iter::once(wanted).chain(Level::ALL) {

@@ -1,6 +1,8 @@
-//! What real time says of values that several transactions wrote.
+//! What real time says of values that several transactions wrote, and of where to look for an order first.
 
 use crate::problem::{INITIAL, Problem, Write};
+use crate::solve::{Answer, solve};
+use crate::{Isolation, Level, Sessions};
 use std::rc::Rc;
 
 /// When the last writer of a value was invoked, and its value.
@@ -80,4 +82,54 @@ pub(crate) fn narrow(problem: &Problem) -> Option<Problem> {
         }
     }
     Some(narrowed)
+}
+
+/// How much work one try of [`holds_near`] may take, for each transaction.
+const TRY_WORK: u64 = 5_000;
+
+/// Looks for an order near to real time, for a level that does not ask for one: stores mostly take such an order, and among all
+/// others a search loses its way. Gives a level that holds and implies this one.
+pub(crate) fn holds_near(
+    problem: &Problem,
+    level: Level,
+    spend: &mut dyn FnMut(u64) -> bool,
+) -> Option<Level> {
+    if level.sessions == Sessions::RealTime || level.isolation == Isolation::ReadCommitted {
+        return None;
+    }
+    // Where sessions count, real time is kept as it is: it has their order.
+    let delays: &[u64] = if level.sessions == Sessions::Ignored { &[0, 16, 64] } else { &[] };
+    for delay in std::iter::once(None).chain(delays.iter().map(Some)) {
+        let loose = delay.map(|delay| loosened(problem, *delay));
+        let problem = loose.as_ref().unwrap_or(problem);
+        let narrowed = narrow(problem);
+        // One transaction after the other is the easier order to find.
+        let isolations = [Isolation::Serializable, Isolation::Snapshot].into_iter();
+        for isolation in isolations.filter(|isolation| *isolation >= level.isolation) {
+            let timely = Level { isolation, sessions: Sessions::RealTime };
+            let mut used = 0;
+            let mut spend = |work: u64| {
+                used += work;
+                spend(work) && used < TRY_WORK * problem.txns.len() as u64
+            };
+            if solve(narrowed.as_ref().unwrap_or(problem), timely, &mut spend) == Answer::Holds {
+                return Some(delay.map_or(timely, |_| Level { isolation, ..level }));
+            }
+        }
+    }
+    None
+}
+
+/// The same problem in which what only reads may be of any age, and transactions return later, by the time in which so many others
+/// return.
+fn loosened(problem: &Problem, delay: u64) -> Problem {
+    let returns = || problem.txns.iter().filter_map(|txn| txn.ret);
+    let span = returns().max().zip(returns().min()).map_or(0, |(last, first)| last - first);
+    let delay = (span / problem.txns.len().max(1) as u64).saturating_mul(delay);
+    let mut loose = problem.clone();
+    for txn in &mut loose.txns {
+        txn.ret = txn.ret.map(|ret| ret.saturating_add(delay));
+        txn.invoke = txn.invoke.map(|invoke| if txn.writes.is_empty() { 0 } else { invoke });
+    }
+    loose
 }

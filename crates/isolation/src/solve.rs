@@ -72,7 +72,13 @@ pub(crate) fn known(problem: &Problem, level: Level) -> (Vec<(u32, u32)>, Vec<u6
     let mut edges = Vec::new();
     let mut hint = vec![0; nodes.count() as usize];
     for (t, txn) in (0u32..).zip(&problem.txns) {
-        let (invoke, ret) = (txn.invoke.or(txn.ret), txn.ret.or(txn.invoke));
+        // What only reads is best placed as early as can be, where nothing it read is overwritten yet.
+        let is_early = txn.writes.is_empty()
+            && txn.reads.clone().all(|r| problem.reads[r as usize].from.len() == 1);
+        let (invoke, ret) = match is_early {
+            true => (None, None),
+            false => (txn.invoke.or(txn.ret), txn.ret.or(txn.invoke)),
+        };
         hint[nodes.commit(t) as usize] = ret.unwrap_or_default();
         if nodes.apart {
             hint[nodes.snapshot(t) as usize] = invoke.unwrap_or_default();

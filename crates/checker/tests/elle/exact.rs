@@ -3,7 +3,7 @@
 
 use perjury_checker::elle::{GeneralVerdict, Options, check};
 use perjury_history::{History, Kind, Process};
-use perjury_linear::Unlimited;
+use perjury_linear::{Limits, Unlimited};
 use perjury_sim::general::{Isolation, StoreOptions, Workload, transactions};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -42,7 +42,7 @@ fn read(history: &History) -> Vec<Txn> {
 }
 
 /// What was already searched in vain: who took a snapshot, who committed, who was overtaken, and the values of all keys.
-type State = (u32, u32, u32, BTreeMap<i64, i64>);
+type State = (u64, u64, u64, BTreeMap<i64, i64>);
 
 /// A search for an order of snapshots and commits.
 struct Search<'t> {
@@ -50,7 +50,7 @@ struct Search<'t> {
     /// Whether transactions that write one key may not overlap; otherwise snapshot and commit are one moment.
     snapshots: bool,
     /// Who must have committed before a transaction takes its snapshot.
-    before: Vec<u32>,
+    before: Vec<u64>,
     vain: HashSet<State>,
 }
 
@@ -98,8 +98,8 @@ impl Search<'_> {
 }
 
 /// Whether transactions can be put into an order in which each reads only what was written before.
-fn reads_follow_writes(txns: &[Txn], before: &[u32]) -> bool {
-    let mut done: u32 = 0;
+fn reads_follow_writes(txns: &[Txn], before: &[u64]) -> bool {
+    let mut done: u64 = 0;
     loop {
         let may = |(t, txn): &(usize, &Txn)| {
             let written = |(k, v): (&i64, &i64)| {
@@ -114,20 +114,29 @@ fn reads_follow_writes(txns: &[Txn], before: &[u32]) -> bool {
     txns.iter().enumerate().all(|(t, txn)| txn.ret.is_none() || done & (1 << t) != 0)
 }
 
-/// The levels that no order satisfies.
-fn refuted(txns: &[Txn]) -> BTreeSet<&'static str> {
-    let names = [
-        ["read-committed", "snapshot-isolation", "serializable"],
-        [
-            "strong-session-read-committed",
-            "strong-session-snapshot-isolation",
-            "strong-session-serializable",
-        ],
-        ["strong-read-committed", "strong-snapshot-isolation", "strict-serializable"],
-    ];
+/// The levels that respect real time, which keeps a search short.
+const TIMELY: [&str; 3] =
+    ["strong-read-committed", "strong-snapshot-isolation", "strict-serializable"];
+
+/// All levels, by what orders transactions beside: nothing, sessions, real time.
+const LEVELS: [[&str; 3]; 3] = [
+    ["read-committed", "snapshot-isolation", "serializable"],
+    [
+        "strong-session-read-committed",
+        "strong-session-snapshot-isolation",
+        "strong-session-serializable",
+    ],
+    TIMELY,
+];
+
+/// The levels that no order satisfies; of a long history only those that respect real time.
+fn refuted(txns: &[Txn], is_long: bool) -> BTreeSet<&'static str> {
     let mut refuted = BTreeSet::new();
-    for (sessions, [committed, snapshot, serializable]) in names.into_iter().enumerate() {
-        let before: Vec<u32> = txns
+    for (sessions, [committed, snapshot, serializable]) in LEVELS.into_iter().enumerate() {
+        if is_long && sessions < 2 {
+            continue;
+        }
+        let before: Vec<u64> = txns
             .iter()
             .map(|b| {
                 let earlier = txns.iter().enumerate().filter(|(_, a)| {
@@ -149,24 +158,25 @@ fn refuted(txns: &[Txn]) -> BTreeSet<&'static str> {
     refuted
 }
 
-/// Compares so many histories of a store, from the first seed on. Gives how many refuted each level.
+/// Compares so many histories of a store with up to 10 transactions, and a tenth as many with up to 60. Gives how many refuted each level.
 fn compare(isolation: Isolation, count: u32) -> BTreeMap<&'static str, u64> {
     let mut seen = BTreeMap::new();
-    for seed in 0..count {
+    for seed in 0..count + count / 10 {
+        let is_long = seed >= count;
         let options = StoreOptions {
             workload: Workload::RwRegister,
             isolation,
-            operations: 5 + u64::from(seed % 6),
+            operations: u64::from(if is_long { 11 + seed % 47 } else { 5 + seed % 6 }),
             processes: 3 + seed % 2,
             keys: 2 + seed / 2 % 2,
             values: if seed % 3 == 2 { 3 } else { 0 },
             mops_max: 3,
-            info_rate: 0.15,
+            info_rate: if is_long { 0.05 } else { 0.15 },
             final_reads: seed.is_multiple_of(5),
             ..StoreOptions::seeded(seed.into())
         };
         let (history, _) = transactions(&options);
-        let expected = refuted(&read(&history));
+        let expected = refuted(&read(&history), is_long);
         let report = check(&history, &Options::default(), &mut Unlimited);
         let levels = report.not.iter().chain(&report.also_not).copied();
         let known = levels.filter(|l| {
@@ -174,10 +184,16 @@ fn compare(isolation: Isolation, count: u32) -> BTreeMap<&'static str, u64> {
                 || l.ends_with("snapshot-isolation") && !l.starts_with("parallel")
                 || l.ends_with("read-committed")
         });
-        let found: BTreeSet<&str> = known.collect();
+        let found: BTreeSet<&str> = known.filter(|l| !is_long || TIMELY.contains(l)).collect();
         assert_eq!(found, expected, "{isolation:?}, seed {seed}: {report:#?}");
         let is_refuted = expected.contains("strict-serializable");
         assert_eq!(report.verdict == GeneralVerdict::Invalid, is_refuted, "{isolation:?}, {seed}");
+        // The level that is asked for is looked for first, and in its own way.
+        let asked = LEVELS[if is_long { 2 } else { seed as usize / 7 % 2 }][seed as usize / 14 % 3];
+        let options = Options { consistency_models: vec![asked.into()], ..Options::default() };
+        let is_invalid =
+            check(&history, &options, &mut Unlimited).verdict == GeneralVerdict::Invalid;
+        assert_eq!(is_invalid, expected.contains(asked), "{isolation:?}, {seed}, {asked}");
         for level in expected {
             *seen.entry(level).or_default() += 1;
         }
@@ -211,4 +227,24 @@ fn committed_reads_refute_what_an_exhaustive_search_refutes() {
 fn late_reads_refute_what_an_exhaustive_search_refutes() {
     let seen = compare(Isolation::Eventual, count());
     assert!(seen.contains_key("strong-session-snapshot-isolation"));
+}
+
+#[test]
+fn levels_without_real_time_are_decided_in_few_steps_for_many_clients() {
+    for (isolation, level) in [
+        (Isolation::StrictSerializable, "serializable"),
+        (Isolation::Snapshot, "snapshot-isolation"),
+    ] {
+        let store = StoreOptions {
+            workload: Workload::RwRegister,
+            isolation,
+            operations: 5_000,
+            processes: 20,
+            keys: 10,
+            ..StoreOptions::seeded(1)
+        };
+        let options = Options { consistency_models: vec![level.into()], ..Options::default() };
+        let report = check(&transactions(&store).0, &options, &mut Limits::new(100_000, 1 << 30));
+        assert_eq!(report.verdict, GeneralVerdict::Valid, "{level}: {:?}", report.reasons);
+    }
 }
