@@ -8,13 +8,25 @@ import { useAction } from "../lib/use-fetch";
 import { Problem } from "./basics";
 
 const MAX = 256 * 1024 * 1024;
+/** What transactions over lists or registers are mostly held to, beside the strictest level. */
+const LEVELS = [
+  "strong-session-serializable",
+  "serializable",
+  "strong-snapshot-isolation",
+  "strong-session-snapshot-isolation",
+  "snapshot-isolation",
+  "repeatable-read",
+  "read-committed",
+  "read-uncommitted",
+];
 
 export function Upload() {
   const [file, setFile] = useState<File | null>(null);
+  const [level, setLevel] = useState("");
   const send = useAction(async () => {
     if (file === null) return;
     const name = file.name.replace(/\.(jsonl|json|edn|txt|zip|log)$/i, "").replace(/[^\w.-]+/g, "-") || "history";
-    const { id } = await service.upload(name, file);
+    const { id } = await service.upload(name, level, file);
     go(`/runs/${runPath(id)}`);
   });
   const tooBig = file !== null && file.size > MAX;
@@ -30,6 +42,17 @@ export function Upload() {
         <span class="visually-hidden">A history or an evidence bundle</span>
         <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0] ?? null)} />
       </label>
+      {file !== null && (
+        <label>
+          Level for transactions of a database{" "}
+          <select value={level} onChange={(e) => setLevel(e.currentTarget.value)}>
+            <option value="">strict-serializable</option>
+            {LEVELS.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        </label>
+      )}
       <button class="button" disabled={file === null || tooBig || send.busy}>
         {send.busy ? "Checking …" : "Check it"}
       </button>
