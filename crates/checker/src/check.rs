@@ -119,6 +119,7 @@ fn check_among(
             open.into_iter().flatten().for_each(|r| gate.reason(&r.code, r.message));
         }
     }
+    report.findings.extend(causes::unexamined(&report));
     report.coverage = gate.coverage.clone();
     report.goals =
         guarded(&mut gate, "goals", || goals::measure(history, &report)).unwrap_or_default();

@@ -14,7 +14,7 @@ use crate::options::{Model, Options};
 use crate::report::{Anomaly, Example, Judgement, ReasonDetail, Report, Verdict};
 use crate::rules::Found;
 use crate::words::{self, capital};
-use perjury_history::{F, History, Kind, formats, wellformed};
+use perjury_history::{F, History, Kind, OpError, formats, wellformed};
 use perjury_linear::Budget;
 use perjury_linear::outcome::{Attempt, Violation};
 use serde_json::{Map, Value, json};
@@ -43,8 +43,7 @@ pub(crate) fn model_of(history: &History, options: &Options) -> Model {
 /// What operations on registers mean to their recorder. In logs of the etcd test a register holds nothing at first, and a
 /// failed compare-and-set found another value; elsewhere the answers show the one and the other did not happen.
 fn meaning(history: &History) -> linearizable::Options {
-    let source = history.header.other.get(formats::SOURCE).and_then(serde_json::Value::as_str);
-    let (initial, failed_cas) = match source.and_then(|name| name.parse().ok()) {
+    let (initial, failed_cas) = match formats::source(history) {
         Some(formats::Format::EtcdLog) => {
             (linearizable::Initial::Nil, linearizable::FailedCas::Differs)
         }
@@ -70,15 +69,15 @@ const FUNCTIONS: [(&str, &[&str]); 9] = [
 fn unknown_function(model: Model, history: &History, row: usize) -> Option<&str> {
     let name = function(history, row);
     let known = match model {
-        Model::Transactions(Workload::ListAppend | Workload::RwRegister) => {
-            return elle::unknown_function(history, row);
+        Model::Transactions(workload @ (Workload::ListAppend | Workload::RwRegister)) => {
+            return elle::unknown_function(history, row, Some(workload));
         }
         Model::Linearizable(ModelName::MultiRegister) => {
             name == "txn" || history.json(row).is_some_and(serde_json::Value::is_array)
         }
         // Transactions that fit no model.
         Model::Kafka if history.mops_len() == 0 && *history.f(row) == F::Txn => {
-            return elle::unknown_function(history, row);
+            return elle::unknown_function(history, row, None);
         }
         Model::Kafka | Model::Linearizable(ModelName::Log) => {
             !matches!(history.f(row), F::Other(_))
@@ -192,10 +191,13 @@ pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<Reaso
         let name = name.trim_start_matches(':');
         FUNCTIONS.iter().any(|(_, known)| known.contains(&name))
     };
-    let message = if *history.f(first) == F::Txn {
+    let model_told =
+        if fits_none { "any model".into() } else { format!("the model {}", model.as_str()) };
+    let message = if *history.f(first) == F::Txn && history.mops_len() == 0 {
         format!(
-            "Event {first} is a transaction that no model knows ({quoted}). Record one as a list of [\"append\", key, value], \
-             [\"w\", key, value] and [\"r\", key, null], and what was read in its completion."
+            "Event {first} is a transaction that is not known to {model_told} ({quoted}). Record one as a list of [\"r\", key, null] \
+             and either [\"append\", key, value] (--model list-append) or [\"w\", key, value] (--model rw-register), and what was \
+             read in its completion."
         )
     } else if fits_none && names.iter().all(is_known) {
         format!(
@@ -205,11 +207,9 @@ pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<Reaso
         )
     } else {
         let is_kafka = model == Model::Kafka && !fits_none;
-        let advice = if is_kafka { String::new() } else { format!(" {}", how_to_name(&names)) };
-        let model =
-            if fits_none { "any model".into() } else { format!("the model {}", model.as_str()) };
+        let advice = if is_kafka { "--model chooses another.".into() } else { how_to_name(&names) };
         format!(
-            "The {functions} {quoted} (first in event {first}) {are} not known to {model}.{advice}"
+            "The {functions} {quoted} (first in event {first}) {are} not known to {model_told}. {advice}"
         )
     };
     Some(ReasonDetail { code: "unknown-function".into(), message })
@@ -326,6 +326,21 @@ pub(crate) fn numbers_as_text(history: &History) -> Option<String> {
          history invalid."
             .to_owned()
     })
+}
+
+/// A note where a change is recorded as failed, and its error says that nobody knows.
+pub(crate) fn failed_unanswered(history: &History) -> Option<String> {
+    let row = (0..history.len()).find(|i| {
+        history.kind(*i) == Kind::Fail
+            && is_client(history, *i)
+            && history.mops_len() == 0
+            && !matches!(function(history, *i), "read" | "get")
+            && history.error(*i).is_some_and(OpError::leaves_open)
+    })?;
+    Some(format!(
+        "Operation {row} is recorded as failed although it was not answered. Such operations may have happened; Jepsen and Elle \
+         take it that they did not."
+    ))
 }
 
 /// Looks for anomalies of transactions and puts them into the report. Gives what stayed open.

@@ -1,6 +1,7 @@
 //! Lines of bounded length from a `BufRead`, mostly without a copy.
 
 use crate::read_error::ReadErrorKind;
+use std::borrow::Cow;
 use std::io::BufRead;
 
 /// How long a line may be unless the caller says otherwise, in bytes.
@@ -91,4 +92,18 @@ pub(crate) fn as_text(bytes: &[u8]) -> Result<&str, (usize, ReadErrorKind)> {
         }
         (_, Some(zero)) => Err(zero),
     }
+}
+
+/// A line without the escape sequences that colour it, and without the byte-order mark of a file that was put behind another.
+pub(crate) fn plain(line: &str) -> Cow<'_, str> {
+    let line = line.trim_start_matches('\u{feff}');
+    if !line.contains('\u{1b}') {
+        return line.into();
+    }
+    let mut plain = String::with_capacity(line.len());
+    for (n, part) in line.split('\u{1b}').enumerate() {
+        let end = part.find(|c: char| c.is_ascii_alphabetic()).filter(|_| n > 0);
+        plain.push_str(&part[end.map_or(0, |end| end + 1)..]);
+    }
+    plain.into()
 }

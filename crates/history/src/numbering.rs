@@ -11,6 +11,11 @@ pub(crate) struct Numbering {
 }
 
 impl Numbering {
+    /// Whether any operation had an index.
+    pub(crate) fn is_used(&self) -> bool {
+        self.last.is_some()
+    }
+
     /// Takes the next index, which stands at this byte.
     pub(crate) fn next(&mut self, index: i64, at: usize) -> Result<(), Fault> {
         // -1 is how Jepsen marks an operation that it has not numbered yet.

@@ -208,3 +208,15 @@ fn parts_of_different_runs_are_not_one_history() {
         assert!(refused.contains("another history"), "{refused}");
     }
 }
+
+#[test]
+fn a_header_that_is_not_recognised_is_never_dropped_with_its_settings() {
+    let event = r#"{"index":0,"process":0,"type":"ok","f":"send","value":[["send","t-0",[0,1]]]}"#;
+    let rest = r#""perjury":"history","format":"1.0","config":{"acks":"1"}}"#;
+    let late = format!(r#"{{"name":"{}","#, "x".repeat(1 << 20));
+    for begins in [&late, "{\n"] {
+        let refused = taken("a.jsonl", format!("{begins}{rest}\n{event}\n").as_bytes());
+        let refused = refused.unwrap_err().to_string();
+        assert!(refused.contains("header of a native history"), "{refused:.300}");
+    }
+}

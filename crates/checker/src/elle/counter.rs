@@ -112,7 +112,7 @@ fn steps_back(rows: &[Call<'_>], reads: &[&Call<'_>], cases: &mut Cases) {
     let mut ended: Vec<(u64, i64)> =
         reads.iter().filter_map(|r| Some((r.event(), r.answered.as_i64()?))).collect();
     ended.sort_unstable();
-    let (mut ended, mut highest) = (ended.into_iter().peekable(), (0, 0));
+    let (mut ended, mut highest) = (ended.into_iter().peekable(), (i64::MIN, 0));
     for read in reads {
         while let Some((event, value)) = ended.next_if(|(event, _)| *event < read.invoke) {
             highest = highest.max((value, event));
@@ -130,6 +130,27 @@ fn steps_back(rows: &[Call<'_>], reads: &[&Call<'_>], cases: &mut Cases) {
             });
         }
     }
+}
+
+/// As [`counter`], in a format that has no mark for final reads: where only earlier reads are wrong than the last one of each process,
+/// the counter may be one that agrees in the end.
+pub(super) fn unmarked(rows: &[Call<'_>], cases: &mut Cases) -> Open {
+    let added = rows.iter().filter(|r| r.f == "add").map(|r| r.invoke).max();
+    let late = rows.iter().filter(|r| r.f == "read" && r.is_ok() && Some(r.invoke) > added);
+    let last: BTreeMap<Option<u32>, u64> = late.map(|r| (r.process, r.invoke)).collect();
+    let mut marked = rows.to_vec();
+    marked.iter_mut().for_each(|r| r.is_final = last.get(&r.process) == Some(&r.invoke));
+    let is_wrong = |rows: &[Call<'_>]| {
+        let mut cases = Cases::new(0);
+        counter(rows, &mut cases);
+        !cases.found.is_empty()
+    };
+    if is_wrong(rows) && !is_wrong(&marked) {
+        let message = "The last reads have the right sum and earlier ones do not. Whether the final ones alone count, as in Maelstrom, \
+                       history.txt does not say: check history.edn.";
+        return Some(("final-reads-not-marked", message));
+    }
+    counter(rows, cases)
 }
 
 pub(super) fn counter(rows: &[Call<'_>], cases: &mut Cases) -> Open {
@@ -156,7 +177,8 @@ pub(super) fn counter(rows: &[Call<'_>], cases: &mut Cases) -> Open {
                     "Operation {} read {value}, but what had been added by then lies between {low} and {high}.",
                     read.event()
                 );
-                case(sentence, Some(value.to_string()), vec![read.event()])
+                let expected = if low == high { low.to_string() } else { format!("{low} to {high}") };
+                case(sentence, Some(format!("{value}, expected {expected}")), vec![read.event()])
             });
             continue;
         }

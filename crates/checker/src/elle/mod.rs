@@ -5,6 +5,7 @@
 //! they become a graph whose cycles [`crate::graph`] finds. Registers do not: whether any order of their writes explains
 //! what was read is decided by `perjury_isolation`.
 
+mod bank;
 mod counter;
 mod edges;
 mod levels;

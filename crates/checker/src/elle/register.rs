@@ -104,16 +104,16 @@ impl<'t> Registers<'t> {
     }
 
     /// The same with rows that were there before the test, if that may be: no key had two values that nobody wrote, and nothing
-    /// shows that registers begin empty or at 0.
+    /// shows that registers begin empty, or half of them at 0.
     pub(super) fn begun_with_rows(mut self) -> Self {
         let zero = self.txns.values.int(0);
         let mut rows: FxHashMap<u32, u32> = FxHashMap::default();
         let fits = self.initial == NIL
             && self.external.iter().flat_map(|e| e.reads.iter().chain(&e.writes)).all(|(k, v)| {
                 let is_written = self.writers.contains_key(&pair(*k, *v));
-                *v != NIL
-                    && (is_written || (Some(*v) != zero && *rows.entry(*k).or_insert(*v) == *v))
-            });
+                *v != NIL && (is_written || *rows.entry(*k).or_insert(*v) == *v)
+            })
+            && 2 * rows.values().filter(|v| Some(**v) == zero).count() < rows.len();
         if fits {
             for read in self.external.iter_mut().flat_map(|e| &mut e.reads) {
                 if rows.get(&read.0) == Some(&read.1) {
@@ -136,12 +136,19 @@ impl<'t> Registers<'t> {
         (!self.rows.is_empty()).then(|| text.to_owned())
     }
 
-    /// The same with 0 in every register at first, if that may be: somebody read 0, and nobody nil.
+    /// The same with 0 in every register at first, if that may be: nobody read nil, and somebody read 0 where no write of it had
+    /// failed.
     pub(super) fn begun_at_zero(mut self) -> Option<Self> {
         let zero = self.txns.values.int(0).filter(|zero| self.initial != *zero)?;
-        let read =
-            |value: u32| self.external.iter().flat_map(|e| &e.reads).any(|(_, v)| *v == value);
-        (read(zero) && !read(NIL)).then_some(())?;
+        let all = || self.txns.txns.iter().zip(&self.external);
+        let reads = || all().flat_map(|(txn, e)| e.reads.iter().map(move |(k, v)| (txn, *k, *v)));
+        let had_failed = |key: u32, read: u64| {
+            let failed = self.writers.get(&pair(key, zero)).and_then(|w| w.failed);
+            let failed = failed.map(|w| &self.txns.txns[w as usize]);
+            failed.is_some_and(|w| w.invoke.unwrap_or(w.event) < read)
+        };
+        let shows = reads().any(|(txn, k, v)| v == zero && !had_failed(k, txn.event));
+        (shows && reads().all(|(_, _, v)| v != NIL)).then_some(())?;
         self.initial = zero;
         Some(self)
     }

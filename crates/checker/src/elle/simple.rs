@@ -11,21 +11,21 @@
 //!   a read is no sum of all that had definitely been added and some of what may have been; or, where nothing is taken away,
 //!   below what an earlier read had answered. Where reads are marked as final, as in Maelstrom, whose counters agree in the end,
 //!   only these count.
-//! - *bank*: `transfer` moves money between accounts, `read` answers all balances. `wrong-total`: a read's balances do not
-//!   add up to what most of the first reads add up to; `negative-value`: a balance is below 0, and none was before the first
-//!   transfer. Where no transfer was refused for want of money, and those that were made explain the balance, overdrafts may be
-//!   allowed.
+//! - *bank*: `transfer` moves money between accounts, `read` answers all balances ([`super::bank`]).
 //! - *total-queue*: `enqueue`, `dequeue` in any order, and `drain`, which takes what is left. `lost-element`: an element was
 //!   enqueued before the last drain began and never came out; `unexpected-element`: one came out that nobody tried to
 //!   enqueue. That an element came out twice is noted: queues that deliver at least once may do that.
+//!
+//! An answer of another form than its workload has is not passed over: it leaves the verdict unknown.
 
 use super::Workload;
-use super::counter::counter;
+use super::bank::{balances, bank};
+use super::counter::{counter, unmarked};
 use super::report::{Cases, GeneralExample, GeneralReason, GeneralReport, GeneralVerdict};
 use super::txns::word;
-use crate::calls::{Call, are_alike, calls, canonical, field, gives_back_elements};
+use crate::calls::{Call, are_alike, calls, canonical, gives_back_elements};
 use crate::words;
-use perjury_history::{History, Scalar};
+use perjury_history::{Format, History, Scalar, formats};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -65,15 +65,22 @@ pub(super) fn check(history: &History, workload: Workload, examples_max: usize) 
     let judge = |rows: &Vec<Call<'_>>, cases: &mut Cases| match workload {
         Workload::UniqueIds => unique_ids(rows, cases),
         Workload::Set => set(rows, cases),
+        Workload::Counter if formats::source(history) == Some(Format::JepsenTxt) => {
+            unmarked(rows, cases)
+        }
         Workload::Counter => counter(rows, cases),
         Workload::TotalQueue => total_queue(rows, cases),
-        _ => bank(rows, may_overdraw(history, rows), cases),
+        _ => bank(history, rows, cases),
     };
     let objects = by_key(rows);
-    let open: Vec<Open> = objects.iter().map(|rows| judge(rows, &mut cases)).collect();
+    let open: Vec<Open> = objects
+        .iter()
+        .map(|rows| judge(rows, &mut cases).or_else(|| unless_looked(rows)))
+        .collect();
     // An object of which nothing was read says nothing of the others.
     let open =
         if open.iter().all(Option::is_some) { open.into_iter().next().flatten() } else { None };
+    let open = open.or_else(|| objects.iter().find_map(|rows| unless_understood(workload, rows)));
     for anomaly in cases.found.values_mut() {
         anomaly.prohibited = true;
     }
@@ -116,8 +123,43 @@ pub(super) fn unless(judged: bool) -> Open {
     (!judged).then_some(("no-successful-read", message))
 }
 
+/// The functions that change an object.
+const CHANGES: [&str; 4] = ["add", "broadcast", "enqueue", "transfer"];
+
+/// Why nothing follows from an object that was looked at only before anybody changed it.
+fn unless_looked(rows: &[Call<'_>]) -> Open {
+    let changed = rows.iter().filter(|r| CHANGES.contains(&r.f)).map(|r| r.invoke).min()?;
+    let looks = |r: &Call<'_>| matches!(r.f, "read" | "drain") && r.is_ok() && r.event() > changed;
+    let message =
+        "Nothing was read after the first change began: whatever was lost, nobody looked.";
+    (!rows.iter().any(looks)).then_some(("no-successful-read", message))
+}
+
+/// Why nobody can say that all is well where a read was answered in another form than the workload has. Nil may be a store's word
+/// for nothing; it tells no more than an old read does, unless it is the last word on something that was confirmed.
+fn unless_understood(workload: Workload, rows: &[Call<'_>]) -> Open {
+    let is_understood = |answered: &Value| match workload {
+        Workload::Set => answered.is_array(),
+        Workload::Counter => answered.is_i64(),
+        _ => balances(answered).is_some(),
+    };
+    let confirmed =
+        rows.iter().filter(|r| CHANGES.contains(&r.f) && r.is_ok()).map(Call::event).min();
+    let reads = || rows.iter().filter(|r| r.f == "read" && r.is_ok());
+    let last = reads().next_back()?.event();
+    let matters = |r: &Call<'_>| {
+        let is_last = r.is_final || r.event() == last;
+        !r.answered.is_null() || (is_last && confirmed.is_some_and(|at| at < r.invoke))
+    };
+    let message = "A read was answered in a form that is not known. Record a set as a list, a counter as a whole number, and \
+                   balances as numbers by account.";
+    reads()
+        .any(|r| !is_understood(r.answered) && matters(r))
+        .then_some(("answer-not-known", message))
+}
+
 /// A value for people and as a key of tables.
-fn text(value: &Value) -> String {
+pub(super) fn text(value: &Value) -> String {
     word(value).map_or_else(|| canonical(value), str::to_owned)
 }
 
@@ -226,9 +268,8 @@ fn set(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     }
     let spreads = rows.iter().any(|r| r.f == "broadcast");
     if spreads && !reads.iter().any(|r| r.is_final) {
-        let message =
-            "What is broadcast arrives in the end, and no read is marked as final (:final? true).";
-        return Some(("no-final-read", message));
+        let message = "What is broadcast arrives in the end. Some of it had not yet, and no read is marked as final (:final? true).";
+        return (!has_arrived(&adds, &reads)).then_some(("no-final-read", message));
     }
     if !spreads {
         cases.notes.extend(old_read(&adds, &reads));
@@ -237,11 +278,27 @@ fn set(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     None
 }
 
+/// Whether all that was confirmed is in the last read of each process that read after the last broadcast.
+fn has_arrived(adds: &[(String, &Call<'_>)], reads: &[&Call<'_>]) -> bool {
+    let confirmed = || adds.iter().filter(|(_, add)| add.is_ok());
+    let end = confirmed().map(|(_, add)| add.event()).max();
+    let last: BTreeMap<Option<u32>, &Call<'_>> = reads
+        .iter()
+        .filter(|read| Some(read.invoke) > end)
+        .map(|read| (read.process, *read))
+        .collect();
+    let has_all =
+        |there: FxHashSet<String>| confirmed().all(|(element, _)| there.contains(element));
+    !last.is_empty() && last.into_values().map(elements).all(has_all)
+}
+
+/// The elements that a read of a set was answered.
+fn elements(read: &Call<'_>) -> FxHashSet<String> {
+    read.answered.as_array().into_iter().flatten().map(text).collect()
+}
+
 /// A note of the first read that lacks what had been added before it began, although a later one has it.
 fn old_read(adds: &[(String, &Call<'_>)], reads: &[&Call<'_>]) -> Option<String> {
-    let elements = |read: &Call<'_>| -> FxHashSet<String> {
-        read.answered.as_array().into_iter().flatten().map(text).collect()
-    };
     let (last, before) = reads.split_last()?;
     let last = elements(last);
     before.iter().find_map(|read| {
@@ -299,9 +356,6 @@ fn lost_elements(adds: &[(String, &Call<'_>)], reads: Vec<&Call<'_>>, cases: &mu
     for read in telling(reads) {
         last.insert(read.process.filter(|_| read.is_final), read);
     }
-    let elements = |read: &Call<'_>| -> FxHashSet<String> {
-        read.answered.as_array().into_iter().flatten().map(text).collect()
-    };
     let last: Vec<_> = last.into_values().map(|read| (read, elements(read))).collect();
     for (element, add) in adds {
         let is_missing = |(read, elements): &&(&Call<'_>, FxHashSet<String>)| {
@@ -334,10 +388,9 @@ struct Passage {
 
 fn total_queue(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     let mut elements: BTreeMap<String, Passage> = BTreeMap::new();
-    // Dequeues of unknown outcome may each have taken an element, and such a drain any number.
-    let (mut takers, mut drained_unknown) = (0usize, false);
-    let mut last_drain: Option<&Call<'_>> = None;
-    for row in rows.iter().filter(|r| !r.is_failed()) {
+    // Dequeues of unknown outcome may each have taken an element.
+    let mut takers = 0usize;
+    for row in rows.iter().filter(|r| !r.is_failed() || r.f == "drain") {
         match (row.f, row.is_ok()) {
             ("enqueue", ok) => {
                 let element = elements.entry(text(row.written)).or_default();
@@ -348,14 +401,13 @@ fn total_queue(rows: &[Call<'_>], cases: &mut Cases) -> Open {
             ("dequeue", true) if !row.answered.is_null() => {
                 elements.entry(text(row.answered)).or_default().out.push(row.event());
             }
-            ("drain", true) => {
-                last_drain = Some(row);
+            // One that was broken off may say how far it came.
+            ("drain", _) => {
                 for element in row.answered.as_array().into_iter().flatten() {
                     elements.entry(text(element)).or_default().out.push(row.event());
                 }
             }
             ("dequeue", false) => takers += 1,
-            ("drain", false) => drained_unknown = true,
             _ => {}
         }
     }
@@ -371,18 +423,45 @@ fn total_queue(rows: &[Call<'_>], cases: &mut Cases) -> Open {
         });
     }
     cases.notes.extend(repeated(&elements));
-    let Some(drain) = last_drain else {
+    never_out(rows, &elements, takers, cases)
+}
+
+/// Whether a drain may have taken elements that the history does not name: its outcome is unknown, or it answers a count or the like
+/// and its client recorded no dequeues within it.
+fn is_silent(drain: &Call<'_>, rows: &[Call<'_>]) -> bool {
+    let is_within = |r: &Call<'_>| {
+        r.f == "dequeue"
+            && r.process == drain.process
+            && (drain.invoke..drain.event()).contains(&r.event())
+    };
+    let is_other = drain.answered.is_object() || drain.answered.as_u64().is_some_and(|n| n > 0);
+    !drain.is_failed() && (!drain.is_ok() || (is_other && !rows.iter().any(is_within)))
+}
+
+/// Elements that were in a queue before its last drain and never came out.
+fn never_out(
+    rows: &[Call<'_>],
+    elements: &BTreeMap<String, Passage>,
+    takers: usize,
+    cases: &mut Cases,
+) -> Open {
+    let drains = || rows.iter().filter(|r| r.f == "drain");
+    let Some(drain) = drains().rfind(|drain| drain.is_ok()) else {
         let message = "No drain succeeded: what did not come out may still be in the queue.";
         return Some(("queue-not-drained", message));
     };
     let mut lost: Vec<(u64, &String)> = Vec::new();
-    for (element, passage) in &elements {
+    for (element, passage) in elements {
         let before = passage.enqueued.iter().copied().filter(|event| *event < drain.invoke);
         lost.extend(before.skip(passage.out.len()).map(|event| (event, element)));
     }
     lost.sort_unstable();
-    if drained_unknown || lost.len() <= takers {
+    if lost.len() <= takers {
         return None;
+    }
+    if drains().any(|drain| is_silent(drain, rows)) {
+        let message = "Some elements never came out, and a drain does not say which ones it took: record them as a list.";
+        return Some(("drain-not-told", message));
     }
     for (event, element) in lost {
         cases.add("lost-element", || {
@@ -420,145 +499,4 @@ pub(super) fn before_any<'r, 'h>(
 ) -> impl Iterator<Item = &'r Call<'h>> {
     let first = rows.iter().filter(|r| r.f == f).map(|r| r.invoke).min().unwrap_or(u64::MAX);
     rows.iter().filter(move |r| r.event() < first)
-}
-
-/// A millionth of the unit in which balances are told.
-const UNIT: i128 = 1_000_000;
-
-/// A balance in millionths; one that is nil holds nothing.
-fn balance(value: &Value) -> Option<i128> {
-    match value {
-        Value::Null => Some(0),
-        Value::Number(n) => match n.as_i64() {
-            Some(whole) => Some(i128::from(whole) * UNIT),
-            #[expect(
-                clippy::cast_possible_truncation,
-                reason = "floats beyond are cut to the range"
-            )]
-            None => Some((n.as_f64()? * 1e6).round() as i128),
-        },
-        _ => None,
-    }
-}
-
-/// Money as people write it.
-fn money(millionths: i128) -> String {
-    let sign = if millionths < 0 { "-" } else { "" };
-    let (whole, rest) = (millionths.abs() / UNIT, millionths.abs() % UNIT);
-    let text = format!("{sign}{whole}.{rest:06}");
-    text.trim_end_matches('0').trim_end_matches('.').to_owned()
-}
-
-/// Account and balance in an entry of a list: a pair, or a row of a table.
-fn entry(entry: &Value) -> Option<(String, i128)> {
-    if let Some([account, held]) = entry.as_array().map(Vec::as_slice) {
-        return Some((text(account), balance(held)?));
-    }
-    let any = |names: &[&str]| names.iter().find_map(|name| field(entry, name));
-    Some((text(any(&["id", "account", "name", "key"])?), balance(any(&["balance", "value"])?)?))
-}
-
-/// The balances of a read, by account: an object, or an array with one place or one entry for each account.
-fn balances(value: &Value) -> Option<Vec<(String, i128)>> {
-    match value {
-        Value::Object(accounts) => {
-            accounts.iter().map(|(account, b)| Some((account.clone(), balance(b)?))).collect()
-        }
-        Value::Array(accounts) => {
-            let accounts = accounts.iter().enumerate();
-            let read = |(at, held): (usize, &Value)| match balance(held) {
-                Some(balance) => Some((at.to_string(), balance)),
-                None => entry(held),
-            };
-            accounts.map(read).collect()
-        }
-        _ => None,
-    }
-}
-
-/// So many reads tell what all accounts hold together.
-const FIRST_READS: usize = 9;
-
-/// Whether accounts may be overdrawn: certainly if one was before any transfer, and not if a transfer was refused for that.
-fn may_overdraw(history: &History, rows: &[Call<'_>]) -> Option<bool> {
-    let is_overdrawn = |r: &Call<'_>| {
-        balances(r.answered).is_some_and(|all| all.iter().any(|(_, balance)| *balance < 0))
-    };
-    if before_any(rows, "transfer").any(|r| r.f == "read" && r.is_ok() && is_overdrawn(r)) {
-        return Some(true);
-    }
-    let is_refused = |r: &Call<'_>| {
-        let error = usize::try_from(r.event()).ok().and_then(|end| history.error(end));
-        let error = error.map(|error| format!("{} {}", error.code, error.message));
-        let told = (canonical(r.answered) + &error.unwrap_or_default()).to_lowercase();
-        ["negative", "insufficient", "overdr", "funds"].iter().any(|word| told.contains(word))
-    };
-    rows.iter().any(|r| r.f == "transfer" && r.is_failed() && is_refused(r)).then_some(false)
-}
-
-/// The least that each account can hold: what the first read found, without all that transfers may have taken from it.
-fn least(rows: &[Call<'_>], first: &[(String, i128)]) -> FxHashMap<String, i128> {
-    let mut least: FxHashMap<String, i128> = first.iter().cloned().collect();
-    for r in rows.iter().filter(|r| r.f == "transfer" && !r.is_failed()) {
-        let amount = field(r.written, "amount").and_then(balance);
-        if let Some((from, amount)) = field(r.written, "from").zip(amount) {
-            *least.entry(text(from)).or_default() -= amount;
-        }
-    }
-    least
-}
-
-fn bank(rows: &[Call<'_>], may_overdraw: Option<bool>, cases: &mut Cases) -> Open {
-    let reads = rows.iter().filter(|r| r.f == "read" && r.is_ok());
-    let mut reads: Vec<_> = reads.filter_map(|r| Some((r, balances(r.answered)?))).collect();
-    // Who asks for some accounts is not told of all. Accounts that are not there yet hold nothing.
-    let all = reads.iter().map(|(_, balances)| balances.len()).max().unwrap_or_default();
-    reads.retain(|(r, of)| !of.is_empty() && (r.asked.is_null() || of.len() == all));
-    let reads: Vec<_> = reads.into_iter().map(|(r, balances)| (r.event(), balances)).collect();
-    let total =
-        |balances: &[(String, i128)]| balances.iter().map(|(_, balance)| balance).sum::<i128>();
-    // What most of the first reads agree on, the first of them if several do: money that vanished stays away.
-    let mut totals: FxHashMap<i128, (usize, std::cmp::Reverse<u64>)> = FxHashMap::default();
-    for (event, balances) in reads.iter().take(FIRST_READS) {
-        totals.entry(total(balances)).or_insert((0, std::cmp::Reverse(*event))).0 += 1;
-    }
-    let most = totals.iter().max_by_key(|(_, seen)| **seen);
-    let Some((expected, (_, std::cmp::Reverse(first)))) = most.map(|(t, seen)| (*t, *seen)) else {
-        return unless(false);
-    };
-    let least = least(rows, reads.first().map_or(&[], |(_, balances)| balances.as_slice()));
-    let mut open = None;
-    for (event, balances) in &reads {
-        let sum = total(balances);
-        if sum != expected {
-            let (sum, expected) = (money(sum), money(expected));
-            cases.add("wrong-total", || {
-                let sentence = format!(
-                    "Operation {event} read balances of {sum} in all, operation {first} of {expected}."
-                );
-                let mut ops = vec![first, *event];
-                ops.sort_unstable();
-                case(sentence, Some(format!("{sum}, expected {expected}")), ops)
-            });
-        }
-        let mut overdrawn = balances.iter().filter(|(_, b)| *b < 0 && may_overdraw != Some(true));
-        if let Some((account, balance)) = overdrawn.next() {
-            if may_overdraw.is_none() && least.get(account).is_some_and(|least| least <= balance) {
-                open = Some((
-                    "overdrafts-not-stated",
-                    "An account was overdrawn by the transfers that were made. None was refused for want of money, so that this may be \
-                     allowed.",
-                ));
-                continue;
-            }
-            let balance = money(*balance);
-            cases.add("negative-value", || {
-                let sentence =
-                    format!("Operation {event} read a balance of {balance} for account {account}.");
-                let example = case(sentence, Some(balance), vec![*event]);
-                GeneralExample { key: Some(account.clone()), ..example }
-            });
-        }
-    }
-    open
 }

@@ -1,5 +1,6 @@
 //! Transactions over lists or registers, read from a history.
 
+use super::Workload;
 use crate::calls::canonical;
 use crate::linearizable::convert::codes::Codes;
 use perjury_history::{History, Kind, OpError, Process};
@@ -93,17 +94,23 @@ fn accesses(history: &History, i: usize) -> Option<(Option<&Value>, &[Value])> {
     mops.iter().all(fits).then_some((group, mops))
 }
 
-/// What a row does that is no access: the name of its first other micro-operation, or its own function.
-pub(crate) fn unknown_function(history: &History, row: usize) -> Option<&str> {
+/// What a row does that is no access of this workload: the name of its first other micro-operation, or its own function.
+pub(crate) fn unknown_function(
+    history: &History,
+    row: usize,
+    workload: Option<Workload>,
+) -> Option<&str> {
     // A completion may say anything, as long as its invocation says what was to be done.
     let asked = history.pair(row).filter(|_| history.kind(row) != Kind::Invoke).unwrap_or(row);
-    if accesses(history, asked).is_some() {
-        return None;
-    }
+    let is_known = |name: &str| match (workload, name) {
+        (Some(Workload::ListAppend), "w" | "write") | (Some(Workload::RwRegister), "append") => {
+            false
+        }
+        _ => ACCESSES.contains(&name),
+    };
     let mops = micro_operations(history, asked).map(|(_, mops)| mops).unwrap_or_default();
-    let names = mops.iter().filter_map(|mop| word(mop.get(0)?));
-    let other = names.into_iter().find(|name| !ACCESSES.contains(name));
-    Some(other.unwrap_or(history.f(row).as_str()))
+    let other = mops.iter().filter_map(|mop| word(mop.get(0)?)).find(|name| !is_known(name));
+    other.or_else(|| accesses(history, asked).is_none().then(|| history.f(row).as_str()))
 }
 
 /// What the transactions of a history work on, judged by the first write; by the reads where there is none.

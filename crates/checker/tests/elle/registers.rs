@@ -30,9 +30,16 @@ fn one_value_that_nobody_wrote_is_what_registers_held_at_first() {
     finds(&[(0, 1, Okay, "rx7 ry7 wx1"), (2, 3, Okay, "rx1 ry7")], Registers, &[]);
     finds(&[(0, 1, Okay, "rx7 ry")], Registers, &["phantom-read"]);
     finds(&[(0, 1, Okay, "rx7 ry8")], Registers, &[]);
+    finds(&[(0, 1, Okay, "rx7 ry8 rz0")], Registers, &[]);
     finds(&[(0, 1, Okay, "rx7"), (2, 3, Okay, "rx8")], Registers, &["phantom-read"]);
     finds(&[(0, 1, Okay, "wx1"), (2, 3, Okay, "rx7 ry7")], Registers, &["G-single-realtime"]);
     finds(&[(0, 1, Fail, "wx7"), (2, 3, Okay, "rx7")], Registers, &["G1a"]);
+}
+
+#[test]
+fn a_failed_write_of_0_is_no_initial_value() {
+    finds(&[(0, 1, Fail, "wx0"), (2, 3, Okay, "rx0")], Registers, &["G1a"]);
+    finds(&[(0, 1, Okay, "rx0"), (2, 3, Fail, "wx0"), (4, 5, Okay, "rx0")], Registers, &[]);
 }
 
 #[test]
@@ -139,7 +146,12 @@ fn a_write_of_unknown_outcome_counts_once_it_was_read() {
 
 #[test]
 fn a_search_that_ends_early_is_unknown_and_says_so() {
-    let txns = [(0, 4, Okay, "wx1"), (1, 5, Okay, "wx2"), (2, 6, Okay, "rx1"), (3, 7, Okay, "rx2")];
+    let txns = [
+        (0, 4, Okay, "wx1"),
+        (1, 5, Okay, "wx2"),
+        (2, 6, Okay, "rx1 wy1"),
+        (3, 7, Okay, "rx2 wz1"),
+    ];
     let report = check(&history(&txns, Registers), &Options::default(), &mut Limits::new(0, 0));
     assert_eq!(report.verdict, GeneralVerdict::Unknown);
     assert_eq!(report.reasons[0].code, "isolation-undecided");

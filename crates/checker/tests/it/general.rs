@@ -102,6 +102,27 @@ fn appends_that_two_reads_order_differently_are_found() {
 }
 
 #[test]
+fn a_chosen_model_passes_over_nothing() {
+    let judged = |model: &str, rows: &[Value]| {
+        check(&history(rows), &Options { model: model.parse().ok(), ..Options::default() }).verdict
+    };
+    let done = |f, mop: Value| [row(0, "invoke", f, json!([mop])), row(0, "ok", f, json!([mop]))];
+    let lists = [done("txn", json!(["append", "x", 1])), done("txn", json!(["r", "x", [1]]))];
+    assert_eq!(judged("rw-register", &lists.concat()), Verdict::Unknown);
+    let write = |value: i64| done("write", json!(["w", "x", value]));
+    let mut stale = [write(1), write(2), done("read", json!(["r", "x", 1]))].concat();
+    for model in ["rw-register", "multi-register"] {
+        assert_eq!(judged(model, &stale), Verdict::Invalid, "{model}");
+    }
+    // The first write was not answered, and may have happened last.
+    stale[1]["type"] = json!("fail");
+    stale[1]["error"] = json!({"code": "timeout"});
+    for model in ["rw-register", "multi-register"] {
+        assert_eq!(judged(model, &stale), Verdict::Valid, "{model}");
+    }
+}
+
+#[test]
 fn models_have_names() {
     for name in ["kafka", "list-append", "rw-register", "cas-register", "kv", "mutex", "queue"] {
         let model: Model = name.parse().expect("a model");

@@ -18,6 +18,7 @@ use crate::columns::{History, HistoryBuilder};
 use crate::forms::Forms;
 use crate::header::Header;
 use crate::jsonl::ReadOptions;
+use crate::numbering::Numbering;
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use row::RowReader;
 use std::io::BufRead;
@@ -36,15 +37,25 @@ pub fn read_edn(
     name: &str,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
+    Ok(read_numbered(source, name, options)?.0)
+}
+
+/// As [`read_edn`], with how the operations were numbered.
+pub(crate) fn read_numbered(
+    source: impl BufRead,
+    name: &str,
+    options: &ReadOptions,
+) -> Result<(History, Numbering), ReadError> {
     let mut reader = RowReader::default();
-    read_forms(source, name, options, |text, builder| {
+    let history = read_forms(source, name, options, |text, builder| {
         if builder.is_empty()
             && let Some(header) = header_in(text)
         {
             *builder = HistoryBuilder::new(header);
         }
         reader.read(text, builder).map(drop)
-    })
+    })?;
+    Ok((history, reader.numbering))
 }
 
 /// Reads a history whose operations are forms of EDN or JSON, each of which `row` puts into the builder.

@@ -18,7 +18,7 @@ const FIELDS: [&str; 7] = ["index", "time", "process", "type", "f", "value", "er
 pub(crate) struct RowReader {
     extras: ExtraCache,
     others: Vec<(Span, Span)>,
-    numbering: Numbering,
+    pub(super) numbering: Numbering,
 }
 
 #[derive(Default)]
@@ -237,28 +237,23 @@ pub(crate) fn error(datum: &Value) -> Option<OpError> {
     }
 }
 
-/// Reads who did it.
+/// Reads who did it. What is no small number, such as the id of a thread or a pair of node and client, is a name.
 pub(crate) fn process(
     c: &mut Cursor<'_>,
     builder: &mut HistoryBuilder,
 ) -> Result<Option<Process>, Fault> {
-    const WANTED: &str = ":process is a number or a name";
     c.pass_tags()?;
-    let at = c.at;
     if let Some(n) = c.integer()? {
         let number = u32::try_from(n).ok().filter(|n| *n <= PROCESS_MAX);
-        return match number {
-            Some(n) => Ok(Some(Process::Client(n))),
-            None => {
-                Err(Fault::field(at, format!("process {n} is not between 0 and {PROCESS_MAX}")))
-            }
-        };
+        return Ok(Some(
+            number.map_or_else(|| builder.named_client(&n.to_string()), Process::Client),
+        ));
     }
-    match datum::json(c)? {
-        Value::Null => Ok(None),
-        Value::String(name) => Ok(Some(named_process(name.trim_start_matches(':'), builder))),
-        other => Err(Fault::field(at, format!("{WANTED}, not {other}"))),
-    }
+    Ok(match datum::json(c)? {
+        Value::Null => None,
+        Value::String(name) => Some(named_process(name.trim_start_matches(':'), builder)),
+        other => Some(builder.named_client(&other.to_string())),
+    })
 }
 
 /// The process of this name: the nemesis, the cluster, or a client whose recorder names its clients.

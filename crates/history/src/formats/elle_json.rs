@@ -16,7 +16,7 @@ pub(super) fn read(
     source: impl BufRead,
     name: &str,
     options: &ReadOptions,
-) -> Result<History, ReadError> {
+) -> Result<(History, Numbering), ReadError> {
     let (mut numbering, mut clock) = (Numbering::default(), Clock::default());
     let mut is_about_run = false;
     let history = edn::read_forms(source, name, options, |text, builder| {
@@ -30,7 +30,7 @@ pub(super) fn read(
         let Fault { kind, .. } = Fault::field(0, "no object here is an operation: none has an f");
         return Err(ReadError { name: name.into(), line: 1, column: 1, kind });
     }
-    Ok(history)
+    Ok((history, numbering))
 }
 
 const PROCESS: [&str; 5] = ["process", "client", "client_id", "worker", "thread"];
@@ -51,6 +51,11 @@ fn operation(
     let Value::Object(fields) = value else {
         return Err(Fault::field(0, "an operation is an object"));
     };
+    if fields.get("perjury").is_some_and(|what| what == "history") {
+        // Passed over as other objects about the run are, it would take its settings with it.
+        let message = "this is the header of a native history: it is the first line of its file and begins with \"perjury\"";
+        return Err(Fault::field(0, message));
+    }
     let has = |names: &[&str]| fields.keys().any(|field| names.contains(&name(field)));
     if !has(&PROCESS) && !has(&FUNCTION) && !has(&["value"]) {
         return Ok(None);

@@ -12,6 +12,7 @@ mod unnamed;
 use crate::columns::History;
 use crate::jsonl::{self, ReadOptions};
 use crate::lines::as_text;
+use crate::numbering::Numbering;
 use crate::parquet;
 use crate::read_error::{ReadError, ReadErrorKind};
 use std::io::BufRead;
@@ -108,13 +109,25 @@ impl std::str::FromStr for Format {
 /// logs of the etcd test a register holds nothing at first, and a failed compare-and-set found another value.
 pub const SOURCE: &str = "source";
 
+/// The format that [`SOURCE`] names.
+pub fn source(history: &History) -> Option<Format> {
+    history.header.other.get(SOURCE)?.as_str()?.parse().ok()
+}
+
 /// The field of a header that says what the recording leaves open, so that nobody can call the run valid: a list of
 /// `{"code", "message"}`.
 pub const OPEN: &str = "open";
 
 /// The files of a run directory or a Jepsen store directory that hold its history, the best first.
 pub fn candidates() -> &'static [&'static str] {
-    &["history.jsonl", "history.parquet", "history.edn", "history.txt", "jepsen.log"]
+    &[
+        "history.jsonl",
+        "history.parquet",
+        "history.edn",
+        "history.json",
+        "history.txt",
+        "jepsen.log",
+    ]
 }
 
 /// Recognises the format from the first bytes of a file and, where these leave it open, from its name. `None` when
@@ -129,7 +142,9 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         Err(e) if e.valid_up_to() + 4 > first.len() => {
             std::str::from_utf8(&first[..e.valid_up_to()]).unwrap_or_default()
         }
-        Err(_) => return None,
+        Err(_) if first.contains(&0) => return None,
+        // Logs may quote anything.
+        Err(_) => return of_log(&String::from_utf8_lossy(first)),
     };
     let text = valid.trim_start_matches('\u{feff}').trim_start();
     let begins = uncommented(text);
@@ -142,7 +157,7 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         Some(Format::Jsonl)
     } else if kafka_tools::is_spread(text) {
         Some(Format::Verifiable)
-    } else if let Some(format) = text.lines().find_map(log_format) {
+    } else if let Some(format) = of_log(text) {
         Some(format)
     } else if is_text_row(begins) {
         Some(Format::JepsenTxt)
@@ -205,11 +220,12 @@ fn edn_format(text: &str) -> Format {
     if kv && line.contains(":key ") { Format::PorcupineKv } else { Format::JepsenEdn }
 }
 
-/// Whether this begins like a row of `history.txt`. Processes are numbers or keywords.
+/// Whether this begins like a row of `history.txt`. Processes are numbers, keywords or names.
 fn is_text_row(line: &str) -> bool {
     let mut words = line.split_whitespace();
     let process = words.next().unwrap_or_default();
-    let is_process = process.starts_with(':') || process.parse::<u32>().is_ok();
+    let is_process =
+        process.starts_with(|c: char| c == ':' || c == '"' || c.is_ascii_alphanumeric());
     is_process && is_type(words.next())
 }
 
@@ -217,11 +233,20 @@ fn is_type(word: Option<&str>) -> bool {
     matches!(word, Some(":invoke" | ":ok" | ":fail" | ":info"))
 }
 
+/// The format of a log, by the first line that says what a client did.
+fn of_log(text: &str) -> Option<Format> {
+    match text.lines().find_map(log_format)? {
+        Format::EtcdLog if text_log::is_of_another_system(text) => Some(Format::JepsenLog),
+        format => Some(format),
+    }
+}
+
 /// The format of a log of which this is a line that says what a client did.
 fn log_format(line: &str) -> Option<Format> {
     if kafka_tools::is_printed(line) {
         return Some(Format::Verifiable);
     }
+    let line = &*text_log::as_logged(line);
     let operation = text_log::logged(line).filter(|rest| is_text_row(rest))?;
     let before = &line[..line.len() - operation.len()];
     let dated = before.contains(|c: char| c.is_ascii_digit()) || !before.trim_end().ends_with('-');
@@ -268,7 +293,7 @@ pub fn read_logs(
             Some(Format::ElleJson | Format::JepsenEdn) if !has_operations(first) => {}
             Some(format) => return Err(error(ReadErrorKind::NotTogether(format.as_str()))),
             // A client that did nothing but warn.
-            None if as_text(first).is_ok() => {}
+            None if !first.contains(&0) => {}
             None => return Err(unrecognised(first, name)),
         }
         if first.starts_with(BYTE_ORDER_MARK) {
@@ -334,6 +359,16 @@ pub fn read_with(
     format: Option<Format>,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
+    read_format(&mut source, name, format, options)
+}
+
+/// Without a type parameter the readers of all formats are compiled once, and with this crate's optimisation.
+fn read_format(
+    mut source: &mut dyn BufRead,
+    name: &str,
+    format: Option<Format>,
+    options: &ReadOptions,
+) -> Result<History, ReadError> {
     let error = |kind| ReadError { name: name.into(), line: 1, column: 1, kind };
     let first = loop {
         match source.fill_buf() {
@@ -354,18 +389,17 @@ pub fn read_with(
     match format {
         Format::Jsonl => jsonl::read(source, name, options),
         Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn => {
-            crate::edn::read_edn(source, name, options)
-                .map(|history| clocks(unnamed::attribute(history), format))
+            crate::edn::read_numbered(source, name, options).map(|read| recorded(read, format))
         }
-        Format::JepsenTxt => text_log::read(source, name, false, options),
         Format::JepsenLog => text_log::read(source, name, true, options),
-        Format::EtcdLog => {
-            let mut history = text_log::read(source, name, true, options)?;
+        Format::JepsenTxt | Format::EtcdLog => {
+            let mut history = text_log::read(source, name, format == Format::EtcdLog, options)?;
             history.header.other.insert(SOURCE.into(), format.as_str().into());
             Ok(history)
         }
-        Format::ElleJson => elle_json::read(source, name, options)
-            .map(|history| clocks(unnamed::attribute(history), format)),
+        Format::ElleJson => {
+            elle_json::read(source, name, options).map(|read| recorded(read, format))
+        }
         Format::EtcdReport => etcd_report::read(&mut [(name, source)], options),
         Format::Intervals => intervals::read(source, name, options),
         Format::TxnText => txn_text::read(source, name, options),
@@ -379,9 +413,13 @@ pub fn read_with(
     }
 }
 
-/// Puts the logs of several clients into one order, and names the source where clocks go back otherwise, which readers of the native form accept from nobody but others.
-fn clocks(mut history: History, format: Format) -> History {
-    if let Some(merged) = arrange::merged(&history) {
+/// Puts the logs of several clients into one order, unless their recorder numbered the rows. Names the source where clocks go back
+/// otherwise, which readers of the native form accept from nobody but others.
+fn recorded((history, numbering): (History, Numbering), format: Format) -> History {
+    let mut history = unnamed::attribute(history);
+    if !numbering.is_used()
+        && let Some(merged) = arrange::merged(&history)
+    {
         return merged;
     }
     let times: Vec<i64> = (0..history.len()).filter_map(|i| history.time(i)).collect();
@@ -392,8 +430,13 @@ fn clocks(mut history: History, format: Format) -> History {
 }
 
 fn unrecognised(first: &[u8], name: &str) -> ReadError {
-    let packed =
-        [(&b"\x1f\x8b"[..], "gzip"), (b"PK\x03\x04", "zip"), (b"\x28\xb5\x2f\xfd", "zstd")];
+    let packed = [
+        (&b"\x1f\x8b"[..], "gzip"),
+        (b"PK\x03\x04", "zip"),
+        (b"\x28\xb5\x2f\xfd", "zstd"),
+        (b"\xfd7zXZ", "xz"),
+        (b"BZh", "bzip2"),
+    ];
     let packed = packed.iter().find(|(magic, _)| first.starts_with(magic));
     let kind = match (packed, as_text(first)) {
         (Some((_, what)), _) => ReadErrorKind::NotText(format!("it is packed with {what}")),

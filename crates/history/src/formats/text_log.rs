@@ -4,21 +4,75 @@
 //! In a log the name of the logger, `jepsen.util`, stands before the operation. What stands before that, and between the
 //! two, changed with the years: `INFO  jepsen.util - 0 :invoke …`, `INFO [date] thread - jepsen.util 0 :invoke …`, and
 //! `date{GMT} INFO [thread] jepsen.util: 0 :invoke …`. Some tests log the time in brackets before the operation. Newer versions
-//! of Jepsen call the logger `jepsen.print`.
+//! of Jepsen call the logger `jepsen.print`. With `--logging-json` a line is an object that has the logger and its message.
 //!
 //! An error may have several lines. In `history.txt` what follows it is its text until the next operation begins.
 
 use crate::columns::{Extra, History, HistoryBuilder, Row};
 use crate::edn::{self, Cursor};
-use crate::event::{F, OpError, Payload};
+use crate::event::{F, OpError, Payload, Process};
 use crate::jsonl::ReadOptions;
-use crate::lines::{Lines, as_text};
+use crate::lines::{Lines, as_text, plain};
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::io::BufRead;
 
 /// What a client of Jepsen's etcd test records instead of a value.
 const TIMED_OUT: &str = ":timed-out";
+
+/// The loggers of Jepsen itself, by how their names go on behind `jepsen.`.
+const LOGGERS: [&str; 12] = [
+    "checker",
+    "client",
+    "control",
+    "core",
+    "db",
+    "generator",
+    "nemesis",
+    "net",
+    "os",
+    "store",
+    "tests",
+    "util",
+];
+
+/// Whether a log tells of the test of another system than etcd.
+pub(super) fn is_of_another_system(log: &str) -> bool {
+    let is_jepsens = |name: &str| LOGGERS.iter().any(|logger| name.starts_with(logger));
+    !log.contains("etcd") && !log.split(" jepsen.").skip(1).all(is_jepsens)
+}
+
+/// A line of a log as plain text.
+pub(super) fn as_logged(line: &str) -> Cow<'_, str> {
+    let from_object = || {
+        let object: Value = serde_json::from_str(line).ok()?;
+        Some(format!("{}: {}", object["logger_name"].as_str()?, object["message"].as_str()?))
+    };
+    let is_object = line.starts_with('{') && line.contains("\"logger_name\"");
+    is_object.then(from_object).flatten().map_or_else(|| plain(line), Cow::Owned)
+}
+
+/// What the lines so far say of those to come.
+#[derive(Default)]
+struct Course {
+    /// Whether the last operation ended in an error.
+    after_error: bool,
+    is_maelstrom: bool,
+    /// Whether Maelstrom has waited for its nodes to agree: only its `history.edn` marks the reads that follow as final.
+    is_final: bool,
+    /// Whether the test is over.
+    is_over: bool,
+}
+
+impl Course {
+    /// Takes in a line of a log that is no operation.
+    fn follow(&mut self, line: &str) {
+        self.is_maelstrom |= line.contains("maelstrom.");
+        self.is_final |= self.is_maelstrom && line.contains("Waiting for recovery");
+        self.is_over |= line.contains("jepsen.core") && line.contains("Run complete");
+    }
+}
 
 /// What was logged by the operation logger, without date and level.
 pub(super) fn logged(line: &str) -> Option<&str> {
@@ -38,7 +92,7 @@ pub(super) fn read(
     let mut lines = Lines::new(source, options.line_bytes_max);
     let mut builder = HistoryBuilder::default();
     let mut any = false;
-    let mut ended_in_error = false;
+    let mut course = Course::default();
     loop {
         let number = lines.number + 1;
         let line = match lines.next_line() {
@@ -54,8 +108,8 @@ pub(super) fn read(
         };
         any = true;
         let fault = |f: Fault| f.in_line(name, number, line.bytes);
-        match read_line(line.bytes, log, ended_in_error, &mut builder) {
-            Ok(has_error) => ended_in_error = has_error,
+        match read_line(line.bytes, log, &mut course, &mut builder) {
+            Ok(()) => {}
             Err(_) if !line.ended && !builder.is_empty() => {
                 builder.mark_torn(line.bytes.len() as u64);
                 return Ok(builder.finish());
@@ -69,35 +123,44 @@ pub(super) fn read(
     }
 }
 
-/// Reads a line behind an operation that may have ended in an error. Gives whether what was read last did.
 fn read_line(
     bytes: &[u8],
     log: bool,
-    after_error: bool,
+    course: &mut Course,
     builder: &mut HistoryBuilder,
-) -> Result<bool, Fault> {
-    let text = as_text(bytes).map_err(|(at, kind)| Fault { at, kind })?;
-    let from = if log {
-        match logged(text).filter(|rest| super::is_text_row(rest)) {
-            Some(rest) => text.len() - rest.len(),
-            None => return Ok(after_error),
-        }
-    } else {
-        0
+) -> Result<(), Fault> {
+    // Logs quote what nodes print, in any encoding.
+    let text = match log {
+        true => String::from_utf8_lossy(bytes),
+        false => as_text(bytes).map_err(|(at, kind)| Fault { at, kind })?.into(),
     };
-    let goes_on = !log && after_error && !super::is_text_row(text);
+    let text = &*as_logged(&text);
+    let from = match logged(text).filter(|rest| log && super::is_text_row(rest)) {
+        Some(rest) => text.len() - rest.len(),
+        None if log => {
+            course.follow(text);
+            return Ok(());
+        }
+        None => 0,
+    };
+    let goes_on = !log && course.after_error && !super::is_text_row(text);
     if goes_on || text.trim().is_empty() {
-        return Ok(after_error);
+        return Ok(());
     }
-    let read = operation(text, from, builder);
-    if read.is_err() {
-        builder.abandon_row();
+    if course.is_over {
+        let message =
+            "another test begins here, whose objects are new; give the log of one test alone";
+        return Err(Fault::field(from, message));
     }
-    read
+    operation(text, from, course, builder).inspect_err(|_| builder.abandon_row())
 }
 
-/// Reads an operation. Gives whether it ended in an error.
-fn operation(text: &str, from: usize, builder: &mut HistoryBuilder) -> Result<bool, Fault> {
+fn operation(
+    text: &str,
+    from: usize,
+    course: &mut Course,
+    builder: &mut HistoryBuilder,
+) -> Result<(), Fault> {
     let mut c = Cursor::part(text, (from, text.len()));
     let process = edn::process(&mut c, builder)?;
     let kind = edn::kind(&mut c)?;
@@ -107,28 +170,51 @@ fn operation(text: &str, from: usize, builder: &mut HistoryBuilder) -> Result<bo
         return Err(c.unexpected("the function"));
     }
     let f = F::parse(edn::name(f));
-    let mut extra = Extra::default();
-    if !c.is_at_end()? {
-        let span = c.skip()?;
-        if !edn::read_mops(text, span, &f, builder)? {
-            match edn::json(&mut Cursor::part(text, span))? {
-                Value::Null => {}
-                Value::String(s) if s == TIMED_OUT => {
-                    let code = edn::name(&s).to_owned();
-                    extra.error = Some(OpError { code, message: String::new() });
-                }
-                value => extra.payload = payload(&f, value),
-            }
+    let rest = text.get(c.at..).unwrap_or_default().trim();
+    let mut extra = match told(text, c, &f, builder) {
+        // A nemesis may answer any object, printed over any number of lines.
+        Err(_) if process == Some(Process::Nemesis) => {
+            builder.abandon_row();
+            Extra { payload: Payload::Json(rest.into()), ..Extra::default() }
         }
-        let rest = text.get(c.at..).unwrap_or_default().trim();
-        if !rest.is_empty() {
-            extra.error = Some(error(rest));
-        }
+        told => told?,
+    };
+    course.after_error = extra.error.is_some();
+    if course.is_final && f.as_str() == "read" {
+        extra.ext.insert("final?".into(), true.into());
     }
-    let has_error = extra.error.is_some();
     let extra = (extra != Extra::default()).then(|| Box::new(extra));
     builder.finish_row(Row { time: None, process, kind, f, extra });
-    Ok(has_error)
+    Ok(())
+}
+
+/// Reads the value and the error behind a function.
+fn told(
+    text: &str,
+    mut c: Cursor<'_>,
+    f: &F,
+    builder: &mut HistoryBuilder,
+) -> Result<Extra, Fault> {
+    let mut extra = Extra::default();
+    if c.is_at_end()? {
+        return Ok(extra);
+    }
+    let span = c.skip()?;
+    if !edn::read_mops(text, span, f, builder)? {
+        match edn::json(&mut Cursor::part(text, span))? {
+            Value::Null => {}
+            Value::String(s) if s == TIMED_OUT => {
+                let code = edn::name(&s).to_owned();
+                extra.error = Some(OpError { code, message: String::new() });
+            }
+            value => extra.payload = payload(f, value),
+        }
+    }
+    let rest = text.get(c.at..).unwrap_or_default().trim();
+    if !rest.is_empty() {
+        extra.error = Some(error(rest));
+    }
+    Ok(extra)
 }
 
 fn payload(f: &F, value: Value) -> Payload {

@@ -8,7 +8,7 @@
 use crate::columns::{History, HistoryBuilder, PROCESS_MAX};
 use crate::event::{Event, F, Kind, Payload, Process};
 use crate::jsonl::ReadOptions;
-use crate::lines::{Lines, as_text};
+use crate::lines::{Lines, as_text, plain};
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use indexmap::IndexMap;
 use serde_json::{Value, json};
@@ -60,6 +60,7 @@ pub(super) fn read(
         let Some(line) = lines.next_line().map_err(error)? else { break };
         let fault = |fault: Fault| fault.in_line(name, number, line.bytes);
         let text = as_text(line.bytes).map_err(|(at, kind)| fault(Fault { at, kind }))?;
+        let text = &*plain(text);
         if is_comment(text) {
             continue;
         }

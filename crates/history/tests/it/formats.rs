@@ -145,6 +145,41 @@ fn etcd_logs_are_read_between_other_lines() {
 }
 
 #[test]
+fn a_log_is_read_whatever_stands_around_its_operations() {
+    let row = "c1\t:invoke\t:write\t3";
+    let object = json!({"message": row, "logger_name": "jepsen.util", "level": "INFO"});
+    let logs = [
+        format!("10:00 \u{1b}[34mjepsen.util\u{1b}[0m - {row}\u{1b}[0m\n").into_bytes(),
+        format!("{object}\n").into_bytes(),
+        [b"INFO jepsen.db caf\xe9\n", format!("INFO jepsen.util: {row}\n").as_bytes()].concat(),
+        format!("1 jepsen.util {row}\n2 jepsen.util :nemesis\t:info\t:kill\t#error {{\n}}\n")
+            .into_bytes(),
+        format!("{row}\n\u{feff}c1\t:ok\t:write\t3\n").into_bytes(),
+    ];
+    for (log, rows) in logs.iter().zip([1, 1, 1, 2, 2]) {
+        let history = read_any(log.as_slice(), "output", None).expect("a history");
+        assert_eq!((history.json(0), history.len()), (Some(&json!(3)), rows));
+        assert!(history.error(0).is_none());
+    }
+}
+
+#[test]
+fn the_output_of_two_tests_is_no_history() {
+    let test = "1 jepsen.util 0\t:invoke\t:read\tnil\n2 jepsen.core Run complete, writing\n";
+    assert_eq!(read(test, "jepsen.log").len(), 1);
+    let error = read_any(test.repeat(2).as_bytes(), "x", None).expect_err("two histories");
+    assert!(error.line == 3 && error.to_string().contains("another test"), "{error}");
+}
+
+#[test]
+fn whatever_is_no_small_number_names_a_process() {
+    let row = |process| format!("{{:process {process}, :type :invoke, :f :write, :value 1}}\n");
+    let history = read(&["-1", "140234234234234", "[:n1 0]"].map(row).concat(), "history.edn");
+    let names = json!({"0": "-1", "1": "140234234234234", "2": "[\":n1\",0]"});
+    assert_eq!(history.header.other[PROCESSES], names);
+}
+
+#[test]
 fn porcupine_logs_are_read() {
     let history = read(
         "{:process 0, :type :invoke, :f :append, :key \"0\", :value \"x 0 0 y\"}\n\

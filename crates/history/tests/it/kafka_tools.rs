@@ -86,6 +86,13 @@ fn a_list_of_a_log_file_is_read() {
 }
 
 #[test]
+fn lists_of_old_versions_and_warnings_in_any_encoding_are_read() {
+    let dump = b"WARN abgelehnt \xfc\nDumping /d/t-2/0.log\noffset: 7 position: 0 isvalid: true payloadsize: 1 crc: 9 payload: a\n";
+    let history = read_any(&dump[..], "x", None).expect("a history");
+    assert_eq!(records(&history), [("t-2".to_owned(), Some(7), "a".into())]);
+}
+
+#[test]
 fn a_damaged_line_is_no_warning() {
     let damaged = format!("{SENT}{}\n{SENT}", &SENT[..60]);
     let error = read_any(damaged.as_bytes(), "x", None).expect_err("a record may be missing");

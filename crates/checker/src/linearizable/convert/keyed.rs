@@ -195,7 +195,7 @@ pub(in crate::linearizable) fn kvs(history: &History) -> Vec<Object<Kvs>> {
 }
 
 /// Whether a write failed for certain, or was answered that it did not happen.
-fn did_not_happen(history: &History, row: Row) -> bool {
+pub(super) fn did_not_happen(history: &History, row: Row) -> bool {
     let is_open = |end| history.error(end).is_some_and(OpError::leaves_open);
     row.failed().is_some_and(|end| !is_open(end))
         || row.returned().is_some_and(|end| *datum(history, end) == Value::Bool(false))

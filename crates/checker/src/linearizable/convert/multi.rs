@@ -1,8 +1,8 @@
 //! Transactions of reads and writes over several registers.
 
 use super::codes::Codes;
+use super::keyed::did_not_happen;
 use super::{Malformed, event, process, rows};
-use crate::calls::function;
 use perjury_history::History;
 use perjury_linear::op::Op;
 use perjury_linear::search::automata::Access;
@@ -53,9 +53,6 @@ pub(in crate::linearizable) fn multi_register(
         values: Codes::new(),
     };
     for row in rows(history) {
-        if function(history, row.invoke) != "txn" {
-            continue;
-        }
         let at = row.returned().unwrap_or(row.invoke);
         let Some(mops) = history.json(at).and_then(Value::as_array) else { continue };
         let mut accesses = Vec::with_capacity(mops.len());
@@ -75,7 +72,7 @@ pub(in crate::linearizable) fn multi_register(
                 _ => return Err(Malformed::new(at, format!("an access reads or writes, not {f}"))),
             }
         }
-        if row.failed().is_some() {
+        if did_not_happen(history, row) {
             multi.aborted.extend(accesses.iter().filter_map(|access| match *access {
                 Access::Write(register, value) => Some((register, value, event(row.invoke))),
                 Access::Read(_, _) => None,

@@ -186,7 +186,7 @@ fn listed(line: &str) -> Option<Said> {
         None => (rest, None),
     };
     // Lists of indexes have offsets as well, and so have messages of clients.
-    if !about.contains(" keySize: ") && !about.contains(" keysize: ") {
+    if ![" keySize: ", " keysize: ", " payloadsize: "].iter().any(|size| about.contains(size)) {
         return None;
     }
     // Markers of transactions take offsets and are no records.

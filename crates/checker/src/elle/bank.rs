@@ -1,0 +1,160 @@
+//! Banks: whether transfers neither make nor lose money.
+//!
+//! - `wrong-total`: a read's balances do not add up to what the accounts held before the first transfer; where nobody read
+//!   that, to what most of the first reads add up to.
+//! - `negative-value`: a balance is below 0, and none was before the first transfer. Where no transfer was refused for want of
+//!   money, and those that were made explain the balance, overdrafts may be allowed.
+
+use super::report::{Cases, GeneralExample};
+use super::simple::{Open, before_any, case, text, unless};
+use crate::calls::{Call, canonical, field};
+use perjury_history::History;
+use rustc_hash::FxHashMap;
+use serde_json::Value;
+
+/// A millionth of the unit in which balances are told.
+const UNIT: i128 = 1_000_000;
+
+/// A balance in millionths; one that is nil holds nothing.
+fn balance(value: &Value) -> Option<i128> {
+    match value {
+        Value::Null => Some(0),
+        Value::Number(n) => match n.as_i64() {
+            Some(whole) => Some(i128::from(whole) * UNIT),
+            #[expect(
+                clippy::cast_possible_truncation,
+                reason = "floats beyond are cut to the range"
+            )]
+            None => Some((n.as_f64()? * 1e6).round() as i128),
+        },
+        _ => None,
+    }
+}
+
+/// Money as people write it.
+fn money(millionths: i128) -> String {
+    let sign = if millionths < 0 { "-" } else { "" };
+    let (whole, rest) = (millionths.abs() / UNIT, millionths.abs() % UNIT);
+    let text = format!("{sign}{whole}.{rest:06}");
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// Account and balance in an entry of a list: a pair, or a row of a table.
+fn entry(entry: &Value) -> Option<(String, i128)> {
+    if let Some([account, held]) = entry.as_array().map(Vec::as_slice) {
+        return Some((text(account), balance(held)?));
+    }
+    let any = |names: &[&str]| names.iter().find_map(|name| field(entry, name));
+    Some((text(any(&["id", "account", "name", "key"])?), balance(any(&["balance", "value"])?)?))
+}
+
+/// The balances of a read, by account: an object, or an array with one place or one entry for each account.
+pub(super) fn balances(value: &Value) -> Option<Vec<(String, i128)>> {
+    match value {
+        Value::Object(accounts) => {
+            accounts.iter().map(|(account, b)| Some((account.clone(), balance(b)?))).collect()
+        }
+        Value::Array(accounts) => {
+            let accounts = accounts.iter().enumerate();
+            let read = |(at, held): (usize, &Value)| match balance(held) {
+                Some(balance) => Some((at.to_string(), balance)),
+                None => entry(held),
+            };
+            accounts.map(read).collect()
+        }
+        _ => None,
+    }
+}
+
+/// So many reads tell what all accounts hold together.
+const FIRST_READS: usize = 9;
+
+/// Whether accounts may be overdrawn: certainly if one was before any transfer, and not if a transfer was refused for that.
+fn may_overdraw(history: &History, rows: &[Call<'_>]) -> Option<bool> {
+    let is_overdrawn = |r: &Call<'_>| {
+        balances(r.answered).is_some_and(|all| all.iter().any(|(_, balance)| *balance < 0))
+    };
+    if before_any(rows, "transfer").any(|r| r.f == "read" && r.is_ok() && is_overdrawn(r)) {
+        return Some(true);
+    }
+    let is_refused = |r: &Call<'_>| {
+        let error = usize::try_from(r.event()).ok().and_then(|end| history.error(end));
+        let error = error.map(|error| format!("{} {}", error.code, error.message));
+        let told = (canonical(r.answered) + &error.unwrap_or_default()).to_lowercase();
+        ["negative", "insufficient", "overdr", "funds"].iter().any(|word| told.contains(word))
+    };
+    rows.iter().any(|r| r.f == "transfer" && r.is_failed() && is_refused(r)).then_some(false)
+}
+
+/// The least that each account can hold: what the first read found, without all that transfers may have taken from it.
+fn least(rows: &[Call<'_>], first: &[(String, i128)]) -> FxHashMap<String, i128> {
+    let mut least: FxHashMap<String, i128> = first.iter().cloned().collect();
+    for r in rows.iter().filter(|r| r.f == "transfer" && !r.is_failed()) {
+        let amount = field(r.written, "amount").and_then(balance);
+        if let Some((from, amount)) = field(r.written, "from").zip(amount) {
+            *least.entry(text(from)).or_default() -= amount;
+        }
+    }
+    least
+}
+
+pub(super) fn bank(history: &History, rows: &[Call<'_>], cases: &mut Cases) -> Open {
+    let may_overdraw = may_overdraw(history, rows);
+    let reads = rows.iter().filter(|r| r.f == "read" && r.is_ok());
+    let mut reads: Vec<_> = reads.filter_map(|r| Some((r, balances(r.answered)?))).collect();
+    // Who asks for some accounts is not told of all. Accounts that are not there yet hold nothing.
+    let all = reads.iter().map(|(_, balances)| balances.len()).max().unwrap_or_default();
+    reads.retain(|(r, of)| !of.is_empty() && (r.asked.is_null() || of.len() == all));
+    let reads: Vec<_> = reads.into_iter().map(|(r, balances)| (r.event(), balances)).collect();
+    let total =
+        |balances: &[(String, i128)]| balances.iter().map(|(_, balance)| balance).sum::<i128>();
+    // What most of the first reads agree on, the first of them if several do: money that vanished stays away.
+    let mut totals: FxHashMap<i128, (usize, std::cmp::Reverse<u64>)> = FxHashMap::default();
+    let begun = before_any(rows, "transfer").map(Call::event).max();
+    let is_early = |read: &&(u64, Vec<_>)| Some(read.0) <= begun && read.1.len() == all;
+    let has_early = reads.iter().any(|read| is_early(&read));
+    for (event, balances) in reads.iter().filter(|r| !has_early || is_early(r)).take(FIRST_READS) {
+        totals.entry(total(balances)).or_insert((0, std::cmp::Reverse(*event))).0 += 1;
+    }
+    let most = totals.iter().max_by_key(|(_, seen)| **seen);
+    let Some((expected, (_, std::cmp::Reverse(first)))) = most.map(|(t, seen)| (*t, *seen)) else {
+        return unless(false);
+    };
+    let least = least(rows, reads.first().map_or(&[], |(_, balances)| balances.as_slice()));
+    let message =
+        "The accounts were read once, and the history does not say what they are to hold together.";
+    let mut open = (reads.len() == 1).then_some(("total-not-known", message));
+    for (event, balances) in &reads {
+        let sum = total(balances);
+        if sum != expected {
+            let (sum, expected) = (money(sum), money(expected));
+            cases.add("wrong-total", || {
+                let sentence = format!(
+                    "Operation {event} read balances of {sum} in all, operation {first} of {expected}."
+                );
+                let mut ops = vec![first, *event];
+                ops.sort_unstable();
+                case(sentence, Some(format!("{sum}, expected {expected}")), ops)
+            });
+        }
+        let mut overdrawn = balances.iter().filter(|(_, b)| *b < 0 && may_overdraw != Some(true));
+        if let Some((account, balance)) = overdrawn.next() {
+            if may_overdraw.is_none() && least.get(account).is_some_and(|least| least <= balance) {
+                open = Some((
+                    "overdrafts-not-stated",
+                    "An account was overdrawn by the transfers that were made. None was refused for want of money, so that this may be \
+                     allowed.",
+                ));
+                continue;
+            }
+            let balance = money(*balance);
+            cases.add("negative-value", || {
+                let sentence =
+                    format!("Operation {event} read a balance of {balance} for account {account}.");
+                let example = case(sentence, Some(balance), vec![*event]);
+                GeneralExample { key: Some(account.clone()), ..example }
+            });
+        }
+    }
+    open
+}
