@@ -19,6 +19,7 @@
 //! | `create-topics`, `delete-topics`, `delete-groups` | names | |
 //! | `subscribe` | keys | `group`, `member` |
 //! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that has others than the configuration says |
+//! | `send` | micro-operations | `producer`: the process whose producer sent it, where one has several operations in flight |
 //! | `assign`, `subscribe`, `poll` | | `isolation_level` of a consumer that has another one than the configuration says |
 //! | `poll`, `txn` | micro-operations | `rebalance_log`: `[{"type": "assigned", "keys": […], "generation": 3}]`, in order |
 //! | `send`, `txn` | micro-operations | `transactional_id`; `commit_at`: when the commit was invoked, in nanoseconds since the start of the run; `offsets`: `{key: offset}` that the transaction commits for `group`; `derived`: `[[input key, input value, output key, output value], …]` |
@@ -35,9 +36,7 @@ use serde::{Deserialize, Serialize};
 ///
 /// A key stands for one topic-partition (`"orders-2"` in histories of our own, usually an integer in Jepsen's). EDN
 /// keywords are strings that begin with a colon; any other datum is a string that holds its EDN text.
-#[derive(
-    Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Scalar {
     /// A signed 64-bit integer.
@@ -53,6 +52,17 @@ impl Scalar {
             Scalar::Int(i) => Some(*i),
             Scalar::Str(_) => None,
         }
+    }
+}
+
+/// A derived one would make an error for every text, before it tries the second variant.
+impl<'de> Deserialize<'de> for Scalar {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let scalar = match serde_json::Value::deserialize(from)? {
+            serde_json::Value::String(text) => Some(text.into()),
+            other => other.as_i64().map(Scalar::Int),
+        };
+        scalar.ok_or_else(|| serde::de::Error::custom("expected an integer of 64 bits or a text"))
     }
 }
 

@@ -17,7 +17,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate, open};
 use nix::libc;
 use nix::sys::mman::{MapFlags, MmapAdvise, ProtFlags, madvise, mmap};
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction, signal};
 use nix::sys::stat::Mode;
 use nix::sys::statfs::{TMPFS_MAGIC, fstatfs};
 use std::ffi::{CString, c_uint, c_void};
@@ -104,6 +104,9 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     // SAFETY: the place is chosen by the system, and nobody else has the file.
     let base = unsafe { mmap(None, length, rights, flags, &file, 0) }.map_err(refused)?;
     let base = base.as_ptr() as usize;
+    // A limit on the size of files is then an error that can be told, as a full disk is.
+    // SAFETY: no code handles the signal.
+    unsafe { signal(Signal::SIGXFSZ, SigHandler::SigIgn) }.map_err(refused)?;
     let statm = File::open("/proc/self/statm").map_err(SpillError::Unwatched)?;
     // SAFETY: it only asks.
     let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };

@@ -5,14 +5,18 @@ use crate::columns::{History, MopRef};
 use crate::event::{F, Payload, Scalar};
 use crate::header::Header;
 use serde_json::Value;
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 
 /// Writes a history as Jepsen's `history.edn`: one operation map a line. The header, where there is one, stands in a
-/// comment before them, which other readers pass over. Hand in a buffered destination.
+/// comment before them, which other readers pass over.
 ///
 /// # Errors
 /// Those of the destination.
 pub fn write_edn(history: &History, mut to: impl Write) -> io::Result<()> {
+    write_rows(history, BufWriter::new(&mut to))
+}
+
+fn write_rows(history: &History, mut to: BufWriter<&mut dyn Write>) -> io::Result<()> {
     let header = history.marked_header();
     if *header != Header::default() {
         to.write_all(HEADER_COMMENT.as_bytes())?;

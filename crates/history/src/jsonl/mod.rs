@@ -38,8 +38,12 @@ impl Default for ReadOptions {
 ///
 /// # Errors
 /// Names line and column of the first flaw: see [`ReadErrorKind`].
-pub fn read(source: impl BufRead, name: &str, options: &ReadOptions) -> Result<History, ReadError> {
-    let mut lines = Lines::new(source, options.line_bytes_max);
+pub fn read(
+    mut source: impl BufRead,
+    name: &str,
+    options: &ReadOptions,
+) -> Result<History, ReadError> {
+    let mut lines = Lines::new(&mut source as &mut dyn BufRead, options.line_bytes_max);
     let builder = HistoryBuilder::new(read_header_line(&mut lines, name)?);
     let place = Place { index: 0, line: 1, time: i64::MIN };
     read_rows(&mut lines, builder, name, place, true, options)
@@ -74,19 +78,19 @@ pub struct Place {
 /// # Errors
 /// As [`read`]; a torn line is an error here.
 pub fn read_stretch(
-    text: &[u8],
+    mut text: &[u8],
     name: &str,
     place: Place,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
-    let mut lines = Lines::new(text, options.line_bytes_max);
+    let mut lines = Lines::new(&mut text as &mut dyn BufRead, options.line_bytes_max);
     read_rows(&mut lines, HistoryBuilder::default(), name, place, false, options)
 }
 
 /// Reads the lines that are left as events. With `salvage`, a torn last line is left out and reported; otherwise it is an
 /// error.
-fn read_rows<R: BufRead>(
-    lines: &mut Lines<R>,
+fn read_rows(
+    lines: &mut Lines<&mut dyn BufRead>,
     mut builder: HistoryBuilder,
     name: &str,
     place: Place,
@@ -226,7 +230,9 @@ pub(crate) fn parse_header(bytes: &[u8]) -> Result<Header, Fault> {
         }
         Some(_) => {}
     }
-    serde_json::from_str(text).map_err(|e| bad(at(&e), e.to_string()))
+    let mut header: Header = serde_json::from_str(text).map_err(|e| bad(at(&e), e.to_string()))?;
+    header.config.set_named(&raw["config"]).map_err(|e| bad(skipped, e.to_string()))?;
+    Ok(header)
 }
 
 fn major(version: &str) -> Option<u32> {

@@ -4,7 +4,7 @@ use crate::columns::{History, MopRef};
 use crate::event::{Event, F, Payload, Scalar};
 use crate::header::Header;
 use crate::intern::{KeyId, ValueId};
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 
 /// Writes the header and its line feed.
 ///
@@ -24,11 +24,15 @@ pub fn write_event(to: &mut impl Write, event: &Event) -> io::Result<()> {
     to.write_all(b"\n")
 }
 
-/// Writes a whole history, header first. Many small writes: hand in a buffered destination.
+/// Writes a whole history, header first.
 ///
 /// # Errors
 /// Those of the destination.
 pub fn write(history: &History, mut to: impl Write) -> io::Result<()> {
+    write_rows(history, BufWriter::new(&mut to))
+}
+
+fn write_rows(history: &History, mut to: BufWriter<&mut dyn Write>) -> io::Result<()> {
     write_header(&mut to, &history.marked_header())?;
     for i in 0..history.len() {
         write_row(&mut to, history, i)?;

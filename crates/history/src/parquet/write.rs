@@ -24,8 +24,8 @@ const ITEMS: usize = 1 << 20;
 ///
 /// # Errors
 /// Those of the sink.
-pub fn write(history: &History, out: impl Write + Send) -> io::Result<()> {
-    write_with(history, out, properties()).map_err(|error| match error {
+pub fn write(history: &History, mut out: impl Write + Send) -> io::Result<()> {
+    write_with(history, &mut out, properties()).map_err(|error| match error {
         ParquetError::External(inner) => match inner.downcast::<io::Error>() {
             Ok(error) => *error,
             Err(other) => io::Error::other(other),
@@ -34,9 +34,10 @@ pub fn write(history: &History, out: impl Write + Send) -> io::Result<()> {
     })
 }
 
+/// Without a type parameter the encoders are compiled once, and with this crate's optimisation.
 fn write_with(
     history: &History,
-    out: impl Write + Send,
+    out: &mut (dyn Write + Send),
     properties: WriterProperties,
 ) -> Result<()> {
     let header = json(&history.header)?;
