@@ -64,8 +64,8 @@ interface Own {
 }
 
 const AXIS_FONT = `11px "IBM Plex Mono", monospace`;
-/** The same for all charts, so that their moments stand under each other. */
-const AXIS_WIDTH = 76;
+/** The same for all charts, so that their moments stand under each other; "client 12345" fits. */
+const AXIS_WIDTH = 90;
 /** Room for half of the last label. */
 const RIGHT = 24;
 const NEAR = 14;
