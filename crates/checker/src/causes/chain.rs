@@ -2,12 +2,13 @@
 
 use crate::facts::Context;
 use crate::facts::faults::Fault;
+use crate::facts::index::{Slot, writes_count};
 use crate::facts::replicas::{Happened, Replicas, Term};
 use crate::finding::{Lane, Link, Span, Step};
 use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
-use perjury_history::{F, MopRef, Note, Process, ReplicaStep};
+use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same story.
@@ -48,6 +49,47 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
         operation(ctx, step, row, None, format!("{op}{ended}"), text)
     };
     rows(example).map(link).collect()
+}
+
+/// The same, each with what it did with the example's record or with its group's offset. Only the shard that has the topic-partition
+/// knows that.
+pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
+    let told = |(mut link, row): (Link, usize)| {
+        let (op, name) = (ctx.op(row), example.key.as_deref().unwrap_or_default());
+        if let Some(done) = with_group(ctx, name, row) {
+            link.label = format!("{op} {done}");
+            link.text = format!("{} {done} for {name}.", words::capital(&op));
+        } else if let Some(done) = with_record(ctx, example, row) {
+            link.label = format!("{op} {done}");
+        }
+        link
+    };
+    of_example(ctx, example).into_iter().zip(rows(example)).map(told).collect()
+}
+
+fn with_group(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
+    let observed = ctx.observed();
+    if let Some(answer) = observed.committed.iter().find(|a| a.row == row && a.at.1 == name) {
+        let offset = answer.offset.map_or_else(|| "no offset".into(), |at| format!("offset {at}"));
+        return Some(format!("was told {offset}"));
+    }
+    let mut claims = observed.claims.iter().filter(|_| !writes_count(ctx.history.f(row)));
+    let claim = claims.find(|c| c.row == row && c.at.1 == name)?;
+    Some(format!("stored offset {}", claim.offset))
+}
+
+fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
+    let (key, value) = (ctx.key_named(example.key.as_deref()?)?, example.value.as_ref()?);
+    let is_it = |of: KeyId, slot: Slot| of == key && ctx.value(ctx.index.key(key), slot) == *value;
+    let (mut wrote, mut read) = (false, false);
+    ctx.index.for_each_write(row, |of, slot, _| wrote |= is_it(of, slot));
+    ctx.index.for_each_read(row, |of, slot, _| read |= is_it(of, slot));
+    Some(match (wrote, read) {
+        (true, _) if ctx.is_ok(row) => format!("wrote {value}, acknowledged"),
+        (true, _) if ctx.history.kind(row) == Kind::Fail => format!("sent {value} and failed"),
+        (false, true) => format!("read {value}"),
+        _ => return None,
+    })
 }
 
 /// The rows of an example that a chain tells of.
@@ -226,14 +268,18 @@ pub(super) fn out_of_sync(
     let text = format!("Node {node} was out of the in-sync set of {key}, which held {stayed}.");
     let at = (node, left.time, left.row);
     let link = of_node(ctx, Step::OutOfSync, at, "not in sync".to_owned(), text);
+    fault_of(ctx, node, left.time).into_iter().chain([link]).collect()
+}
+
+/// The fault that a node had at this time.
+pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
     let had = |fault: &&Fault| {
         fault.witnessed
             && fault.nodes.contains(&node)
-            && fault.start.is_some_and(|start| start <= left.time)
-            && ctx.around.end_of(fault).is_none_or(|end| end >= left.time)
+            && fault.start.is_some_and(|start| start <= time)
+            && ctx.around.end_of(fault).is_none_or(|end| end >= time)
     };
-    let fault = ctx.around.faults.iter().rev().find(had);
-    fault.map(|fault| hit(fault, node)).into_iter().chain([link]).collect()
+    ctx.around.faults.iter().rev().find(had).map(|fault| hit(fault, node))
 }
 
 /// Puts the links in the order of time; one event is told once.

@@ -33,6 +33,10 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
     if let Some(vanished) = loss::prove(ctx, seen, (key, either[0], slot)) {
         return Some(vanished);
     }
+    // A copy whose place another record had, too, may never have stood in one log with the other.
+    if [first, second].iter().any(|offset| slots(ctx, key, *offset, None).len() > 1) {
+        return None;
+    }
     let replicas = ctx.around.nodes.of(name)?;
     let copies = [first, second].map(|offset| (offset, seen.get(key, offset, slot).row()));
     let [(_, Some(one)), (_, Some(two))] = copies else { return None };

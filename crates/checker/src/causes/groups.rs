@@ -26,10 +26,14 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
     let (committed, asked) = (rows.next()?, rows.next()?);
     let (from, to) = (ctx.history.time(committed)?, ctx.history.time(asked)?);
-    let begun = ctx.history.time(ctx.invoked(committed)?)?;
-    let mut links = chain::of_example(ctx, example);
+    let since = ctx.history.time(ctx.invoked(committed)?)?.saturating_sub(DEPOSED_NS);
+    let mut struck = ctx.around.faults.iter().flat_map(|fault| &fault.nodes);
+    let mut links = chain::of_case(ctx, example);
     let (cause, why, key) = match ctx.around.nodes.successor(OFFSETS, from, to) {
         Some((key, term)) => {
+            let terms = &ctx.around.nodes.of(key)?.terms;
+            let former = terms.iter().rfind(|former| former.time < term.time);
+            links.extend(former.and_then(|former| chain::fault_of(ctx, former.node, term.time)));
             links.extend(chain::faults(ctx, from, to));
             links.push(elected(ctx, term, ", and with it coordinator of its groups"));
             let why = format!(
@@ -39,14 +43,9 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             ("commits-lost-with-coordinator", why, key.clone())
         }
         // The commit may have reached the one that was replaced.
-        None if ctx
-            .around
-            .nodes
-            .successor(OFFSETS, begun.saturating_sub(DEPOSED_NS), from)
-            .is_some() =>
-        {
-            return None;
-        }
+        None if ctx.around.nodes.successor(OFFSETS, since, from).is_some() => return None,
+        // It may have been started again, or its successor may have answered before its election was seen.
+        None if struck.any(|node| ctx.around.is_broken(*node, since, to)) => return None,
         None => {
             let why = "The coordinator stayed the same and answered an older commit than the last one that it had taken.";
             ("older-commit-answered", why.to_owned(), example.key.clone()?)
@@ -78,7 +77,7 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         );
         ("old-generation-accepted", why)
     };
-    Some(Proof { cause, why, key, chain: chain::of_example(ctx, example) })
+    Some(Proof { cause, why, key, chain: chain::of_case(ctx, example) })
 }
 
 /// Whether the member that went on with a topic-partition had it, as far as it was told, and was in touch when another one was
@@ -111,7 +110,7 @@ pub(super) fn skipped(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let table = ctx.index.key(ctx.key_named(&start.at.1)?);
     let sent = table.slot_at_offset(committed.high).and_then(|slot| table.writer(slot));
     let was_there = sent.is_some_and(|sent| ctx.is_ok(sent) && sent < start.assigned);
-    if start.offset == committed.high + 1 && !was_there {
+    if !was_there {
         return None;
     }
     moved(ctx, example, committed, start.offset)
@@ -154,5 +153,5 @@ fn moved(ctx: &Context<'_>, example: &Example, committed: Range, told: i64) -> O
         }
         _ => return None,
     };
-    Some(Proof { cause, why, key, chain: chain::of_example(ctx, example) })
+    Some(Proof { cause, why, key, chain: chain::of_case(ctx, example) })
 }

@@ -1,47 +1,66 @@
 //! Ends of logs that went back: told by a new leader that had not caught up, or by one that had been deposed.
+//!
+//! Both tell less than was told before, just after an election, so that only who answered tells them apart. It was the new leader if
+//! the answer names its epoch, or if its predecessor did not run. It was not if the new one had already told more.
 
 use super::Proof;
 use super::chain::{self, elected, operation};
 use crate::facts::Context;
+use crate::facts::observed::{Ends, LEADER_EPOCH};
+use crate::facts::replicas::Term;
 use crate::finding::Step;
 use crate::report::Example;
 
 /// Proves why the later of the example's two answers told less.
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let name = example.key.as_deref()?;
-    let rows: Vec<usize> = example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect();
-    let [earlier, later] = rows.as_slice() else { return None };
-    if rows.iter().any(|row| ctx.history.f(*row).as_str() != "list-offsets") {
-        return None;
-    }
-    let replicas = ctx.around.nodes.of(name)?;
-    let (told, asked) = (ctx.history.time(*earlier)?, ctx.history.time(*later)?);
-    let told_less = example.offset?;
-    let term = replicas.terms.iter().rev().find(|t| t.time <= asked)?;
-    let start = term.start?;
-    let mut links = Vec::new();
-    for row in [*earlier, *later] {
-        let end = ctx.observed().ends.iter().find(|e| e.row == row && e.key == name);
-        let end = end.and_then(|e| e.figures.into_iter().flatten().next());
-        let end = end.map_or_else(|| "an end".to_owned(), |end| format!("end {end}"));
-        let text = format!("{} was told {end} for {name}.", crate::words::capital(&ctx.op(row)));
-        links.push(operation(ctx, Step::Read, row, None, format!("told {end}"), text));
-    }
-    let (cause, why, remark) = if told_less >= start || term.time <= told {
-        let former = replicas.terms.iter().rev().find(|t| t.time < term.time)?;
-        let why = format!(
-            "Node {} had been deposed as leader of {name} and went on answering: it told what it last knew.",
-            former.node
-        );
-        ("deposed-leader-answers", why, "")
-    } else {
+    let answer = |op: u64| ctx.observed().ends.iter().find(|e| e.row as u64 == op && e.key == name);
+    let [earlier, later] = example.ops[..] else { return None };
+    let (earlier, later) = (answer(earlier)?, answer(later)?);
+    let mut ends = (0..LEADER_EPOCH).filter_map(|at| earlier.figures[at].zip(later.figures[at]));
+    let (more, less) = ends.find(|(more, less)| less < more)?;
+    let told = ctx.history.time(earlier.row)?;
+    let (asked, answered) = (ctx.history.time(later.invoked)?, ctx.history.time(later.row)?);
+    let names = |told: &Ends, term: &Term| {
+        term.epoch.is_some_and(|epoch| told.figures[LEADER_EPOCH] == Some(epoch.into()))
+    };
+    // A leader may answer before its election is seen.
+    let is_known =
+        |term: &Term| term.time <= answered || names(earlier, term) || names(later, term);
+    let terms = &ctx.around.nodes.of(name)?.terms;
+    let (term, before) = terms[..=terms.iter().rposition(is_known)?].split_last()?;
+    let (start, former) =
+        (term.start?, before.iter().rfind(|t| t.node != term.node).map(|t| t.node));
+    let is_away = |node: i32| ctx.around.nodes.away(node, asked, answered) == [(asked, answered)];
+    let by_new = match later.figures[LEADER_EPOCH] {
+        Some(_) => names(later, term),
+        None => former.is_none_or(is_away),
+    };
+    let is_late = ctx.history.time(earlier.invoked)? >= term.time;
+    let had_told = names(earlier, term) || more > start || (more == start && is_late);
+    let (cause, why, by) = if by_new && more <= start {
         let why = format!(
             "Node {} became leader of {name} and told its end before it knew how far its predecessor had committed.",
             term.node
         );
-        ("new-leader-behind", why, "")
+        ("new-leader-behind", why, [former, Some(term.node)])
+    } else if !by_new && had_told && less <= start {
+        let why = format!(
+            "Node {} had been deposed as leader of {name} and went on answering: it told what it last knew.",
+            former?
+        );
+        ("deposed-leader-answers", why, [Some(term.node), former])
+    } else {
+        return None;
     };
-    links.extend(chain::faults(ctx, told.min(term.time), asked));
-    links.push(elected(ctx, term, remark));
+    let link = |(row, end, node): (usize, i64, Option<i32>)| {
+        let op = crate::words::capital(&ctx.op(row));
+        let text = format!("{op} was told end {end} for {name}.");
+        operation(ctx, Step::Read, row, node, format!("told end {end}"), text)
+    };
+    let mut links = Vec::from([(earlier.row, more, by[0]), (later.row, less, by[1])].map(link));
+    links.extend(former.and_then(|node| chain::fault_of(ctx, node, term.time)));
+    links.extend(chain::faults(ctx, told.min(term.time), answered));
+    links.push(elected(ctx, term, ""));
     Some(Proof { cause, why, key: name.to_owned(), chain: links })
 }

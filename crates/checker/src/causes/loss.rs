@@ -75,13 +75,25 @@ fn prove_before(
     let place = replicas.term_of(offset, time)?;
     let (term, later) = (&replicas.terms[place], &replicas.terms[place + 1..]);
     let successor = later.iter().find(|t| t.start.is_some_and(|start| start <= offset));
+    let instead = instead(ctx, seen, &record);
     let (cause, why, mut links) = match successor {
+        Some(next) if instead.is_none() && came_second(ctx, seen, &record, next) => return None,
         Some(next) => replaced(ctx, replicas, &record, term, next)?,
         None => kept(ctx, seen, replicas, &record, (term, later))?,
     };
     links.push(told(ctx, &record, term));
-    links.extend(instead(ctx, seen, &record));
+    links.extend(instead);
     Some(Proof { cause, why, key: record.name, chain: links })
+}
+
+/// Whether another record had this one's place before it, and before that election. Then this one may be the new leader's own, told
+/// before its election was seen.
+fn came_second(ctx: &Context<'_>, seen: &Observations, record: &Record, next: &Term) -> bool {
+    let all = slots(ctx, record.key, record.offset, None);
+    let others = all.into_iter().filter(|slot| *slot != record.slot);
+    let told = others.map(|slot| seen.get(record.key, record.offset, slot));
+    told.flat_map(|there| there.sent.into_iter().chain(there.polled))
+        .any(|row| row < record.row && ctx.history.time(row) < Some(next.time))
 }
 
 /// Proves that the leader which had acknowledged the example's record deleted its log of the topic, and went on leading.
@@ -134,6 +146,8 @@ fn replaced(
     let (old, new) = (term.node, next.node);
     let promised = if record.acknowledged { "acknowledged" } else { "shown to consumers" };
     let mut links = chain::faults(ctx, record.time, next.time);
+    // The promise may have been under way when the fault struck, or made by a leader that was cut off.
+    links.extend(chain::fault_of(ctx, old, next.time));
     let lack = lack(replicas, new, record, Some(next));
     let forgot = match lack {
         Lack::AtRestart(how)
@@ -358,7 +372,7 @@ fn instead(ctx: &Context<'_>, seen: &Observations, record: &Record) -> Option<Li
     let (offset, name) = (record.offset, &record.name);
     let node = ctx.history.time(row).and_then(|time| {
         let replicas = ctx.around.nodes.of(name)?;
-        Some(replicas.terms[replicas.term_of(offset, time)?].node)
+        Some(replicas.terms.iter().rfind(|term| term.time <= time)?.node)
     });
     let text = format!(
         "{} found value {value} at offset {offset} of {name}.",

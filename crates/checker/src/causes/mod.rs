@@ -130,6 +130,29 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
     groups.into_iter().filter_map(|group| finding(ctx, group)).collect()
 }
 
+const UNPROVED: &str = "What caused it is not proved.";
+
+/// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.
+pub(crate) fn unexamined(report: &Report) -> Vec<Finding> {
+    let is_open = |(name, anomaly): &(&str, &Anomaly)| {
+        anomaly.judgement == Judgement::Violation
+            && !report.findings.iter().any(|f| f.is_about(name))
+    };
+    let finding = |(name, anomaly): (&str, &Anomaly)| Finding {
+        signature: name.to_owned(),
+        anomaly: name.to_owned(),
+        judgement: anomaly.judgement,
+        count: anomaly.told(),
+        explains: Vec::new(),
+        cause: None,
+        why: UNPROVED.to_owned(),
+        missing: Vec::new(),
+        chain: Vec::new(),
+        nodes: Vec::new(),
+    };
+    report.by_severity().into_iter().filter(is_open).map(finding).collect()
+}
+
 /// The causes that are proved for the examples of each anomaly, in their order: each by the shard that has its records.
 fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
     let examples = || report.anomalies.values().flat_map(|anomaly| &anomaly.examples);
@@ -150,6 +173,7 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
     for ((name, _), proof) in ctx.peers.union(own).collect::<BTreeMap<_, _>>() {
         all.entry(name).or_default().push(proof);
     }
+    overrule(&mut all);
     all
 }
 
@@ -160,7 +184,7 @@ fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Finding> {
         Some(Proof { cause, why, key, chain }) => (Some(cause.to_owned()), why, Some(key), chain),
         None => {
             let key = example.and_then(|e| e.key.clone());
-            let why = "What caused it is not proved.".to_owned();
+            let why = UNPROVED.to_owned();
             (None, why, key, example.map_or_else(Vec::new, |e| chain::of_example(ctx, e)))
         }
     };
@@ -204,18 +228,32 @@ const SILENT: &str = "The history has no word of the nodes on their replicas: wh
 const UNEXPLAINED: &str = "What the nodes said of elections and of their logs does not explain it. What they were asked and answered \
                            would: brokers of Apache Kafka log it with kafka.request.logger at level DEBUG.";
 
-/// Causes whose cases may look like those of another one, which needs more to have happened.
-const GENERAL: [&str; 2] = ["retry-appended-again", "older-commit-answered"];
+/// Causes of which some cases look like those of another one, but not the other way round.
+const LOOK_LIKE: [(&str, &str); 4] = [
+    ("retry-appended-again", "producers-forgotten"),
+    ("older-commit-answered", "commits-lost-with-coordinator"),
+    ("end-of-log-committed", "commit-taken-for-last"),
+    ("rebalance-did-not-wait", "old-generation-accepted"),
+];
+
+/// Where a cause is proved, the cases that it explains as well prove no other, whatever their anomaly.
+fn overrule(all: &mut BTreeMap<String, Vec<Proof>>) {
+    for (cause, other) in LOOK_LIKE {
+        let Some(proof) = all.values().flatten().find(|p| p.cause == cause).cloned() else {
+            continue;
+        };
+        for proofs in all.values_mut().filter(|proofs| proofs.iter().any(|p| p.cause == other)) {
+            proofs.retain(|p| p.cause != other);
+            proofs.push(proof.clone());
+        }
+    }
+}
 
 /// The proof that most cases have; the first one of them.
 fn most_common(proofs: Vec<Proof>) -> Option<Proof> {
     let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
     for proof in &proofs {
         *votes.entry(proof.cause).or_default() += 1;
-    }
-    // What explains all cases counts before what explains some of them as well.
-    if let Some(general) = GENERAL.iter().find(|cause| votes.contains_key(*cause)) {
-        return proofs.into_iter().find(|proof| proof.cause == *general);
     }
     let most = votes.values().copied().max()?;
     proofs.into_iter().find(|proof| votes[proof.cause] == most)
@@ -279,7 +317,9 @@ fn mechanism(
             lost.or_else(|| transactions::prove(ctx, report, name, example))
                 .or_else(|| writes::left_out(ctx, example).filter(|_| broken("lost-write")))
         }
-        "int-nonmonotonic-send" if broken(name) => writes::reordered(ctx, example),
+        "int-nonmonotonic-send" | "nonmonotonic-send" if broken(name) => {
+            writes::reordered(ctx, example)
+        }
         "corrupt-record" => writes::changed(ctx, example),
         "wrong-offset-for-time" => answers::by_time(ctx, example),
         "deleted-record-read" if broken(name) => answers::not_deleted(ctx, example),

@@ -1,9 +1,10 @@
 //! Transactions of which more or less was seen than they had committed.
 //!
 //! A producer that was replaced and still writes was not fenced. A last stable offset that stands still lacks a marker.
-//! Reading records before their transaction ended shows one that is too far. Where every read of an aborted record came after
-//! the abort, consumers were not told of it. A coordinator that refuses a client's own transaction as ended has taken a late
-//! request for it; and where it refused none, the markers of one transaction differed between partitions.
+//! Reading records before their transaction ended shows one that is too far. A coordinator that refuses a client's own
+//! transaction as ended has taken a late request for it. Where it refused none, the markers of one transaction differed between
+//! partitions, or consumers were not told of aborts. A missing marker looks like either, since the producer's next one stands in
+//! for it: so the next transaction must have ended as this one did, or most of what was aborted must have been read.
 
 use super::Proof;
 use super::chain::{self, operation};
@@ -31,7 +32,7 @@ pub(super) fn prove(
         Some(r.terms.iter().rev().find(|t| t.time <= time)?.node)
     });
     let leader = node.map_or_else(|| "A leader".to_owned(), |node| format!("Node {node}"));
-    let mut chain = chain::of_example(ctx, example);
+    let mut chain = chain::of_case(ctx, example);
     let (cause, why) = if violated("zombie-write") {
         let why = "A producer whose transactional id another one had taken over went on writing: it was not fenced.";
         ("old-producer-accepted", why.to_owned())
@@ -56,10 +57,13 @@ pub(super) fn prove(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
         ("open-transaction-served", why)
-    } else if name == "torn-transaction" {
+    } else if name == "torn-transaction" && was_aborted_there(ctx, example)? {
+        if let ([_, read], Some(value)) = (&mut chain[..], &example.value) {
+            read.label = format!("{} read a part of it, nobody {value}", read.label);
+        }
         let why = "One transaction was committed on some partitions and aborted on others: its markers differ.";
         ("markers-differ", why.to_owned())
-    } else if name == "G1a" && !violated("torn-transaction") {
+    } else if name == "G1a" && !violated("torn-transaction") && are_served(ctx, &key)? {
         let why = format!(
             "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
         );
@@ -68,6 +72,47 @@ pub(super) fn prove(
         return None;
     };
     Some(Proof { cause, why, key, chain })
+}
+
+/// Whether only a marker of its own can hide the example's record: no leader lacked it, and the next transaction of its producer in
+/// that topic-partition was committed and read, or there was none.
+fn was_aborted_there(ctx: &Context<'_>, example: &Example) -> Option<bool> {
+    let name = example.key.as_deref()?;
+    let (key, torn) = (ctx.key_named(name)?, usize::try_from(*example.ops.first()?).ok()?);
+    let written = |row: usize| {
+        let mut first = None;
+        ctx.index.for_each_write(row, |to, slot, offset| {
+            first = first.or((to == key).then_some((slot, offset)));
+        });
+        first
+    };
+    let (replicas, offset) = (ctx.around.nodes.of(name)?, written(torn)?.1?);
+    let began = ctx.history.time(ctx.invoked(torn)?)?;
+    let is_kept = replicas.term_of(offset, began) == replicas.term_of(offset, i64::MAX);
+    let own = |row: &usize| *row > torn && ctx.history.process(*row) == ctx.history.process(torn);
+    let mut later = ctx.index.data_completions().filter(own);
+    let Some((next, (slot, _))) = later.find_map(|row| Some((row, written(row)?))) else {
+        // The producer of a process that ended goes on in another one.
+        let has_ended = |row: usize| own(&row) && ctx.history.kind(row) == Kind::Info;
+        return Some(is_kept && !(torn..ctx.history.len()).any(has_ended));
+    };
+    Some(is_kept && ctx.is_ok(next) && ctx.index.key(key).first_read(slot).is_some())
+}
+
+/// Whether consumers were given most of the aborted records that stand in a topic-partition.
+fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
+    let key = ctx.key_named(name)?;
+    let (mut served, mut hidden) = (0u64, 0u64);
+    for row in ctx.index.data_completions().filter(|row| ctx.history.kind(*row) == Kind::Fail) {
+        ctx.index.for_each_write(row, |to, slot, offset| {
+            if to == key && ctx.index.key(key).was_polled(slot) {
+                served += 1;
+            } else if to == key && offset.is_some() {
+                hidden += 1;
+            }
+        });
+    }
+    Some(served > hidden)
 }
 
 /// Proves that a position stayed which an aborted transaction had committed: the record at this offset was passed over by it.
@@ -83,7 +128,7 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
         Some((answer, failed.find(|row| position(*row) == answer.offset)?))
     })?;
     let to = answer.offset?;
-    let mut chain = chain::of_example(ctx, example);
+    let mut chain = chain::of_case(ctx, example);
     let (op, asked) = (ctx.op(aborted), ctx.op(answer.row));
     let text = format!("{} was to commit position {to} of {key}, and was aborted.", capital(&op));
     let label = format!("aborts position {to}");

@@ -5,9 +5,14 @@ use perjury_checker::{Options, Report, check};
 use perjury_history::{Event, Header, HistoryBuilder};
 use serde_json::{Value, json};
 
-/// Rows get their index, and a second each.
 fn report(rows: &[Value]) -> Report {
-    let mut builder = HistoryBuilder::new(Header::default());
+    report_of(json!({}), rows)
+}
+
+/// Rows get their index, and a second each.
+fn report_of(config: Value, rows: &[Value]) -> Report {
+    let config = serde_json::from_value(config).expect("a configuration");
+    let mut builder = HistoryBuilder::new(Header { config, ..Header::default() });
     for (index, row) in (0u64..).zip(rows) {
         let mut row = row.clone();
         row["index"] = json!(index);
@@ -85,6 +90,21 @@ fn the_diagram_says_who_had_the_record_and_who_did_not() {
     for end in ["without 11", "with its copy of 11", "finds 12 at offset 1, not 11"] {
         assert!(chain.iter().any(|link| link.label.ends_with(end)), "{end}: {chain:?}");
     }
+}
+
+#[test]
+fn the_kill_of_a_leader_is_told_although_its_acknowledgement_came_afterwards() {
+    let kill = json!({"fault": 0, "phase": "injected", "nodes": [1], "witnessed": true});
+    let mut rows = vec![
+        said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
+        seen("isr", 1, json!({"isr": [1, 2]})),
+    ];
+    rows.extend(send(0, 0, 11));
+    rows.insert(3, json!({"process": "nemesis", "type": "info", "f": "kill", "value": kill}));
+    rows.push(leads(2, 0));
+    rows.extend(send(1, 0, 12));
+    let report = report(&rows);
+    assert!(worst(&report).chain.iter().any(|link| link.label == "kill"), "{:?}", report.findings);
 }
 
 #[test]
@@ -317,4 +337,121 @@ fn began_late(came_before: bool) -> Option<String> {
 fn only_a_record_that_was_there_shows_that_a_group_goes_on_too_late() {
     assert_eq!(began_late(true).as_deref(), Some("commit-taken-for-last"));
     assert_eq!(began_late(false), None);
+}
+
+#[test]
+fn a_coordinator_that_may_have_been_struck_is_not_said_to_have_stayed() {
+    let kill = json!({"fault": 0, "phase": "injected", "nodes": [1], "witnessed": true});
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    rows.extend((0..4).flat_map(|offset| send(0, offset, 10 + offset)));
+    rows.extend([commits(1, 1, 1), commits(1, 1, 3)].concat());
+    rows.push(json!({"process": "nemesis", "type": "info", "f": "kill", "value": kill}));
+    rows.extend(member(1, "committed", json!({"t-0": 1}), json!({})));
+    assert_eq!(cause(&report(&rows)), None);
+}
+
+#[test]
+fn a_log_that_ended_one_record_on_is_no_second_cause_beside_the_end_of_the_log() {
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    rows.extend((0..6).flat_map(|offset| send(0, offset, 10 + offset)));
+    // A coordinator that lags takes offset 2, then 3, for the end.
+    for (committed, told) in [(1, 2), (2, 3), (4, 6)] {
+        rows.extend(commits(1, 1, committed));
+        rows.extend(member(1, "committed", json!({"t-0": told}), json!({})));
+    }
+    let report = report_of(json!({"auto_commit": false}), &rows);
+    assert_eq!(causes(&report), ["end-of-log-committed"]);
+}
+
+fn causes(report: &Report) -> Vec<&str> {
+    report.findings.iter().filter_map(|finding| finding.cause.as_deref()).collect()
+}
+
+#[test]
+fn the_record_of_a_leader_whose_election_is_seen_late_is_not_the_lost_one() {
+    let mut rows = vec![
+        said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
+        seen("isr", 1, json!({"isr": [1, 2]})),
+        client(1, "invoke", "send", json!([["send", "t-0", 12]])),
+        client(9, "invoke", "poll", json!([["poll"]])),
+        client(9, "ok", "poll", json!([["poll", {"t-0": [[0, 12]]}]])),
+        client(1, "info", "send", json!([["send", "t-0", 12]])),
+    ];
+    rows.extend(send(0, 0, 11));
+    rows.push(leads(2, 0));
+    assert_eq!(causes(&report(&rows)), ["served-uncommitted"]);
+}
+
+#[test]
+fn a_copy_whose_place_another_record_had_does_not_show_a_retry() {
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    rows.extend(send(0, 1, 11));
+    for (process, first) in [(8, 11), (9, 10)] {
+        rows.push(client(process, "invoke", "poll", json!([["poll"]])));
+        rows.push(client(process, "ok", "poll", json!([["poll", {"t-0": [[0, first], [1, 11]]}]])));
+    }
+    let report = report(&rows);
+    assert!(report.anomalies.contains_key("duplicate"));
+    assert_eq!(causes(&report), [""; 0]);
+}
+
+/// Node 2 leads from offset 5. One client is told an end and then a lower one; the election is seen after so many of the answers.
+fn went_back(answers: [(i64, Option<i64>); 2], seen_after: usize) -> Option<String> {
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    rows.extend((0..7).flat_map(|offset| send(0, offset, 10 + offset)));
+    let election = rows.len() + 2 * seen_after;
+    for (end, epoch) in answers {
+        let told = json!({"t-0": {"end": 7, "last_stable": end, "leader_epoch": epoch}});
+        rows.extend(member(1, "list-offsets", told, json!({})));
+    }
+    rows.insert(election, leads(2, 5));
+    cause(&report(&rows)).map(str::to_owned)
+}
+
+#[test]
+fn only_who_answered_tells_a_new_leader_that_is_behind_from_a_deposed_one() {
+    for seen_after in 0..3 {
+        let behind = went_back([(5, Some(0)), (3, Some(1))], seen_after);
+        assert_eq!(behind.as_deref(), Some("new-leader-behind"));
+        let deposed = went_back([(5, Some(1)), (3, Some(0))], seen_after);
+        assert_eq!(deposed.as_deref(), Some("deposed-leader-answers"));
+    }
+    assert_eq!(went_back([(5, None), (3, None)], 1), None);
+    assert_eq!(went_back([(7, None), (3, None)], 1).as_deref(), Some("deposed-leader-answers"));
+}
+
+/// One producer's transactions, each with its outcome and the next offset of t-0; the first one also writes to t-1. A consumer reads
+/// these offsets.
+fn ended(outcomes: &[&str], read: &[i64]) -> Report {
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    for (offset, outcome) in (0..).zip(outcomes) {
+        let keys = if offset == 0 { &["t-0", "t-1"][..] } else { &["t-0"] };
+        let sends = |record: Value| keys.iter().map(|key| json!(["send", key, record])).collect();
+        rows.push(client(0, "invoke", "txn", sends(json!(10 + offset))));
+        rows.push(client(0, outcome, "txn", sends(json!([offset, 10 + offset]))));
+    }
+    let read: Vec<_> = read.iter().map(|offset| [*offset, 10 + offset]).collect();
+    rows.push(client(9, "invoke", "poll", json!([["poll"]])));
+    rows.push(client(9, "ok", "poll", json!([["poll", {"t-0": read, "t-1": [[0, 10]]}]])));
+    let config = json!({
+        "acks": "all", "from_beginning": true, "transactional": true, "isolation_level": "read_committed",
+    });
+    report_of(config, &rows)
+}
+
+#[test]
+fn what_a_missing_marker_explains_as_well_shows_no_wrong_marker() {
+    assert_eq!(causes(&ended(&["ok", "ok"], &[1])), ["markers-differ"]);
+    let torn = ended(&["ok", "fail", "ok"], &[2]);
+    assert!(torn.anomalies.contains_key("torn-transaction"));
+    assert_eq!(causes(&torn), [""; 0]);
+}
+
+#[test]
+fn one_aborted_record_of_several_does_not_show_that_consumers_are_not_told_of_aborts() {
+    let outcomes = ["ok", "fail", "ok", "fail", "fail", "ok"];
+    assert_eq!(causes(&ended(&outcomes, &[0, 1, 2, 3, 4, 5])), ["aborted-records-served"]);
+    let one = ended(&outcomes, &[0, 1, 2, 5]);
+    assert!(one.anomalies.contains_key("G1a"));
+    assert_eq!(causes(&one), [""; 0]);
 }
