@@ -1,5 +1,6 @@
 //! What one run of a calibration came to: a line of `outcomes.jsonl`.
 
+use super::cells::cause;
 use super::design::Trial;
 use super::detect::{Detection, detect};
 use perjury_checker::{Judgement, Report};
@@ -106,6 +107,12 @@ impl Outcome {
     /// Whether the outcome is not what a perfect checker would have said.
     #[must_use]
     pub fn is_unexpected(&self) -> bool {
-        self.found() != self.bug.is_some() || self.verdict == "none"
+        self.found() != self.bug.is_some() || self.verdict == "none" || self.wrong_cause().is_some()
+    }
+
+    /// A cause that the report names and that is not the bug's.
+    pub(super) fn wrong_cause(&self) -> Option<&String> {
+        let right = cause(self.bug?);
+        self.causes.iter().find(|named| *named != right)
     }
 }

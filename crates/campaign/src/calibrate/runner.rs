@@ -142,7 +142,10 @@ fn surprise(outcome: &Outcome) -> String {
     let what = match (&outcome.problem, outcome.bug) {
         (Some(problem), _) => format!("failed: {problem}"),
         (None, None) => format!("accused the correct cluster of {}", names.join(", ")),
-        (None, Some(_)) => format!("did not find the bug ({})", outcome.verdict),
+        (None, Some(_)) => match outcome.wrong_cause() {
+            Some(cause) => format!("named another cause ({cause})"),
+            None => format!("did not find the bug ({})", outcome.verdict),
+        },
     };
     let kept = outcome.run.as_deref().map_or_else(String::new, |run| format!(" · kept as {run}"));
     format!("{}: {what}{kept}", outcome.key)
