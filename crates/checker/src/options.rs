@@ -1,7 +1,7 @@
 //! What a caller chooses.
 
 use crate::catalogue::Rules;
-use crate::elle::Workload;
+use crate::elle::{Workload, consistency_models};
 use crate::linearizable::ModelName;
 use perjury_history::{Configuration, SubVia};
 use std::collections::BTreeMap;
@@ -174,13 +174,16 @@ impl Options {
         Ok(self)
     }
 
-    /// What a verdict depends on beside contract and consistency models, as options of `perjury check`.
+    /// What a verdict depends on beside the contract, as options of `perjury check`.
     pub(crate) fn words(&self) -> Vec<String> {
         let via = |via: &SubVia| match via {
             SubVia::Assign => "--sub-via=assign".to_owned(),
             SubVia::Subscribe => "--sub-via=subscribe".to_owned(),
         };
         let mut words = Vec::from_iter(self.model.map(|m| format!("--model={}", m.as_str())));
+        if self.consistency_models != Options::default().consistency_models {
+            words.push(format!("--consistency-model={}", self.consistency_models.join(",")));
+        }
         words.extend(self.sub_via.iter().map(via));
         words.extend(self.config.iter().map(|(name, value)| format!("--config={name}={value}")));
         let mut budgets = self.budgets;
@@ -202,6 +205,10 @@ impl Options {
             ("--config", pair) => return self.with_setting(pair),
             ("--budget", pair) => return self.with_budget(pair),
             ("--model", name) => self.model = Some(name.parse()?),
+            ("--consistency-model", names) => {
+                let names: Vec<String> = names.split(',').map(str::to_owned).collect();
+                self.consistency_models = consistency_models(&names)?;
+            }
             ("--sub-via", via) => self.sub_via.push(via.parse()?),
             ("--ww-deps", "") => self.ww_deps = true,
             ("--ignore", names) => {

@@ -134,12 +134,13 @@ where
 /// librdkafka alone: the producer of the worker's clients, without a history.
 async fn plain(shared: Arc<Shared>, thread: u32) -> (u64, Duration) {
     let settings = &shared.plan.client;
+    let linger = settings.properties.get("linger.ms").map_or("0", String::as_str);
     let producer: FutureProducer<LogContext> = base_config(&shared.bootstrap, settings)
         .set("acks", settings.acks.to_string())
         .set("enable.idempotence", settings.idempotence.to_string())
         .set("message.timeout.ms", settings.send_timeout_ms.to_string())
         .set("request.timeout.ms", "3000")
-        .set("linger.ms", "0")
+        .set("linger.ms", linger)
         .create_with_context(LogContext::default())
         .unwrap();
     let topic = &shared.plan.topic;

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::num::ParseIntError;
@@ -239,6 +240,22 @@ impl Configuration {
         Ok(())
     }
 
+    /// Takes in what the configuration of a header says by Kafka's names, with dots or underscores: left out, it would be judged by
+    /// defaults that were not in force.
+    pub(crate) fn set_named(&mut self, said: &Value) -> Result<(), SettingError> {
+        let fields = serde_json::to_value(&*self).unwrap_or_default();
+        let others = said.as_object().into_iter().flatten();
+        for (name, value) in others.filter(|(name, v)| fields.get(name).is_none() && !v.is_null()) {
+            let value =
+                value.as_str().map_or_else(|| value.to_string().replace('"', ""), str::to_owned);
+            match self.set(&name.replace('_', "."), &value, "header") {
+                Ok(()) | Err(SettingError::Unknown { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
     /// Takes in a setting, and gives the name of its field; nothing if no promise depends on it.
     fn take(&mut self, name: &str, value: &str) -> Option<Result<&'static str, String>> {
         Some(match name {
@@ -336,6 +353,8 @@ fn canonical<'a>(name: &'a str, value: &'a str) -> Result<(&'a str, Cow<'a, str>
         "max.in.flight" => "max.in.flight.requests.per.connection",
         "message.timeout.ms" => "delivery.timeout.ms",
         "message.send.max.retries" => "retries",
+        "replica.selector" => "replica.selector.class",
+        "transactional.id.timeout" => "transactional.id.expiration.ms",
         "log.message.timestamp.type" => "message.timestamp.type",
         "default.replication.factor" => "replication.factor",
         "log.cleanup.policy" => "cleanup.policy",
@@ -438,6 +457,9 @@ mod tests {
         assert_eq!(of("max.in.flight", "1").unwrap().max_in_flight, Some(1));
         let stamped = of("message.timestamp.type", "LogAppendTime");
         assert_eq!(stamped.unwrap(), Configuration::default(), "nothing depends on it");
+        for name in ["replica.selector", "transactional.id.timeout"] {
+            assert_eq!(of(name, "1").unwrap(), Configuration::default(), "{name}");
+        }
         assert_eq!(of("auto.offset.reset", "latest").unwrap().from_beginning, Some(false));
         let both = of("cleanup.policy", "[compact, delete]").unwrap();
         assert_eq!((both.compacted, both.expires), (Some(true), Some(true)));

@@ -222,7 +222,7 @@ pub struct Settings {
     pub idempotence: Option<bool>,
     /// isolation.level of the consumers: read_uncommitted or read_committed [default: read_uncommitted].
     ///
-    /// Transactional workloads always read committed.
+    /// Transactional workloads read committed by default.
     #[arg(long, help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub isolation_level: Option<IsolationLevel>,

@@ -278,6 +278,9 @@ impl WorkerPlan {
             fsync_before_ack,
             delivery_timeout_ms: Some(self.client.send_timeout_ms),
             auto_commit: Some(false),
+            max_in_flight: Some(if self.client.idempotence { 5 } else { 1_000_000 }),
+            retries: Some(i32::MAX.unsigned_abs().into()),
+            sources: self.sources(),
             ..Configuration::default()
         };
         for (name, value) in &self.client.properties {
@@ -286,6 +289,33 @@ impl WorkerPlan {
         }
         self.workload.configure(&mut configuration);
         configuration
+    }
+
+    /// Where the values of the configuration come from, unless a client property says them. A plan is the same whether a setting was
+    /// given as an option, as a property or in a file.
+    fn sources(&self) -> BTreeMap<String, String> {
+        let (client, usual) = (&self.client, ClientSettings::default());
+        let given = |is_usual| if is_usual { "Perjury's default" } else { "given for the run" };
+        let idempotence = match client.acks {
+            Acks::All => given(client.idempotence),
+            Acks::None | Acks::Leader => "acks turns it off",
+        };
+        let is_committed = client.isolation_level == IsolationLevel::ReadCommitted;
+        let sources = [
+            ("acks", given(client.acks == usual.acks)),
+            ("idempotence", idempotence),
+            ("isolation_level", given(is_committed == self.workload.is_transactional())),
+            ("delivery_timeout_ms", given(client.send_timeout_ms == usual.send_timeout_ms)),
+            ("auto_commit", given(true)),
+            ("max_in_flight", "librdkafka's default"),
+            ("retries", "librdkafka's default"),
+            ("replication_factor", "asked for the topic"),
+            ("min_insync_replicas", "asked for the topic"),
+            ("unclean_leader_election", "asked for the topic"),
+            ("transactional", "the workload"),
+            ("sub_via", "the workload"),
+        ];
+        sources.into_iter().map(|(field, source)| (field.into(), source.into())).collect()
     }
 
     /// Names what is wrong with the plan, if anything is.
@@ -391,6 +421,21 @@ pub(crate) mod tests {
         let plan = plan(3);
         let text = serde_json::to_string(&plan).unwrap();
         assert_eq!(serde_json::from_str::<WorkerPlan>(&text).unwrap(), plan);
+    }
+
+    #[test]
+    fn every_value_of_the_configuration_says_where_it_comes_from() {
+        let mut plan = plan(1);
+        (plan.client.acks, plan.client.idempotence) = (Acks::Leader, false);
+        plan.client.properties.insert("retries".into(), "0".into());
+        let mut config = serde_json::to_value(plan.configuration(None)).unwrap();
+        let sources = config.as_object_mut().unwrap().remove("sources").unwrap();
+        for field in config.as_object().unwrap().keys() {
+            assert!(sources[field].is_string(), "{field}");
+        }
+        assert_eq!(sources["acks"], "given for the run");
+        assert_eq!(sources["retries"], "client property");
+        assert_eq!(sources["isolation_level"], "Perjury's default");
     }
 
     #[test]

@@ -30,7 +30,13 @@ const WITHOUT_MEANING: [&str; 8] = [
 ];
 
 /// Java's name, or another one of librdkafka's, → librdkafka's, where the values mean the same.
-const RENAMED: [(&str, &str); 7] = [
+const RENAMED: [(&str, &str); 13] = [
+    ("topic.acks", "acks"),
+    ("topic.request.required.acks", "acks"),
+    ("topic.message.timeout.ms", "message.timeout.ms"),
+    ("topic.delivery.timeout.ms", "message.timeout.ms"),
+    ("topic.auto.offset.reset", "auto.offset.reset"),
+    ("queue.buffering.max.ms", "linger.ms"),
     ("max.in.flight", "max.in.flight.requests.per.connection"),
     ("fetch.max.wait.ms", "fetch.wait.max.ms"),
     ("delivery.timeout.ms", "message.timeout.ms"),
@@ -204,11 +210,29 @@ fn translate(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String
                 let renamed = RENAMED.iter().find(|(java, _)| java == name);
                 let name = renamed.map_or(name.as_str(), |(_, ours)| ours);
                 known(name)?;
-                all.insert(name.to_owned(), value.clone());
+                all.insert(name.to_owned(), spelled(name, value));
             }
         }
     }
     Ok(all)
+}
+
+/// A value in one spelling, where clients take several: the contract must read it as they do.
+fn spelled(name: &str, value: &str) -> String {
+    let lower = value.to_lowercase();
+    match (name, lower.as_str()) {
+        _ if is_reference(value) => value.into(),
+        ("enable.auto.commit" | "enable.idempotence", "1" | "t" | "true") => "true".into(),
+        ("enable.auto.commit" | "enable.idempotence", "0" | "f" | "false") => "false".into(),
+        ("auto.offset.reset", "none") => "error".into(),
+        ("acks" | "isolation.level" | "auto.offset.reset" | "group.protocol", _) => lower,
+        ("partition.assignment.strategy", _) => value
+            .replace("org.apache.kafka.clients.consumer.", "")
+            .replace("CooperativeStickyAssignor", "cooperative-sticky")
+            .replace("RoundRobinAssignor", "roundrobin")
+            .replace("RangeAssignor", "range"),
+        _ => value.into(),
+    }
 }
 
 /// Asks librdkafka whether it has a property.
@@ -353,6 +377,26 @@ mod tests {
         ]);
         assert_eq!(all, expected, "the password stays in its file");
         assert_eq!(resolve("sasl.password", &reference).unwrap(), "pass = word");
+    }
+
+    #[test]
+    fn what_the_contract_depends_on_has_one_name_and_one_spelling() {
+        let java = "org.apache.kafka.clients.consumer.CooperativeStickyAssignor";
+        let given = map(&[
+            ("topic.request.required.acks", "1"),
+            ("enable.auto.commit", "1"),
+            ("enable.idempotence", "False"),
+            ("isolation.level", "READ_COMMITTED"),
+            ("partition.assignment.strategy", java),
+        ]);
+        let expected = map(&[
+            ("acks", "1"),
+            ("enable.auto.commit", "true"),
+            ("enable.idempotence", "false"),
+            ("isolation.level", "read_committed"),
+            ("partition.assignment.strategy", "cooperative-sticky"),
+        ]);
+        assert_eq!(translate(&given).unwrap(), expected);
     }
 
     #[test]

@@ -95,8 +95,8 @@ pub(crate) const NONMONOTONIC_SEND: Entry = Entry {
          round.",
     impact: "Consumers see the producer's records in the wrong order.",
     how: "The first record that a client sends to a partition in an operation is compared with the last one that it \
-         sent there in its previous operation. If the later record does not have the higher offset, the pair is \
-         reported.",
+         sent there in its previous operation, also where that was still in flight. If the later record does not have the \
+         higher offset, the pair is reported.",
     causes: &[
         "offsets that were given out again after a change of leader",
         "a record of a timed-out operation that was written much later",

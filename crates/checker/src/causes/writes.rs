@@ -121,16 +121,23 @@ fn whole_batch(sent: &Sent<'_, '_>, slot: Slot, behind: &[(Slot, Option<i64>)]) 
     Some(sent.proof("missing-batch-accepted", why, chain))
 }
 
-/// Proves that the order of an operation's records was changed by the leader.
+/// Proves that the leader changed the order of an operation's records, or that of two operations which were in flight together.
 pub(super) fn reordered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let key = ctx.key_named(example.key.as_deref()?)?;
-    let sent = Sent::new(ctx, key, usize::try_from(*example.ops.first()?).ok()?)?;
-    let (first, second) = sent.records.windows(2).find_map(|pair| {
-        let [(a, at), (b, then)] = pair else { return None };
-        Some(((*a, (*at)?), (*b, (*then)?))).filter(|((_, at), (_, then))| at > then)
-    })?;
-    let node = sent.leader(second.1)?.node;
-    if leader(ctx, &sent.name, first.1, sent.row)?.node != node {
+    let of = |row: Option<&u64>| Sent::new(ctx, key, usize::try_from(*row?).ok()?);
+    let (sent, next) = (of(example.ops.first())?, of(example.ops.last())?);
+    // Without sequence numbers no leader knows the order in which a client meant its retries.
+    ctx.invoked(next.row).filter(|invoked| *invoked < sent.row && ctx.promises.is_idempotent())?;
+    let placed = |(slot, at): &(Slot, Option<i64>)| Some((*slot, (*at)?));
+    let (first, second) = if sent.row == next.row {
+        let mut pairs =
+            sent.records.windows(2).filter_map(|two| placed(&two[0]).zip(placed(&two[1])));
+        pairs.find(|((_, at), (_, then))| at > then)?
+    } else {
+        (sent.records.iter().rev().find_map(placed)?, next.records.iter().find_map(placed)?)
+    };
+    let node = next.leader(second.1)?.node;
+    if sent.leader(first.1)?.node != node {
         return None;
     }
     let why = format!(
@@ -142,7 +149,7 @@ pub(super) fn reordered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         ctx.op(sent.row),
     );
     let chain =
-        vec![sent.link(node, first.0, Some(first.1)), sent.link(node, second.0, Some(second.1))];
+        vec![sent.link(node, first.0, Some(first.1)), next.link(node, second.0, Some(second.1))];
     Some(sent.proof("batches-reordered", why, chain))
 }
 

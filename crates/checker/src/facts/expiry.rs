@@ -5,7 +5,7 @@
 //! `offsets.retention.minutes`; KIP-211).
 
 use super::Context;
-use super::observed::{Observed, keys, seeks, sought, text};
+use super::observed::{Observed, asked_offsets, keys, seeks, sought, text};
 use super::tally::Excuse;
 use perjury_history::{F, IsolationLevel, Kind, Process, Scalar, SubVia};
 use serde_json::Value;
@@ -180,8 +180,14 @@ fn is_silent(
             (F::Assign, Kind::Ok) => *subscribes = false,
             _ => {}
         }
-        let commits = || history.f(row).as_str() == "commit" && history.kind(row) != Kind::Fail;
-        let is_active = row >= from && of == group && (*subscribes || commits());
+        // Whoever asks for the offsets of a group need not be in it. Without members each topic-partition's expire by themselves.
+        let is_member = *subscribes && history.f(row).as_str() != "committed";
+        let commits = || {
+            let names_key =
+                asked_offsets(history, row).is_some_and(|asked| asked.contains_key(key));
+            names_key && history.kind(row) != Kind::Fail
+        };
+        let is_active = row >= from && of == group && (is_member || commits());
         if let Some(time) = history.time(row).filter(|_| is_active) {
             if time.saturating_sub(last) >= kept {
                 return true;

@@ -62,14 +62,44 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
             all.push(Stretch { opened, closed: 0 });
         }
         next = offset.checked_add(1);
-        let writer = key.writer(slot).filter(|w| ctx.is_ok(*w) && !key.was_sent_again(slot));
-        if let (Some(stretch), Some(writer)) = (all.last_mut(), writer) {
-            stretch.opened = stretch.opened.min(writer);
-            stretch.closed = stretch.closed.max(ctx.invoked(writer).unwrap_or(0));
+        if let Some(stretch) = all.last_mut().filter(|_| !ctx.was_written_again(key, slot)) {
+            let acknowledged = key.writer(slot).filter(|writer| ctx.is_ok(*writer));
+            stretch.opened = stretch.opened.min(acknowledged.unwrap_or(usize::MAX));
+            stretch.closed = stretch.closed.max(key.sent_at(slot).unwrap_or(0));
         }
     }
     all.retain(|stretch| stretch.opened < stretch.closed);
     all
+}
+
+/// Whether a record without a place is missing among those that were handed over with it, where their order is kept: everything was
+/// read from the one before it, or from the beginning of the log, to the one behind it.
+fn is_left_out(ctx: &Context<'_>, id: KeyId, slot: Slot, writer: usize) -> bool {
+    let key = ctx.index.key(id);
+    let lasts = ctx.is_ok(writer) && ctx.promises.durable(ctx.acks(writer));
+    if !lasts || ctx.history.mops(writer).len() < 2 {
+        return false;
+    }
+    let (mut before, mut behind, mut is_passed) = (None, None, false);
+    ctx.index.for_each_write(writer, |to, other, _| {
+        is_passed |= (to, other) == (id, slot);
+        let is_read = to == id && key.first_read(other).is_some() && !key.was_sent_again(other);
+        let places = is_read.then(|| key.first_and_last(other)).flatten();
+        let place = places.and_then(|(first, last)| (first == last).then_some(first));
+        if is_passed {
+            behind = behind.or(place);
+        } else {
+            before = place.or(before);
+        }
+    });
+    let (from, offset) = before.map_or((0, 0), |place| (place, key.offset_at(place)));
+    let is_whole = |to: u32| {
+        let is_read = |place| key.first_read(key.picked_at(place)).is_some();
+        from <= to
+            && key.offset_at(to).saturating_sub(offset) == i64::from(to - from)
+            && (from..to).all(is_read)
+    };
+    behind.is_some_and(is_whole) && ctx.promises.of_case(ctx.history, None, &[writer]).keeps_order()
 }
 
 /// By place the row of the first poll that went past it, or found it taken by something else, as far as the history shows from
@@ -123,6 +153,7 @@ pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
                 let sent = ctx.invoked(writer);
                 let there = ctx.index.taken_by(writer).unwrap_or(usize::MAX);
                 all.iter().any(|s| sent.is_some_and(|sent| s.opened <= sent) && there < s.closed)
+                    || is_left_out(ctx, id, slot, writer)
             }
         };
         let lost = unread.filter_map(|slot| {

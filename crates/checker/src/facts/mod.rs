@@ -124,6 +124,8 @@ impl<'a> Context<'a> {
             examples: options.examples_max,
             skips: if is_removing || may_lose { usize::MAX } else { options.examples_max },
             from_beginning: promises.config.from_beginning == Some(true),
+            is_idempotent: promises.is_idempotent(),
+            is_durable: promises.durable(None),
             silent_groups: promises.subscribes() && !promises.records_rebalances,
             has_all_members: is_printed(history),
             is_removing,

@@ -66,6 +66,10 @@ pub(crate) struct Promises {
 /// Where it is known from that there are transactions, if nobody said that every operation is one.
 pub(crate) const IDS: &str = "transactional ids in the history";
 
+/// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
+pub(crate) const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
+                                    configuration, max.in.flight.requests.per.connection).";
+
 /// What faults may have taken from the storage of nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum StorageFaults {
@@ -246,6 +250,18 @@ impl Promises {
     /// The same where it may be so: recorders that say nothing of transactions may run every operation in one.
     pub(crate) fn may_be_atomic(&self, f: &F) -> bool {
         self.config.transactional.is_none() || self.atomic(f)
+    }
+
+    /// Whether producers are idempotent, as they are by default and in transactions.
+    pub(crate) fn is_idempotent(&self) -> bool {
+        self.config.idempotence != Some(false) || self.config.transactional == Some(true)
+    }
+
+    /// Whether records that one producer has in flight together are written in the order in which it was handed them.
+    pub(crate) fn keeps_order(&self) -> bool {
+        self.is_idempotent()
+            || self.config.max_in_flight == Some(1)
+            || self.config.retries == Some(0)
     }
 
     /// After how many milliseconds brokers forget a producer, if it may still be sending a record then.

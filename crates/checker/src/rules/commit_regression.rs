@@ -14,6 +14,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{forgotten, moved, pending};
+use crate::facts::index::reads_count;
 use crate::facts::observed::Committed;
 use crate::facts::tally::Tally;
 
@@ -27,7 +28,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let excuse = pending(ctx, range.proof)
                 .or_else(|| {
                     // What has expired is gone, and only a new commit puts anything in its place.
-                    let may_be_gone = seen.offset.is_none() || !ctx.has_all_commits(&seen.at.0);
+                    let has_polled = || {
+                        let mut since = range.proof..seen.row;
+                        since.any(|row| reads_count(ctx.history.f(row)))
+                    };
+                    let may_be_gone =
+                        seen.offset.is_none() || (!ctx.has_all_commits(&seen.at.0) && has_polled());
                     forgotten(ctx, &seen.at, range.proof, seen.invoked).filter(|_| may_be_gone)
                 })
                 .or_else(|| moved(ctx, &seen.at.1, range.proof, seen.row));

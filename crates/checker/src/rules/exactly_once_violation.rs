@@ -6,7 +6,7 @@
 //! From operations that say which output they derived from which input (`derived`) and up to where they consumed
 //! (`offsets`). Every group processes every input for itself.
 //! - *Twice*: outputs of one input from two operations that must both have committed, both read by ok operations, the first
-//!   of which committed its position with its outputs. One operation may make several outputs of an input, and a group or a
+//!   of which committed a position behind it with its outputs. One operation may make several outputs of an input, and a group or a
 //!   consumer that was moved back, or whose offsets are gone, processes it again.
 //! - *Never*: below the highest position that an ok operation committed, and from the first input that any operation derived
 //!   from, or tried to, on, an input that an ok operation read and whose own writer committed, from which no operation derived anything
@@ -134,7 +134,8 @@ fn twice(
                 || was_moved(ctx, &at.1, from, until)
         };
         let has_position = |row: usize| {
-            beside(ctx.history, row, "offsets").is_some_and(|offsets| offsets.get(&at.1).is_some())
+            let offsets = beside(ctx.history, row, "offsets");
+            offsets.and_then(|offsets| offsets.get(&at.1)?.as_i64()) > offset
         };
         let committed = outputs.iter().filter(|(_, row)| ctx.index.must_have_committed(*row));
         let mut seen =

@@ -2,18 +2,21 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::observed::moves;
+use crate::facts::observed::{beside, moves};
+use crate::facts::promises::OVERTAKES;
 use crate::facts::retention::retention;
 use crate::facts::tally::{Excuse, Tally};
 use crate::facts::walk::Jump;
 use crate::report::Example;
 use crate::words;
+use perjury_history::Kind;
 use serde_json::json;
 use std::ops::Range;
 
 /// Turns steps back between polls into findings. They are excused by a rebalance where one took place.
 pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
-    found(tally.clone().explained(|jump| moved(ctx, jump)), ctx, poll_sentence)
+    let excuse = |jump: &Jump| moved(ctx, jump).or_else(|| copied(ctx, jump));
+    found(tally.clone().explained(excuse), ctx, poll_sentence)
 }
 
 /// What a rebalance explains, or may.
@@ -50,7 +53,8 @@ pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
         gone.or_else(|| (ctx.may_lose && may_be_lost(ctx, jump)).then(|| Excuse::allowed(LOST)))
     };
     let tally = tally.clone().without(ctx.options.examples_max, |jump| absent(jump).is_some());
-    let excuse = |jump: &Jump| moved(ctx, jump).or_else(|| absent(jump));
+    let excuse =
+        |jump: &Jump| moved(ctx, jump).or_else(|| absent(jump)).or_else(|| copied(ctx, jump));
     found(tally.explained(excuse), ctx, poll_sentence)
 }
 
@@ -120,8 +124,34 @@ fn is_over_a_rebalance(ctx: &Context<'_>, jump: &Jump) -> bool {
 
 /// Turns jumps between sends into findings.
 pub(super) fn sends(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
-    found(tally.clone().explained(|_| None), ctx, send_sentence)
+    found(tally.clone().explained(|jump| overtaken(ctx, jump)), ctx, send_sentence)
 }
+
+/// Why a record may stand behind one that was sent after it.
+fn overtaken(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
+    let (key, before) = (ctx.index.key(jump.key), jump.before as usize);
+    let is_in_flight = ctx.invoked(jump.row as usize).is_some_and(|invoked| invoked < before);
+    if is_in_flight && !ctx.promises.of_case(ctx.history, None, &[before]).keeps_order() {
+        Some(Excuse::allowed(OVERTAKES))
+    } else if !key.was_sent(jump.from.0, Kind::Ok) {
+        Some(Excuse::allowed(GIVEN_UP))
+    } else {
+        copied(ctx, jump)
+    }
+}
+
+/// A record that stands at several offsets is out of place at all but one of them.
+fn copied(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
+    let key = ctx.index.key(jump.key);
+    let has_copy = |slot| key.first_and_last(slot).is_some_and(|(first, last)| first < last);
+    (has_copy(jump.from.0) || has_copy(jump.to.0)).then(|| Excuse::allowed(COPY))
+}
+
+const GIVEN_UP: &str = "The earlier record was not acknowledged: a request that its producer gave up may be written at any later time \
+                        (Kafka design, message delivery semantics).";
+
+const COPY: &str = "One of the two stands at several offsets, and only a copy is out of order: that is judged as a duplicate \
+                    (Kafka producer configuration, retries).";
 
 fn found(
     tally: Tally<(Jump, Option<Excuse>)>,
@@ -205,7 +235,10 @@ fn send_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
     if jump.before == jump.row {
         return format!("{} sent value {from}{at} and next {to}, {far}", words::capital(&after));
     }
-    let (who, before) = (process(ctx, jump), ctx.op(jump.before as usize));
+    let before = ctx.op(jump.before as usize);
+    let producer = beside(ctx.history, jump.row as usize, "producer");
+    let who =
+        producer.map_or_else(|| process(ctx, jump), |p| format!("the producer of process {p}"));
     format!(
         "{} sent value {from}{at} in {before} and next, in {after}, {to}, {far}",
         words::capital(&who)

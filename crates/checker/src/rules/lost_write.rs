@@ -8,7 +8,7 @@
 //! ok, or info with another of its sends read), is lost.
 //!
 //! An acknowledgement without an offset has no place. Its record is lost if reads found every offset from 0 up to that of a
-//! record taken that was sent only after the acknowledgement.
+//! record taken that was sent only after the acknowledgement, or behind it in one operation of a producer that keeps their order.
 //!
 //! Records that may be gone are left out: those that compaction may have removed, and those below an offset up to which
 //! records were to be deleted (see `facts::removals`).

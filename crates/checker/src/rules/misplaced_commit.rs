@@ -6,8 +6,8 @@
 //! Each commit that is ok is held against everything that polls of the group's members returned. It is a case if a record that
 //! must have been there lies between the last one that the group had been given, or the offset that it had committed, and the
 //! new offset, and no member was ever given it; or if the same member had committed a higher offset in the same generation; or
-//! if the log never went as far as what was committed. A group that was given nothing and had committed nothing may begin where
-//! it likes, and so may one whose application moved it. A poll of unknown outcome may have returned anything, so that its process proves nothing by later commits.
+//! if the log never went as far as what was committed. A group that was given nothing and had committed nothing may begin at
+//! either end of the log, and one whose application moved it anywhere. A poll of unknown outcome may have returned anything, so that its process proves nothing by later commits.
 //!
 //! An application may commit what it likes, also to read something again, and beside a client that commits by itself: a case is
 //! sound only where such a client committed its position, since nobody named an offset.
@@ -20,7 +20,7 @@ use crate::facts::observed::{Claim, is_seek};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_history::{F, KeyId};
 use std::collections::BTreeMap;
 
 const NAMED: &str = "Whoever asked for this commit named the offset: an application may commit any, also beside enable.auto.commit=true \
@@ -38,6 +38,32 @@ enum Case<'a> {
 
 /// Group and topic-partition, member, and generation.
 type Identity<'a> = (&'a (String, String), &'a str, Option<i64>);
+
+/// Whether a group without a committed offset began at the beginning of the log. Otherwise it began at the end, and that was beyond
+/// what is committed if the record there had been written before the group came to it.
+fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
+    let key = ctx.index.key(id);
+    let mut given = ctx.observed().assignments.iter();
+    let came = given.find(|a| (&a.group, &a.key) == (&claim.at.0, &claim.at.1));
+    let came = came.and_then(|assignment| ctx.invoked(assignment.row));
+    let there = came.zip(key.slot_at_offset(claim.offset));
+    let is_inside = there.is_some_and(|(came, slot)| ctx.was_visible(key, slot, came));
+    ctx.promises.config.from_beginning == Some(true) || (is_inside && ctx.begins_empty(&claim.at.1))
+}
+
+/// Whether a member committed less than before although its application had not moved it. A transaction commits what it consumed,
+/// wherever that was.
+fn goes_back(ctx: &Context<'_>, before: &Claim, claim: &Claim) -> bool {
+    let history = ctx.history;
+    let moved_itself = |row: usize| {
+        let f = history.f(row);
+        (is_seek(f) || *f == F::Assign) && history.process(row) == history.process(claim.row)
+    };
+    before.offset > claim.offset
+        && before.row < claim.invoked
+        && matches!(history.f(claim.row), F::Other(_))
+        && !(before.row..claim.row).any(moved_itself)
+}
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let claims = &ctx.observed().claims;
@@ -59,9 +85,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 given.and_then(|given| Some(given.before(claim.invoked)?.1.saturating_add(1)));
             let commits = ctx.observed().commits.get(&claim.at);
             let before = commits.and_then(|c| c.between(claim.invoked, claim.invoked));
-            let is_first =
-                !all.is_any_doubtful() && commits.is_none_or(|c| !c.has_begun(claim.invoked));
-            let begins = ctx.promises.config.from_beginning == Some(true) && is_first;
+            let begins = !all.is_any_doubtful()
+                && commits.is_none_or(|c| !c.has_begun(claim.invoked))
+                && began_at_the_beginning(ctx, id, claim);
             let sought = sought_before(ctx, &claim.at.1, claim.row);
             let known =
                 [before.map(|range| range.high), told.get(&claim.at).copied(), begins.then_some(0)];
@@ -79,23 +105,18 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     ctx.at(claim.row, id),
                     Case::Beyond(claim, id, slot, offset),
                 );
-            } else if committed_by_itself
-                && sought.is_none()
+            } else if sought.is_none()
                 && from.is_some_and(|from| from < claim.offset)
                 && let Some(end) = ctx.end_of(id).filter(|end| *end < claim.offset)
             {
                 told.insert(&claim.at, claim.offset);
-                tally.add(true, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
+                tally.add(committed_by_itself, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
             }
         }
         let mine = own.entry((&claim.at, &claim.member, claim.generation)).or_insert(claim);
-        let moved_itself =
-            |row: usize| is_seek(ctx.history.f(row)) && ctx.history.process(row) == process;
-        let goes_back = mine.offset > claim.offset
-            && mine.row < claim.invoked
-            && !(mine.row..claim.row).any(moved_itself);
-        if committed_by_itself && goes_back {
-            tally.add(true, 0, ctx.at_named(claim.row, &claim.at.1), Case::Behind(claim, mine));
+        if goes_back(ctx, mine, claim) {
+            let at = ctx.at_named(claim.row, &claim.at.1);
+            tally.add(committed_by_itself, 0, at, Case::Behind(claim, mine));
         } else if mine.offset < claim.offset {
             *mine = claim;
         }

@@ -6,10 +6,53 @@
 //! The walk remembers for each process and key the last ok or info operation that sent to it. A completed assign or
 //! subscribe keeps only the keys that it names. A case is sound if the acknowledged offsets say so, or if every place of
 //! the later value is at or below every place of the earlier.
+//!
+//! Operations that one producer has in flight together have a process each, and name their `producer`. Their order is that of their
+//! invocations. Such a case is sound if the producer keeps that order, and the first copies of the two records do not.
 
 use super::{Found, jumps};
 use crate::facts::Context;
+use crate::facts::index::Slot;
+use crate::facts::observed::beside;
+use crate::facts::tally::Tally;
+use crate::facts::walk::Jump;
+use crate::options::Contract;
+use perjury_history::{KeyId, Kind};
+use rustc_hash::FxHashMap;
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    jumps::sends(ctx, &ctx.walk.send_back)
+    let mut tally = ctx.walk.send_back.clone();
+    if ctx.options.contract == Contract::Kafka {
+        in_flight(ctx, &mut tally);
+    }
+    jumps::sends(ctx, &tally)
+}
+
+/// Holds each acknowledged record against the one that its producer was handed before, in another operation that had not ended.
+fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
+    let history = ctx.history;
+    let mut last: FxHashMap<(u64, KeyId), (usize, Slot, i64)> = FxHashMap::default();
+    let naming = history.rows_that_may_have(&["producer"]);
+    for invoked in naming.filter(|row| history.kind(*row) == Kind::Invoke) {
+        let producer = beside(history, invoked, "producer").and_then(serde_json::Value::as_u64);
+        let ended = history.pair(invoked).filter(|row| ctx.is_ok(*row));
+        let (Some(producer), Some(row)) = (producer, ended) else { continue };
+        ctx.index.for_each_write(row, |key, slot, offset| {
+            let Some(offset) = offset else { return };
+            let earlier = last.insert((producer, key), (row, slot, offset));
+            let is_back = |(before, _, at): &(usize, Slot, i64)| {
+                offset <= *at && invoked < *before && *before != row
+            };
+            let Some((before, from, at)) = earlier.filter(is_back) else { return };
+            let table = ctx.index.key(key);
+            let first = |slot| table.first_and_last(slot).map(|(first, _)| first);
+            let sound = first(slot) <= first(from)
+                && ctx.promises.of_case(history, None, &[before]).keeps_order();
+            let delta = i64::from(table.index_from(offset)) - i64::from(table.index_from(at));
+            let (Ok(before), Ok(row)) = (u32::try_from(before), u32::try_from(row)) else { return };
+            let jump =
+                Jump { key, before, row, from: (from, Some(at)), to: (slot, Some(offset)), delta };
+            tally.add(sound, delta, jump.at(), jump);
+        });
+    }
 }

@@ -6,7 +6,7 @@
 //! From the answers to `list-offsets`: each figure of each answer is held against the highest of all answers that ended
 //! before this one was asked. One case for each such figure. A case is sound if one client saw both, or if the lower
 //! answer names a leader epoch that is not below the other's: a former leader that was cut off may go on telling others
-//! what it last knew. An end beyond everything that was ever written is a case as well, where all of that is known; and so is one
+//! what it last knew. An end or a beginning beyond everything that was ever written is a case as well, where all of that is known; and so is one
 //! beyond a record that was sent only afterwards, and a last stable offset beyond a record whose transaction was asked to commit only
 //! afterwards (`commit_at`).
 
@@ -126,10 +126,8 @@ fn beyond(ctx: &Context<'_>) -> Found {
     let mut ends: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for told in &ctx.observed().ends {
         let end = ends.entry(&told.key).or_insert_with(|| ctx.end_of(ctx.key_named(&told.key)?));
-        let (Some(figure), Some(end)) = (told.figures[HIGH_WATERMARK].or(told.figures[0]), *end)
-        else {
-            continue;
-        };
+        let figure = told.figures[HIGH_WATERMARK].or(told.figures[0]).max(told.beginning);
+        let (Some(figure), Some(end)) = (figure, *end) else { continue };
         if figure > end {
             tally.add(true, 0, ctx.at_named(told.row, &told.key), (told, figure, end));
         }
@@ -137,9 +135,10 @@ fn beyond(ctx: &Context<'_>) -> Found {
     Found::of(tally, |(told, figure, end)| {
         let (around, fault) = ctx.fault_around(told.row);
         let text = format!(
-            "{} was told that {} ends at offset {figure}{around}, but the log never went beyond offset {end}.",
+            "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
             capital(&ctx.op(told.row)),
             told.key,
+            if told.beginning == Some(figure) { "begins" } else { "ends" },
         );
         let mut example = ctx.note(Some(&told.key), Some(figure), [told.row], text);
         example.fault = fault;

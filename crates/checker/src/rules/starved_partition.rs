@@ -9,21 +9,36 @@
 //! group have one position together, and the time in which nobody had the topic-partition and polled does not count, nor that in
 //! which the application had paused it. It is
 //! listed above the declared budget (`delivery_ms`), or above 60 s where none is declared. Consumers that read committed may
-//! wait for an open transaction, so that no case is sound there.
+//! wait for an open transaction, so that no case is sound there; nor is one of a member that does not say when its group moved it.
+//!
+//! A consumer whose position is not known may have begun at the end of the log. It has as long to find that as it may starve, from its
+//! first poll on: what is sent afterwards stands behind its position. A topic-partition that was taken from a member, which goes on
+//! polling without any, and is given to nobody any more, starves too; recorders of others may lack its new owner.
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::expiry::topic;
 use crate::facts::observed::{is_seek, keys, moves, seeks, sought};
-use crate::facts::tally::Tally;
+use crate::facts::promises::is_printed;
+use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use crate::words::duration;
-use perjury_history::{F, IsolationLevel, KeyId, Kind, MopRef, Process, RecordsRef};
+use perjury_history::{F, KeyId, Kind, MopRef, Process, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 const NS_PER_MS: i64 = 1_000_000;
+
+/// The position of a reader that may have begun anywhere.
+const ANYWHERE: i64 = i64::MIN;
+
+const OPEN: &str =
+    "A consumer that reads committed is given nothing behind a transaction that is open (KIP-98).";
+
+const MOVED: &str = "The group may have given the partition to another member, and the history does not say whether it did (Kafka \
+                     consumer, group management).";
 
 /// Who is to be given every record: one consumer, or the members of a group together.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -44,6 +59,8 @@ struct Stand {
     since: (i64, usize),
     /// Who polls there now.
     owner: Option<Process>,
+    /// The member from which it was taken, as long as nobody else was given it.
+    former: Option<Process>,
     /// The last ok poll of those who did before: its invocation and its row.
     polled: Option<(i64, usize)>,
     /// For how long since then nobody had the topic-partition and polled, in nanoseconds.
@@ -52,7 +69,7 @@ struct Stand {
 
 impl Stand {
     fn at(owner: Process, next: i64, since: (i64, usize)) -> Self {
-        Stand { next, since, owner: Some(owner), polled: None, away: 0 }
+        Stand { next, since, owner: Some(owner), former: None, polled: None, away: 0 }
     }
 
     /// The last ok poll since the reader stands here: its invocation and its row.
@@ -70,10 +87,14 @@ impl Stand {
 
     /// Somebody asks for them again.
     fn resume(&mut self, owner: Process, now: (i64, usize), polls: &Polls) {
+        if self.next == ANYWHERE {
+            *self = Stand::at(owner, ANYWHERE, now);
+            return;
+        }
         let last = self.last_poll(polls).map_or(self.since.0, |(last, _)| last);
         self.away = self.away.saturating_add(now.0.saturating_sub(last).max(0));
         self.polled = Some(now);
-        self.owner = Some(owner);
+        (self.owner, self.former) = (Some(owner), None);
     }
 }
 
@@ -95,12 +116,24 @@ fn starved(
     key: KeyId,
     stand: Stand,
     (last, poll): (i64, usize),
+    limit: i64,
 ) -> Option<Starved> {
-    let table = ctx.index.key(key);
+    let (history, table) = (ctx.history, ctx.index.key(key));
+    let placed = if stand.next == ANYWHERE {
+        let is_own =
+            |row: &usize| history.process(*row) == history.process(poll) && ctx.is_ok(*row);
+        let polls = |row: &usize| history.mops(*row).any(|mop| matches!(mop, MopRef::Poll(_)));
+        Some(
+            history.time((stand.since.1..=poll).filter(is_own).find(polls)?)?.saturating_add(limit),
+        )
+    } else {
+        None
+    };
     let mut behind = (table.index_from(stand.next)..u32::try_from(table.len()).ok()?)
         .map(|place| (table.offset_at(place), table.picked_at(place)));
     let (offset, sent) = behind.find_map(|(offset, slot)| {
         let sent = table.writer(slot).filter(|writer| ctx.is_ok(*writer))?;
+        (table.sent_at(slot).and_then(|row| history.time(row)) >= placed).then_some(())?;
         // What nobody read must be there to stay, and no final read may have found it missing.
         let is_there = ctx.around.final_read.is_none()
             && ctx.promises.durable(ctx.acks(sent))
@@ -124,7 +157,9 @@ struct Walk<'a, 'h> {
     polls: Polls,
     /// No poll was invoked later, and nobody was given a topic-partition later.
     latest: i64,
-    tally: Tally<Starved>,
+    /// The row in which each process last subscribed or was assigned something.
+    came: FxHashMap<Process, usize>,
+    tally: Tally<(Starved, Option<Excuse>)>,
 }
 
 impl Walk<'_, '_> {
@@ -146,19 +181,39 @@ impl Walk<'_, '_> {
         if self.latest.saturating_sub(stand.since.0) <= self.limit {
             return;
         }
+        let is_idle =
+            |member: &Process| self.owned.get(member).is_some_and(|(_, keys)| keys.is_empty());
+        let waiting = stand.former.filter(is_idle).filter(|member| self.subscribes(*member, key));
+        let stand = Stand { owner: stand.owner.or(waiting), ..stand };
         let Some(last) = stand.last_poll(&self.polls) else { return };
         // Looking for the record behind the position is worth it only where there were polls for long enough.
         let polled = last.0.saturating_sub(stand.since.0).saturating_sub(stand.away);
         if polled <= self.limit {
             return;
         }
-        let case = starved(self.ctx, who, key, stand, last).filter(|c| c.ns > self.limit);
-        if let Some(case) = case {
-            let config = &self.ctx.promises.config;
-            let sound = config.transactional != Some(true)
-                || config.isolation_level == Some(IsolationLevel::ReadUncommitted);
-            self.tally.add(sound, -case.ns, self.ctx.at(case.rows[2], key), case);
-        }
+        let ctx = self.ctx;
+        let case = starved(ctx, who, key, stand, last, self.limit).filter(|c| c.ns > self.limit);
+        let Some(case) = case else { return };
+        let may_be_moved = match who {
+            Reader::Alone(process) => {
+                let came = self.came.get(process).map(|row| ctx.history.f(*row));
+                let subscribes = came.map_or(ctx.promises.subscribes(), |f| *f == F::Subscribe);
+                // What Kafka's tools subscribe to is what their groups gave them.
+                subscribes && !is_printed(ctx.history)
+            }
+            Reader::Group(_) => waiting.is_some() && ctx.history.header.workload.is_none(),
+        };
+        let why = ctx.promises.hides_uncommitted.then_some(OPEN).or(may_be_moved.then_some(MOVED));
+        let at = ctx.at(case.rows[2], key);
+        self.tally.add(why.is_none(), -case.ns, at, (case, why.map(Excuse::unspecified)));
+    }
+
+    /// Whether what this process last subscribed to has the topic of this key.
+    fn subscribes(&self, process: Process, key: KeyId) -> bool {
+        let (history, key) = (self.ctx.history, self.ctx.key(key));
+        let row = self.came.get(&process).filter(|row| *history.f(**row) == F::Subscribe);
+        let names = row.and_then(|row| history.keys_of(*row)).unwrap_or_default();
+        names.iter().any(|name| topic(&name.to_string()) == topic(&key))
     }
 
     fn stand(&mut self, who: &Reader, key: KeyId, stand: Stand) {
@@ -177,18 +232,7 @@ impl Walk<'_, '_> {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
         match history.f(row) {
-            F::Assign | F::Subscribe => {
-                let (sought, who) = (seeks(history, row), Reader::Alone(process));
-                if !sought && !self.stands.contains_key(&who) {
-                    return;
-                }
-                let ids = self.ctx.index.named(row);
-                self.leave(&who, |key| sought || ids.binary_search(&key).is_err());
-                if sought && history.kind(row) == Kind::Ok {
-                    let stand = Stand::at(process, 0, (time, row));
-                    ids.iter().for_each(|key| self.stand(&who, *key, stand));
-                }
-            }
+            F::Assign | F::Subscribe => self.come(process, row, time),
             F::Poll | F::Txn if history.kind(row) == Kind::Ok => {
                 self.rebalance(process, row, time);
                 self.poll(process, row, time);
@@ -202,6 +246,28 @@ impl Walk<'_, '_> {
             f if is_seek(f) => self.seek(process, row, time),
             f if matches!(f.as_str(), "pause" | "resume") => self.pause(process, row, time),
             _ => self.rebalance(process, row, time),
+        }
+    }
+
+    /// The application names what its consumer is to read.
+    fn come(&mut self, process: Process, row: usize, time: i64) {
+        let ctx = self.ctx;
+        let (sought, who) = (seeks(ctx.history, row), Reader::Alone(process));
+        let ids = ctx.index.named(row);
+        self.leave(&who, |key| sought || ids.binary_search(&key).is_err());
+        if !ctx.is_ok(row) {
+            return;
+        }
+        self.came.insert(process, row);
+        if sought || *ctx.history.f(row) == F::Assign {
+            let new = Stand::at(process, if sought { 0 } else { ANYWHERE }, (time, row));
+            let stands = self.stands.entry(who).or_default();
+            for id in ids {
+                let stand = stands.entry(*id).or_insert(new);
+                if stand.next == ANYWHERE {
+                    *stand = Stand { owner: stand.owner, ..new };
+                }
+            }
         }
     }
 
@@ -259,6 +325,7 @@ impl Walk<'_, '_> {
                     let together = self.stands.get_mut(&Reader::Group(group.clone()));
                     if let Some(stand) = together.and_then(|stands| stands.get_mut(&id)) {
                         stand.rest(&self.polls);
+                        stand.former = Some(process);
                     }
                 }
             }
@@ -286,11 +353,10 @@ impl Walk<'_, '_> {
             Some(stand) if next.is_none_or(|next| next <= stand.next) => {
                 stand.resume(member, now, &self.polls);
             }
-            _ => {
+            stood => {
+                stood.into_iter().for_each(|stand| stand.former = None);
                 self.leave(&who, |key| key == id);
-                if let Some(next) = next {
-                    self.stand(&who, id, Stand::at(member, next, now));
-                }
+                self.stand(&who, id, Stand::at(member, next.unwrap_or(ANYWHERE), now));
             }
         }
     }
@@ -335,8 +401,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let tally = Tally::new(ctx.options.examples_max);
-    let (stands, owned, polls) = Default::default();
-    let mut walk = Walk { ctx, limit, stands, owned, polls, latest: i64::MIN, tally };
+    let (stands, owned, polls, came) = Default::default();
+    let mut walk = Walk { ctx, limit, stands, owned, polls, came, latest: i64::MIN, tally };
     let history = ctx.history;
     // Who is in no group cannot have starved for longer than it lived.
     let are_alone = history.is_timed() && ctx.observed().assignments.is_empty();
@@ -352,7 +418,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));
-    Found::of(walk.tally, |case| example(ctx, case))
+    Found::excused(walk.tally, |case| example(ctx, case))
 }
 
 fn example(ctx: &Context<'_>, case: Starved) -> Example {

@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! From `offsets-for-times`, asked as `{key: milliseconds}` and answered as `{key: {"offset", "ts"}}`, `{key: offset}` or
-//! `{key: null}`. The right answer follows from the timestamps that polls returned. It is a case if a record at or after the
+//! `{key: null}`. The right answer follows from the timestamps that polls returned, or else the answer itself. It is a case if a record at or after the
 //! time, visible before the question was asked, stands below the offset that was named, or if the record at that
 //! offset is older than the time. A record that may be gone from its log is left out.
 
@@ -75,7 +75,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let wanted: Vec<KeyId> = answers.iter().map(|(id, ..)| *id).collect();
-    let times = times(ctx, &wanted);
+    let mut times = times(ctx, &wanted);
+    for (id, _, told, row) in &answers {
+        let ts = || ctx.history.json(*row)?.get(ctx.key(*id))?.get("ts")?.as_i64();
+        let told = told.filter(|told| ctx.index.key(*id).slot_at_offset(*told).is_some());
+        if let Some((told, ts)) = told.zip(ts().filter(|ts| *ts >= 0)) {
+            times.entry(*id).or_default().entry(told).or_insert(ts);
+        }
+    }
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, asked, told, row) in answers {
         let (Some(times), Some(invoked)) = (times.get(&id), ctx.invoked(row)) else { continue };

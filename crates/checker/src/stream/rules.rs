@@ -38,6 +38,9 @@ impl Rules {
         let mut open = if may_skip { vec!["poll-skip", "int-poll-skip"] } else { Vec::new() };
         // Nor is known before for how long a producer was sending.
         open.extend(promises.forgets_producers().map(|_| "duplicate"));
+        // Nor whether what a producer without idempotence sent will be read where it was acknowledged, and only there.
+        let is_sure = promises.durable(None) && promises.is_idempotent();
+        open.extend((!is_sure).then_some("int-nonmonotonic-send"));
         let broken = |e: &&catalogue::Entry| {
             options.rules.looks_for(e.name)
                 && !open.contains(&e.name)

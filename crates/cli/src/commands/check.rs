@@ -9,11 +9,11 @@ use anyhow::Result;
 use chrono::Utc;
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::elle::consistency_models;
-use perjury_checker::{Options, Report, Rules, check_shard};
+use perjury_checker::{Judged, Options, Report, Rules, check_shard};
 use perjury_history::formats::{self, Format};
 use perjury_history::{History, SubVia, jsonl};
 use perjury_run::{CHECKS, Judging, LONG_HISTORY_BYTES, Span, keep_first_screen};
-use perjury_store::{RunId, Store};
+use perjury_store::{RunDir, RunId, Store};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroUsize;
@@ -88,9 +88,10 @@ pub(crate) struct JudgingArgs {
     /// Such as read-committed, snapshot-isolation or serializable.
     #[arg(long, value_delimiter = ',', value_name = "MODEL")]
     consistency_model: Vec<String>,
-    /// Which anomalies are violations: `kafka` derives them from the configuration, `jepsen` uses Jepsen's fixed set.
-    #[arg(long, default_value = "kafka")]
-    contract: String,
+    /// Which anomalies are violations: `kafka` derives them from the configuration, `jepsen` uses Jepsen's fixed set
+    /// [default: kafka].
+    #[arg(long)]
+    contract: Option<String>,
     /// How consumers got their partitions, if the history does not say: assign, subscribe.
     #[arg(long, value_delimiter = ',')]
     sub_via: Vec<SubVia>,
@@ -120,17 +121,28 @@ pub(crate) struct JudgingArgs {
 }
 
 impl JudgingArgs {
-    pub(crate) fn options(&self) -> Result<Options> {
-        let contract = self.contract.parse().map_err(|e| usage(format!("--contract: {e}")))?;
-        let model = self.model.as_ref().map(|m| m.parse()).transpose();
-        let rules = if self.only.is_empty() {
-            Rules::without(self.ignore.iter().map(String::as_str))
-                .map_err(|e| usage(format!("--ignore: {e}")))?
-        } else {
-            Rules::only(self.only.iter().map(String::as_str))
-                .map_err(|e| usage(format!("--only: {e}")))?
-        };
-        let mut options = Options::default();
+    /// What was said, and for the rest what the run at these paths was judged with, if they name one.
+    pub(crate) fn judging(&self, paths: &[PathBuf]) -> Result<Judging> {
+        let run = if let [path] = paths { run_at(path) } else { None };
+        let judged = Judged::of(&run.map(|run| run.contract()).unwrap_or_default());
+        let mut options = judged.options();
+        if options != Options::default() {
+            let words = judged.arguments().replace(char::is_control, "");
+            output::to_stderr(&format!("note    the run has options of its own:{words}"));
+        }
+        if let Some(name) = &self.contract {
+            options.contract = name.parse().map_err(|e| usage(format!("--contract: {e}")))?;
+        }
+        if let Some(name) = &self.model {
+            options.model = Some(name.parse().map_err(|e| usage(format!("--model: {e}")))?);
+        }
+        if !self.only.is_empty() {
+            options.rules = Rules::only(self.only.iter().map(String::as_str))
+                .map_err(|e| usage(format!("--only: {e}")))?;
+        } else if !self.ignore.is_empty() {
+            options.rules = Rules::without(self.ignore.iter().map(String::as_str))
+                .map_err(|e| usage(format!("--ignore: {e}")))?;
+        }
         if !self.consistency_model.is_empty() {
             options.consistency_models = consistency_models(&self.consistency_model)
                 .map_err(|e| usage(format!("--consistency-model: {e}")))?;
@@ -139,28 +151,20 @@ impl JudgingArgs {
             options =
                 options.with_setting(pair).map_err(|why| usage(format!("--config: {why}")))?;
         }
-        Ok(Options {
-            rules,
-            contract,
-            model: model.map_err(|e| usage(format!("--model: {e}")))?,
-            sub_via: self.sub_via.clone(),
-            ww_deps: self.ww_deps,
-            search_bytes: self.search_memory << 20,
-            threads: self.threads.unwrap_or(1).max(1),
-            ..options
-        })
-    }
-
-    /// The same with the time that searches may take.
-    pub(crate) fn judging(&self) -> Result<Judging> {
-        let (options, search_time) = (self.options()?, self.search_time.0);
-        Ok(Judging { options, search_time, ..Judging::default() })
+        if !self.sub_via.is_empty() {
+            options.sub_via.clone_from(&self.sub_via);
+        }
+        options.ww_deps |= self.ww_deps;
+        options.search_bytes = self.search_memory << 20;
+        options.threads = self.threads.unwrap_or(1).max(1);
+        Ok(Judging { options, search_time: self.search_time.0, ..Judging::default() })
     }
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
-    let (mut judging, known) = (args.judging.judging()?, args.known.read()?);
+    let local = if args.spark.is_none() { &args.paths[..] } else { &[] };
+    let (mut judging, known) = (args.judging.judging(local)?, args.known.read()?);
     let declared = args.budget.iter().try_fold(judging.options, |all, one| all.with_budget(one));
     judging.options = declared.map_err(|why| usage(format!("--budget: {why}")))?;
     if args.spark.is_some() {
@@ -201,7 +205,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let timings =
         serde_json::json!({"read_ms": read_ms, "check_ms": checking.elapsed().as_millis()});
     if args.save || args.keep.is_some() {
-        save(&paths[0], &history, &report)?;
+        save(&paths[0], &history, &judging, &report)?;
     }
     if args.explain {
         output::write(&perjury_checker::render::explain(&report, &history))?;
@@ -247,9 +251,7 @@ fn keep(args: &Args, name: &str) -> Result<PathBuf> {
 /// Refuses a history of which the least that a page needs, its header or one event, would take too much of a server's memory.
 fn fits_pages(history: &History) -> Result<()> {
     const BYTES_MAX: usize = 32 << 20;
-    let is_large =
-        |row: &usize| history.extra(*row).is_some_and(|extra| extra.weight() > BYTES_MAX);
-    let what = match history.rows_with_extra().find(is_large) {
+    let what = match (0..history.len()).find(|row| history.event(*row).weight() > BYTES_MAX) {
         Some(row) => format!("event {row}"),
         None if history.header.weight() > BYTES_MAX => "the header".to_owned(),
         None => return Ok(()),
@@ -270,28 +272,29 @@ fn native(file: &File) -> std::io::Result<Option<File>> {
     Ok((formats::detect(&first, "the history") == Some(Format::Jsonl)).then_some(again))
 }
 
+/// The run whose directory this is.
+pub(crate) fn run_at(path: &Path) -> Option<RunDir> {
+    let dir = path.canonicalize().ok()?;
+    let named = dir.parent()?;
+    let id = RunId::new(named.file_name()?.to_str()?, dir.file_name()?.to_str()?).ok()?;
+    let run = Store::open(named.parent()?).ok()?.run_dir(&id).ok()?;
+    run.history_path().is_file().then_some(run)
+}
+
 /// Writes the report, and what the pages keep of a long history, into the run directory.
-fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
-    let dir = path.canonicalize().map_err(|e| usage(format!("{}: {e}", path.display())))?;
-    let no_run = || {
+fn save(path: &Path, history: &History, judging: &Judging, report: &Report) -> Result<()> {
+    let run = run_at(path).ok_or_else(|| {
         usage(format!(
             "--save: {} is not a run directory; give STORE/NAME/TIME with a history.jsonl inside",
             path.display()
         ))
-    };
-    let part = |p: Option<&Path>| Some(p?.file_name()?.to_str()?.to_owned());
-    let (time, name) = (part(Some(&dir)), part(dir.parent()));
-    let (Some(time), Some(name)) = (time, name) else { return Err(no_run()) };
-    let root = dir.parent().and_then(Path::parent).ok_or_else(no_run)?;
-    let id = RunId::new(&name, &time).map_err(|_| no_run())?;
-    let run = Store::open(root).and_then(|s| s.run_dir(&id)).map_err(|e| usage(e.to_string()))?;
-    if !run.history_path().is_file() {
-        return Err(no_run());
-    }
+    })?;
+    let id = run.id();
     if run.status()?.is_some_and(|s| s.is_at_work()) {
         return Err(usage(format!("--save: {id} is in progress and writes its own report")));
     }
     keep_first_screen(&run, history, report, LONG_HISTORY_BYTES);
+    judging.keep(&run)?;
     run.write_report(report)?;
     Ok(())
 }

@@ -78,6 +78,18 @@ fn a_log_that_begins_below_what_was_deleted_is_caught() {
 }
 
 #[test]
+fn batches_that_overtake_show_only_with_requests_in_flight() {
+    let args = with("queue", &["--nemesis", "none", "--partitions", "1", "--poll-ratio", "0.1"]);
+    let small = ["--shape", "pipelined", "--burst", "2", "-X", "batch.num.messages=1"];
+    caught("requests-overtake", Some("nonmonotonic-send"), 4, &[&args[..], &small].concat());
+    let bugs = ["--bug", "requests-overtake", "--bug", "sequence-gap", "--bug", "batch-cut"];
+    let one_by_one = ["--shape", "one-by-one", "--time-limit", "3s"];
+    let (_turn, store) = (support::turn(), tempfile::tempdir().unwrap());
+    let ran = support::run(store.path(), &[&args[..], &bugs, &one_by_one].concat());
+    assert_eq!(ran.violations(), [""; 0], "{}", ran.said);
+}
+
+#[test]
 fn the_time_for_searches_bounds_those_of_a_run() {
     let (_turn, store) = (support::turn(), tempfile::tempdir().unwrap());
     let words = ["--model", "log", "--search-time", "0s", "--time-limit", "3s", "--rate", "100"];

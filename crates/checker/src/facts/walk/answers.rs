@@ -1,5 +1,6 @@
 //! Single answers and places, as the walk looks at them.
 
+use super::Keep;
 use super::shard::{At, Moved};
 use crate::facts::index::{KeyIndex, NONE, Slot};
 use crate::facts::observed::{moves, rebalance_log};
@@ -48,6 +49,22 @@ pub(super) fn goes_back(table: &KeyIndex, from: At, to: At) -> bool {
             _ => false,
         },
     }
+}
+
+/// Whether the second of two records that were handed over together overtook the first for certain. Without sequence numbers a record
+/// that was given up may be written at any later time, and of one that was written twice the first copy counts. Where
+/// acknowledgements do not last, only what was read shows the order.
+pub(super) fn is_overtaken(keep: Keep, table: &KeyIndex, from: At, to: At) -> bool {
+    let is_answered = from.1.is_some() || table.was_sent(from.0, Kind::Ok);
+    let stands = |(slot, offset): At| {
+        let places = table.first_and_last(slot).filter(|_| table.first_read(slot).is_some());
+        places.is_some_and(|(first, last)| first == last && offset == Some(table.offset_at(first)))
+    };
+    let first = |(slot, _): At| table.first_and_last(slot).map(|(first, _)| first);
+    goes_back(table, from, to)
+        && first(from).zip(first(to)).is_none_or(|(from, to)| to <= from)
+        && (keep.is_idempotent || is_answered)
+        && (keep.is_durable || (stands(from) && stands(to)))
 }
 
 /// What the operation's rebalance log says of the key.

@@ -45,7 +45,8 @@ pub(crate) struct Jump {
 }
 
 impl Jump {
-    fn at(&self) -> At {
+    /// Where it is.
+    pub(crate) fn at(&self) -> At {
         Some((self.row as usize, Some(self.key)))
     }
 }
@@ -75,6 +76,10 @@ pub(crate) struct Keep {
     pub(crate) is_removing: bool,
     /// Whether logs may be cut beyond consumers, which go on elsewhere than at the new beginning then.
     pub(crate) may_be_moved: bool,
+    /// Whether brokers hold the batches of producers against their sequence numbers.
+    pub(crate) is_idempotent: bool,
+    /// Whether acknowledged records stay where they were said to stand.
+    pub(crate) is_durable: bool,
     /// Whether groups may have moved their members without the history saying so.
     pub(crate) silent_groups: bool,
     /// Whether who read the history has looked for members that are missing in it, as is done with the logs of Kafka's tools.

@@ -1,9 +1,9 @@
 //! The walk over all rows for the keys of one shard.
 
-use super::answers::{delta, goes_back, moved, passed_over, place, run};
+use super::answers::{delta, goes_back, is_overtaken, moved, passed_over, place, run};
 use super::lag::{Followed, Longest, Polls, Reach};
 use super::{Gap, Jump, Keep, Walk};
-use crate::facts::index::{Index, KeyIndex, NONE, Slot, reads_count, writes_count};
+use crate::facts::index::{Index, KeyIndex, NONE, Slot, has_data, reads_count, writes_count};
 use crate::facts::observed::{beside, is_rebalance, is_seek, moves, rebalance_log, seeks, sought};
 use crate::par;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process, RecordsRef};
@@ -47,8 +47,10 @@ struct Client {
     polls: Polls,
     /// Whether the history says how it came to its topic-partitions.
     came: bool,
-    /// Whether it subscribed or was assigned what it reads, as far as the history says it.
-    subscribes: Option<bool>,
+    /// Whether it was assigned what it reads, and is in no group.
+    alone: bool,
+    /// Whether it says when its group moves topic-partitions, whatever others do.
+    tells: bool,
     /// Keys that it was moved to the beginning of, and of which it has read nothing since.
     sought: FxHashSet<u32>,
     /// Whether it has polled since and was not given all of them.
@@ -153,11 +155,12 @@ impl Shard<'_, '_> {
                 self.process(row, i, kind);
             }
             F::Assign | F::Subscribe if kind != Kind::Fail => self.assigned(i),
-            f if is_rebalance(f) => {
-                self.moved(i, |key| moves(self.history, i).iter().any(|one| one.is_about(key)))
-            }
             f if is_seek(f) => self.moved(i, |key| sought(self.history, i, key).is_some()),
             _ => {}
+        }
+        let f = self.history.f(i);
+        if !has_data(f) && (is_rebalance(f) || rebalance_log(self.history, i).is_some()) {
+            self.rebalanced(i);
         }
         // Whoever gives up a transaction goes back to what its group had committed.
         if kind == Kind::Fail && *self.history.f(i) == F::Txn {
@@ -223,7 +226,7 @@ impl Shard<'_, '_> {
         if delta > 1 {
             state.walk.int_send_skip.add(true, -delta, jump.at(), jump);
         } else {
-            let sound = goes_back(table, from, at);
+            let sound = is_overtaken(state.keep, table, from, at);
             state.walk.int_send_back.add(sound, delta, jump.at(), jump);
         }
     }
@@ -255,7 +258,7 @@ impl Shard<'_, '_> {
                 let past = client.keys.entry(*local).or_default();
                 let stand = past.polled;
                 if let Some(stand) = stand {
-                    let is_silent = state.keep.silent_groups && client.subscribes != Some(false);
+                    let is_silent = state.keep.silent_groups && !(client.alone || client.tells);
                     state.continue_polls(table, stand, (moved, is_silent));
                 }
                 if moved != Moved::Not || stand.is_none_or(|stand| stand.moved) {
@@ -296,7 +299,7 @@ impl Shard<'_, '_> {
             }
             if is_rebalanced {
                 let (history, keys) = (self.history, &self.keys);
-                client.came = true;
+                (client.came, client.tells) = (true, true);
                 for (local, stand) in client.polled() {
                     stand.moved |= match moved(history, i, keys[local as usize].id) {
                         Moved::Not => false,
@@ -309,6 +312,15 @@ impl Shard<'_, '_> {
         }
         for local in self.shown.drain(..) {
             self.keys[local as usize].shown = i64::MIN;
+        }
+    }
+
+    /// A group moved topic-partitions of the process of row `i`, which neither sent nor polled there.
+    fn rebalanced(&mut self, i: usize) {
+        let all = moves(self.history, i);
+        self.moved(i, |key| all.iter().any(|one| one.is_about(key)));
+        if let Some(Process::Client(process)) = self.history.process(i) {
+            self.clients.entry(process).and_modify(|client| client.tells = true);
         }
     }
 
@@ -350,7 +362,7 @@ impl Shard<'_, '_> {
             client.waited = false;
         }
         if is_ok {
-            client.subscribes = Some(!is_assign);
+            client.alone = is_assign;
         }
         let (keys, lag, polls) = (&self.keys, &mut self.lag, client.polls);
         client.keys.retain(|local, past| {

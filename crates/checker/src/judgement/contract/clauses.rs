@@ -2,7 +2,7 @@
 
 use super::Rule;
 use crate::catalogue::{Budget, Clause};
-use crate::facts::promises::Promises;
+use crate::facts::promises::{OVERTAKES, Promises};
 use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
 
@@ -362,22 +362,28 @@ fn send_order_between(p: &Promises) -> Rule {
     weakness(p).unwrap_or_else(|| {
         say(
             Violation,
-            "A producer's second operation begins after its first ended, so its records stand behind it in the \
-             partition (Kafka design, message delivery semantics).",
+            "The records of one producer stand in a partition in the order in which it sent them (Kafka design, message \
+             delivery semantics).",
         )
     })
 }
 
 fn send_order_within(p: &Promises) -> Rule {
-    let one_by_one = p.config.max_in_flight == Some(1) || p.config.retries == Some(0);
-    if p.config.idempotence == Some(false) && p.config.transactional != Some(true) && !one_by_one {
-        return say(
-            Allowed,
-            "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
-             configuration, max.in.flight.requests.per.connection).",
-        );
+    if !p.keeps_order() {
+        return say(Allowed, OVERTAKES);
     }
-    send_order_between(p)
+    // With acks=1 records may be lost, and those that stay keep their order.
+    let weaker = if p.config.acks == Some(Acks::Leader) { cut(p) } else { weakness(p) };
+    weaker.unwrap_or_else(|| {
+        let rule = if p.is_idempotent() {
+            "An idempotent producer's records stand in the order in which it sent them, also with several requests in \
+             flight (KIP-98; Kafka producer configuration, enable.idempotence)."
+        } else {
+            "With one request in flight, or without retries, no retry can overtake a later batch (Kafka producer \
+             configuration, max.in.flight.requests.per.connection)."
+        };
+        say(Violation, rule)
+    })
 }
 
 fn real_time_order(p: &Promises) -> Rule {

@@ -14,16 +14,18 @@
 use super::{prefix, text};
 use crate::event::{OpError, Scalar};
 use crate::event_json::json_key;
+use crate::lines::plain;
 use crate::read_error::Fault;
 use serde::Deserialize;
 use serde_json::Value;
-use std::borrow::Cow;
 
 /// What a line says.
 #[derive(Debug, PartialEq)]
 pub(super) enum Said {
     /// A client began.
     Began,
+    /// A client ended.
+    Ended,
     /// A record was acknowledged.
     Acknowledged { key: Scalar, value: Scalar, offset: Option<i64>, record_key: Option<String> },
     /// The producer gave a record up, which may have been written.
@@ -38,6 +40,8 @@ pub(super) enum Said {
     Assigned(Vec<Scalar>),
     /// A group took partitions from its member.
     Revoked(Vec<Scalar>),
+    /// A member committed these offsets, or tried to.
+    Committed { offsets: Vec<(Scalar, i64)>, is_ok: bool },
     /// A group moves partitions; the line of a client that says it for people.
     Rebalanced,
     /// The consumer belongs to a share group; `begins` if this is its first line.
@@ -92,6 +96,10 @@ struct Fields {
     exception: Option<String>,
     #[serde(default)]
     partitions: Vec<Partition>,
+    #[serde(default)]
+    offsets: Value,
+    #[serde(default)]
+    success: Value,
 }
 
 /// A field that is there, also if it is null.
@@ -164,7 +172,7 @@ fn is_record(text: &str) -> bool {
 /// # Errors
 /// When a JSON object of a tool is damaged: left out, it could look like a lost record.
 pub(super) fn parse(line: &str, found: &mut dyn FnMut(Printed)) -> Result<(), Fault> {
-    let plain = without_colours(line);
+    let plain = plain(line);
     if let Some((at, said)) = text::parse(&plain) {
         found(Printed { process: prefix::process(&plain[..at]), time: None, said });
         return Ok(());
@@ -211,19 +219,6 @@ fn object(text: &str) -> Result<(Option<i64>, Option<Said>, usize), Fault> {
     }
 }
 
-/// The line without the escape sequences that colour it.
-fn without_colours(line: &str) -> Cow<'_, str> {
-    if !line.contains('\u{1b}') {
-        return line.into();
-    }
-    let mut plain = String::with_capacity(line.len());
-    for (n, part) in line.split('\u{1b}').enumerate() {
-        let end = part.find(|c: char| c.is_ascii_alphabetic()).filter(|_| n > 0);
-        plain.push_str(&part[end.map_or(0, |end| end + 1)..]);
-    }
-    plain.into()
-}
-
 impl Fields {
     fn said(self, object: &str) -> Result<Option<Said>, Fault> {
         let Some(name) = self.name.as_deref() else {
@@ -234,6 +229,7 @@ impl Fields {
         };
         let said = match name {
             "startup_complete" => Said::Began,
+            "shutdown_complete" => Said::Ended,
             "producer_send_success" => Said::Acknowledged {
                 key: self.key(object)?,
                 value: self.value(name)?,
@@ -266,6 +262,14 @@ impl Fields {
             ),
             "partitions_assigned" => Said::Assigned(self.keys()),
             "partitions_revoked" => Said::Revoked(self.keys()),
+            "offsets_committed" => {
+                let one = |at: &Value| {
+                    let key = key(at["topic"].as_str()?, at["partition"].as_i64()?);
+                    Some((key, at["offset"].as_i64()?))
+                };
+                let offsets = self.offsets.as_array().into_iter().flatten().filter_map(one);
+                Said::Committed { offsets: offsets.collect(), is_ok: self.success == true }
+            }
             "offset_reset_strategy_set" => Said::Shares { begins: true },
             "offsets_acknowledged" => Said::Shares { begins: false },
             _ if NAMES.contains(&name) => Said::Other,

@@ -11,6 +11,7 @@
 //!
 //! Logs show less than a recorder does, and [`open`] says what that leaves open.
 
+mod commits;
 mod line;
 mod open;
 mod prefix;
@@ -27,8 +28,9 @@ use crate::event::{OpError, Scalar};
 use crate::jsonl::ReadOptions;
 use crate::lines::{Lines, as_text};
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
+use commits::Commits;
 use line::{Printed, Said, Span};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use spread::Spread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
@@ -44,6 +46,8 @@ enum Act {
     Count(Vec<Span>),
     /// It has these partitions.
     Subscribe(Vec<Scalar>),
+    /// It did something of this function, with this value.
+    Other(&'static str, serde_json::Value),
 }
 
 #[derive(Debug)]
@@ -119,10 +123,16 @@ struct Stream {
     is_corrupt: bool,
     /// Whether a client began and has not printed anything else yet.
     is_new: bool,
-    /// Whether several clients print side by side without names.
+    /// How many clients began and did not end: they are at work, or crashed.
+    running: u32,
+    /// The kinds of clients that printed something since one ended.
+    sides: FxHashSet<Side>,
+    /// Whether several clients may print side by side without names.
     is_mixed: bool,
-    /// Where the producer and the consumer of such a stream stand.
+    /// Where the producer and the consumer stand, and where they stood when the last client began.
     stands: FxHashMap<(Side, Scalar), i64>,
+    stood: FxHashMap<(Side, Scalar), i64>,
+    commits: Commits,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -134,13 +144,50 @@ enum Side {
 impl Stream {
     /// A client began. Where another one did just before, both are at work.
     fn begin(&mut self) {
-        let is_mixed = self.is_new;
-        *self = Stream { is_new: true, is_mixed, ..Stream::default() };
+        let is_mixed = self.is_new || (self.is_mixed && self.running > 0);
+        let (running, sides) = (self.running + 1, std::mem::take(&mut self.sides));
+        let commits = std::mem::take(&mut self.commits);
+        let stood = std::mem::take(&mut self.stands);
+        *self =
+            Stream { is_new: true, is_mixed, running, sides, stood, commits, ..Stream::default() };
+    }
+
+    fn end(&mut self) {
+        self.running = self.running.saturating_sub(1);
+        self.sides.clear();
+    }
+
+    /// Notes who printed this. It may be a client that began earlier and did not end, unless that one had read further.
+    fn hear(&mut self, said: &Said) {
+        let (side, may_be_former) = match said {
+            Said::Acknowledged { .. } | Said::GivenUp { .. } => (Side::Sends, true),
+            Said::Read { key, offset, .. } => {
+                (Side::Reads, self.stood.get(&(Side::Reads, key.clone())) < Some(offset))
+            }
+            Said::Counted(_) => (Side::Reads, !self.named),
+            _ => return,
+        };
+        self.sides.insert(side);
+        self.running = self.running.max(1);
+        if may_be_former && !self.is_mixed && self.running as usize > self.sides.len() {
+            (self.is_mixed, self.consumer, self.polling) = (true, None, None);
+        }
+    }
+
+    /// Its consumer committed these offsets, or tried to.
+    fn committed(&mut self, time: Option<i64>, offsets: Vec<(Scalar, i64)>, is_ok: bool) {
+        for (key, offset) in offsets {
+            match self.consumer.filter(|_| !self.is_mixed) {
+                Some(process) if is_ok => self.commits.commit(process, time, key, offset),
+                Some(_) => self.commits.unanswered(key, offset),
+                None => self.commits.forget(&key),
+            }
+        }
     }
 
     /// No client goes back: of several without names it is another one.
     fn tell_apart(&mut self, side: Side, key: &Scalar, offset: i64) {
-        if self.is_mixed && self.stands.insert((side, key.clone()), offset) >= Some(offset) {
+        if self.stands.insert((side, key.clone()), offset) >= Some(offset) && self.is_mixed {
             self.stands.retain(|(other, at), _| *other != side || at == key);
             match side {
                 Side::Sends => self.producer = None,
@@ -168,7 +215,9 @@ pub(super) fn read(
             let at = |kind| ReadError { name: (*name).into(), line: number, column: 1, kind };
             let Some(line) = lines.next_line().map_err(at)? else { break };
             any = true;
-            let text = as_text(line.bytes).map_err(|(at, kind)| Fault { at, kind });
+            // Messages and values may be in any encoding. Zero bytes are what a crash leaves of records.
+            let text = String::from_utf8_lossy(line.bytes);
+            let text = as_text(text.as_bytes()).map_err(|(at, kind)| Fault { at, kind });
             if let Some(name) = text.as_ref().ok().and_then(|text| prefix::heading(text)) {
                 streams.turn_to(name);
                 continue;
@@ -217,10 +266,12 @@ impl Logs {
             self.shorter.insert(key.clone());
         }
         let stream = streams.of(process);
+        stream.hear(&said);
         let polling = stream.polling.take();
         stream.is_new &= said == Said::Began;
         match said {
             Said::Began => stream.begin(),
+            Said::Ended => stream.end(),
             Said::End { is_last: true, .. } => *stream = Stream::default(),
             Said::Acknowledged { key, value, offset, record_key } => {
                 self.keyed.extend(offset.zip(record_key).map(|(o, name)| ((key.clone(), o), name)));
@@ -235,12 +286,13 @@ impl Logs {
                 self.rows.push(Row { time, process, act });
             }
             Said::Read { key, offset, value } => {
-                stream.named = true;
-                stream.tell_apart(Side::Reads, &key, offset);
-                self.read(stream, polling, time, (key, offset, value));
+                self.given(stream, polling, time, (key, offset, value));
             }
+            Said::Committed { offsets, is_ok } => stream.committed(time, offsets, is_ok),
             Said::Counted(spans) => {
-                let named = std::mem::take(&mut stream.named);
+                let named = stream.named;
+                // The count of one client may follow that of another, which named its records as well.
+                stream.named &= stream.is_mixed;
                 if !named && !spans.is_empty() {
                     let process = *stream.consumer.get_or_insert_with(|| self.process());
                     self.rows.push(Row { time, process, act: Act::Count(spans) });
@@ -252,6 +304,7 @@ impl Logs {
                     stream.assigned.retain(|key| !keys.contains(key));
                     self.subscribe(stream, time);
                 }
+                stream.commits.assigned(&keys);
                 stream.assigned.extend(keys);
                 self.subscribe(stream, time);
             }
@@ -268,19 +321,38 @@ impl Logs {
                 let process = *stream.consumer.get_or_insert_with(|| self.process());
                 self.sharing.insert(process);
             }
-            Said::Dumping { folder, key } => {
-                let process = match folder.as_str() {
-                    "" => stream.consumer.filter(|_| stream.dumping.is_some()),
-                    // All files in a folder are one log.
-                    _ => Some(*self.folders.entry(folder).or_insert(self.processes)),
-                };
-                self.processes = self.processes.max(process.map_or(0, |process| process + 1));
-                *stream = Stream { consumer: process, dumping: Some(key), ..Stream::default() };
-            }
+            Said::Dumping { folder, key } => self.dumping(stream, folder, key),
             Said::Batch { is_valid } => stream.is_corrupt = !is_valid,
             Said::Dumped { offset, value } => self.dumped(stream, polling, offset, value),
             Said::Other | Said::Rebalanced | Said::End { .. } => {}
         }
+    }
+
+    /// A consumer was given a record.
+    fn given(
+        &mut self,
+        stream: &mut Stream,
+        polling: Option<usize>,
+        time: Option<i64>,
+        record: (Scalar, i64, Scalar),
+    ) {
+        stream.named = true;
+        stream.tell_apart(Side::Reads, &record.0, record.1);
+        let process = *stream.consumer.get_or_insert_with(|| self.process());
+        let behind = stream.commits.behind(process, time, (&record.0, record.1));
+        let polling = polling.filter(|_| behind.is_none());
+        self.rows.extend(behind.into_iter().flatten());
+        self.read(stream, polling, time, record);
+    }
+
+    fn dumping(&mut self, stream: &mut Stream, folder: String, key: Scalar) {
+        let process = match folder.as_str() {
+            "" => stream.consumer.filter(|_| stream.dumping.is_some()),
+            // All files in a folder are one log.
+            _ => Some(*self.folders.entry(folder).or_insert(self.processes)),
+        };
+        self.processes = self.processes.max(process.map_or(0, |process| process + 1));
+        *stream = Stream { consumer: process, dumping: Some(key), ..Stream::default() };
     }
 
     fn dumped(
@@ -312,8 +384,9 @@ impl Logs {
     }
 
     fn subscribe(&mut self, stream: &mut Stream, time: Option<i64>) {
-        // Nobody knows whose partitions these are.
+        // Nobody knows whose partitions these are, nor who reads on.
         if stream.is_mixed {
+            stream.consumer = None;
             return;
         }
         let process = *stream.consumer.get_or_insert_with(|| self.process());

@@ -26,6 +26,7 @@ fn keys(act: &mut Act) -> Box<dyn Iterator<Item = &mut Scalar> + '_> {
         Act::Poll(records) => Box::new(records.iter_mut().map(|r| &mut r.0)),
         Act::Count(spans) => Box::new(spans.iter_mut().map(|s| &mut s.0)),
         Act::Subscribe(keys) => Box::new(keys.iter_mut()),
+        Act::Other(..) => Box::new(std::iter::empty()),
     }
 }
 

@@ -369,6 +369,9 @@ fn build(logs: Logs, strangers: Vec<(Scalar, Scalar)>, open: Vec<Value>) -> Hist
             Act::Subscribe(keys) => {
                 push(time, process, Kind::Ok, F::Subscribe, Payload::Keys(keys), None, Map::new());
             }
+            Act::Other(f, value) => {
+                push(time, process, Kind::Ok, F::parse(f), Payload::Json(value), None, Map::new());
+            }
             Act::Count(_) => {}
         }
     }
