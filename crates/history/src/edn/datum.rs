@@ -95,7 +95,7 @@ fn number(token: &str) -> Option<Value> {
         return None;
     }
     let plain = token.trim_start_matches('+');
-    let digits = plain.strip_suffix('N').unwrap_or(plain);
+    let digits = plain.strip_suffix(['N', 'M']).unwrap_or(plain);
     if let Ok(i) = digits.parse::<i64>() {
         return Some(i.into());
     }

@@ -173,7 +173,7 @@ fn operation(
     let rest = text.get(c.at..).unwrap_or_default().trim();
     let mut extra = match told(text, c, &f, builder) {
         // A nemesis may answer any object, printed over any number of lines.
-        Err(_) if process == Some(Process::Nemesis) => {
+        Err(_) if process == Some(Process::Nemesis) && !matches!(f, F::Send | F::Poll | F::Txn) => {
             builder.abandon_row();
             Extra { payload: Payload::Json(rest.into()), ..Extra::default() }
         }

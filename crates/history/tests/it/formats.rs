@@ -180,6 +180,12 @@ fn whatever_is_no_small_number_names_a_process() {
 }
 
 #[test]
+fn decimals_of_databases_are_numbers() {
+    let history = read("{:type :ok, :f :read, :value [50M 1.5M]}", "history.edn");
+    assert_eq!(history.json(0), Some(&json!([50, 1.5])));
+}
+
+#[test]
 fn porcupine_logs_are_read() {
     let history = read(
         "{:process 0, :type :invoke, :f :append, :key \"0\", :value \"x 0 0 y\"}\n\
