@@ -1,13 +1,13 @@
 //! What is to be proved: a recorded run, or a history from elsewhere.
 
+use crate::Judged;
 use crate::container::MEMBER_BYTES_MAX;
 use crate::error::EvidenceError;
-use crate::judged::Judged;
 use perjury_history::{History, formats, jsonl};
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use serde_json::{Value, json};
 use std::fs::File;
-use std::io::{BufReader, Read};
+use std::io::Read;
 use std::path::Path;
 
 /// A run or history, as it stands on disk.
@@ -50,7 +50,7 @@ impl Source {
             history,
             summary: json!(run.summary),
             plan: run.plan.unwrap_or_default(),
-            judged: Judged::of(&run.report.unwrap_or_default()),
+            judged: Judged::of(&run.dir.contract()),
             dir: Some(run.dir),
         })
     }
@@ -62,7 +62,8 @@ impl Source {
     pub fn history(path: &Path) -> Result<Source, EvidenceError> {
         let text = read(path)?;
         let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
-        let history = formats::read_any(BufReader::new(text.as_slice()), &name, None)?;
+        let history =
+            perjury_intake::read_stream(text.as_slice(), &name, None, &std::env::temp_dir())?;
         let native = formats::detect(&text[..text.len().min(4096)], &name);
         let text = if native == Some(formats::Format::Jsonl) {
             text

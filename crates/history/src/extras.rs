@@ -13,7 +13,7 @@ const BYTES_MAX: usize = 512;
 
 /// Extras by the text from which they were parsed.
 #[derive(Default)]
-pub(crate) struct ExtraCache {
+pub struct ExtraCache {
     shared: FxHashMap<Box<[u8]>, Option<ExtraId>>,
     scratch: Vec<u8>,
 }
@@ -53,12 +53,15 @@ impl ExtraCache {
     }
 
     /// The extra of these parts of a line, built when they are new. `None` when it holds nothing.
-    pub(crate) fn get<'a>(
+    ///
+    /// # Errors
+    /// Those of `build`.
+    pub fn get<'a, E>(
         &mut self,
         parts: impl Iterator<Item = &'a [u8]>,
         builder: &mut HistoryBuilder,
-        build: impl FnOnce() -> Result<Extra, Fault>,
-    ) -> Result<Option<ExtraId>, Fault> {
+        build: impl FnOnce() -> Result<Extra, E>,
+    ) -> Result<Option<ExtraId>, E> {
         self.scratch.clear();
         for part in parts {
             self.scratch.extend_from_slice(part);

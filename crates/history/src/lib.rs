@@ -10,9 +10,9 @@
 //!   it, so that ten million operations fit into memory.
 //!
 //! Files come in through [`formats::read_any`], which recognises our own JSONL and the formats of Jepsen, Elle, Knossos,
-//! Porcupine and Kafka's own tools, and go out through [`jsonl`], [`edn`] and [`parquet`].
+//! Porcupine and Kafka's own tools, and go out through [`jsonl`] and [`edn`]. Parquet has a crate of its own.
 //!
-//! This crate is pure: readers take `std::io::BufRead` (or, for Parquet, what can be read from any place), nothing here opens a file, reads a clock or draws a number.
+//! This crate is pure: readers take `std::io::BufRead`, nothing here opens a file, reads a clock or draws a number.
 #![warn(clippy::disallowed_methods)]
 
 pub mod columns;
@@ -25,7 +25,6 @@ pub mod header;
 pub mod intern;
 pub mod jsonl;
 pub mod note;
-pub mod parquet;
 pub mod parts;
 pub mod wellformed;
 
@@ -47,6 +46,7 @@ pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
 pub use event::{
     Event, F, Kind, Mop, OpError, Payload, PolledKey, Process, Record, RecordMeta, Scalar,
 };
+pub use extras::ExtraCache;
 pub use fault::{FaultDomain, FaultKind, may_take_data};
 pub use formats::Format;
 pub use header::{FORMAT, Header, PROCESSES, SHRUNK_FROM};

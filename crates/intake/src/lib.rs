@@ -11,7 +11,7 @@ mod unpack;
 pub use segments::{read_run, read_segment, whole};
 
 use perjury_history::formats::{self, Format};
-use perjury_history::{History, Parts, ReadError, ReadOptions, parquet};
+use perjury_history::{History, Parts, ReadError, ReadOptions};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -121,9 +121,11 @@ pub fn read_stream(
     let io = |source| IntakeError::Io { name: name.into(), source };
     let mut first = Vec::new();
     source.by_ref().take(FIRST_BYTES as u64).read_to_end(&mut first).map_err(io)?;
-    let is_packed = unpack::is_packed(&first);
+    // Archives and Parquet have their tables of contents at the end.
+    let needs_file = unpack::is_packed(&first)
+        || format.or_else(|| formats::detect(&first, name)) == Some(Format::Parquet);
     let mut source = first.as_slice().chain(source);
-    if !is_packed {
+    if !needs_file {
         return Ok(formats::read_any(source, name, format)?);
     }
     let mut file = tempfile::tempfile_in(scratch).map_err(io)?;
@@ -176,7 +178,7 @@ fn read_one(
     let begins = reader.fill_buf().unwrap_or_default();
     Ok(match format.or_else(|| formats::detect(begins, name)) {
         // From a file it is read place by place, not taken in whole.
-        Some(Format::Parquet) => parquet::read(reader.into_inner(), name, &options)?,
+        Some(Format::Parquet) => perjury_parquet::read(reader.into_inner(), name, &options)?,
         format => formats::read_with(reader, name, format, &options)?,
     })
 }

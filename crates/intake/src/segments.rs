@@ -4,7 +4,7 @@
 
 use crate::IntakeError;
 use perjury_history::parts::{SEGMENTS, segment_names};
-use perjury_history::{History, Parts, ReadOptions, jsonl, parquet};
+use perjury_history::{History, Parts, ReadOptions, jsonl};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufReader};
@@ -63,7 +63,7 @@ pub fn read_segment(folder: &Path, number: u64) -> Result<History, IntakeError> 
         let name = path.display().to_string();
         match File::open(&path) {
             Ok(file) if relative == &rows => return lines(file, &name),
-            Ok(file) => return Ok(parquet::read(file, &name, &ReadOptions::default())?),
+            Ok(file) => return Ok(perjury_parquet::read(file, &name, &ReadOptions::default())?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(source) => return Err(IntakeError::Io { name, source }),
         }

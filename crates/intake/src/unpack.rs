@@ -156,8 +156,11 @@ impl Read for GzipMembers {
                 return Ok(read);
             }
             let mut rest = member.into_inner();
-            if rest.fill_buf()?.iter().any(|byte| *byte != 0) {
+            if rest.fill_buf()?.first().is_some_and(|byte| *byte != 0) {
                 self.0 = Some(GzDecoder::new(rest));
+            } else if let Some(found) = rest.bytes().find(|byte| !matches!(byte, Ok(0))) {
+                // A crash leaves zeros where a member was: the history has a hole there.
+                return Err(found.err().unwrap_or(io::Error::other("it goes on behind zeros")));
             }
         }
         Ok(0)

@@ -220,3 +220,10 @@ fn a_header_that_is_not_recognised_is_never_dropped_with_its_settings() {
         assert!(refused.contains("header of a native history"), "{refused:.300}");
     }
 }
+
+#[test]
+fn what_follows_zeros_in_gzip_is_not_dropped_without_a_word() {
+    let member = gzip(b"{:type :invoke, :f :read, :process 0}\n");
+    let holed = [member.clone(), vec![0; 20_000], member].concat();
+    assert!(matches!(taken("a.edn.gz", &holed), Err(IntakeError::Damaged { .. })));
+}

@@ -6,7 +6,6 @@
 use perjury_checker::Options;
 use perjury_history::{
     Event, F, Header, History, KeyId, Kind, Mop, Payload, Process, ReadOptions, Scalar, jsonl,
-    parquet,
 };
 use perjury_run::{Author, Clusters, Follower, Settings, windows};
 use perjury_sim::in_parts;
@@ -148,7 +147,7 @@ fn windows_of_a_history_in_segments_are_those_of_the_whole() {
     let run = Store::open(root.path()).unwrap().create_run("a", chrono::Utc::now()).unwrap();
     fs::create_dir(run.path().join("segments")).unwrap();
     let columns = fs::File::create(run.path().join("segments/000000.parquet")).unwrap();
-    parquet::write(&read(&parts[0]), columns).unwrap();
+    perjury_parquet::write(&read(&parts[0]), columns).unwrap();
     fs::write(run.path().join("segments/000001.jsonl"), &parts[1]).unwrap();
     fs::write(run.history_path(), &parts[2]).unwrap();
     let bytes: usize = parts.iter().map(Vec::len).sum();

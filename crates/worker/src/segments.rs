@@ -5,7 +5,7 @@
 //! ([`perjury_history::parts`]). Behind the recorder's back a thread turns closed segments into columns.
 
 use perjury_history::parts::{SEGMENTS, segment_names};
-use perjury_history::{Part, ReadOptions, jsonl, parquet};
+use perjury_history::{Part, ReadOptions, jsonl};
 use serde_json::{Value, json};
 use std::error::Error;
 use std::fs::{self, File, OpenOptions};
@@ -134,7 +134,7 @@ fn pack(folder: &Path, number: u64) -> Result<(), Box<dyn Error>> {
     history.header.part = Some(Part { goes_on: true, ..part });
     let unfinished = columns.with_extension("tmp");
     let mut out = BufWriter::with_capacity(1 << 20, File::create(&unfinished)?);
-    parquet::write(&history, &mut out)?;
+    perjury_parquet::write(&history, &mut out)?;
     out.flush()?;
     out.get_ref().sync_all()?;
     fs::rename(&unfinished, &columns)?;

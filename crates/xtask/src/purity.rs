@@ -15,14 +15,6 @@ const IMPURE: [(&str, &[&str]); 3] = [
     ("randomness", &["getrandom", "fastrand", "nanorand"]),
 ];
 
-/// The exceptions: a crate of ours, a dependency of it, and what that brings along unused. `parquet` has no features that leave out
-/// its types for dates or its hash tables; the simulator seeds every generator, which [`source`] checks.
-const EXCEPTIONS: [(&str, &str, &[&str]); 3] = [
-    ("perjury-history", "parquet", &["chrono", "getrandom"]),
-    ("perjury-sim", "rand", &["getrandom"]),
-    ("perjury-sim", "rand_chacha", &["getrandom"]),
-];
-
 /// Turns on Clippy's list of the standard library's clocks and files.
 const LINT: &str = "#![warn(clippy::disallowed_methods)]";
 
@@ -54,16 +46,7 @@ fn impurities(tree: &str) -> Vec<String> {
         let Some((what, _)) = IMPURE.iter().find(|(_, names)| names.contains(&name)) else {
             continue;
         };
-        let excepted = EXCEPTIONS.iter().any(|(ours, dependency, brought)| {
-            brought.contains(&name) && path.windows(2).any(|edge| edge == [*ours, *dependency])
-        });
-        if !excepted {
-            breaches.push(format!(
-                "{} is pure, but depends on {what}: {}",
-                path[0],
-                path.join(" → ")
-            ));
-        }
+        breaches.push(format!("{} is pure, but depends on {what}: {}", path[0], path.join(" → ")));
     }
     breaches
 }
@@ -96,15 +79,6 @@ mod tests {
                 "perjury-view is pure, but depends on randomness: perjury-view → uuid → getrandom",
             ]
         );
-    }
-
-    #[test]
-    fn an_exception_covers_one_dependency_of_one_crate() {
-        let parquet = "0perjury-view v0\n1perjury-history v0\n2parquet v60\n3chrono v0\n";
-        assert_eq!(impurities(parquet), Vec::<String>::new());
-        for more in ["2chrono v0", "3tokio v1", "1parquet v60\n2chrono v0"] {
-            assert_eq!(impurities(&format!("{parquet}{more}")).len(), 1, "{more}");
-        }
     }
 
     #[test]

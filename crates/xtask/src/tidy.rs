@@ -13,8 +13,8 @@ const LINES_MAX: usize = 600;
 /// The largest file of the golden corpus, in bytes: anything larger is a seed for the simulator.
 const CORPUS_BYTES_MAX: u64 = 256 * 1024;
 
-/// On what tests of a crate that depends on `perjury-history` may depend besides: histories with a known truth.
-const FOR_TESTS: &str = "perjury-sim";
+/// On what tests that work with histories may depend besides: histories with a known truth, and their form in columns.
+const FOR_TESTS: [&str; 2] = ["perjury-sim", "perjury-parquet"];
 
 /// What stands at the top level; anything else needs a reason and a line here.
 const TOP: [&str; 15] = [
@@ -141,8 +141,7 @@ fn code_map(readme: &str) -> BTreeMap<String, Option<BTreeSet<String>>> {
     rows.collect()
 }
 
-/// Where the manifest of a crate and the code map differ, in either direction. Tests of a crate that depends on
-/// `perjury-history` may use the simulator besides.
+/// Where the manifest of a crate and the code map differ, in either direction. Tests may use [`FOR_TESTS`] besides.
 fn arrows(
     folder: &str,
     allowed: &Option<BTreeSet<String>>,
@@ -152,10 +151,10 @@ fn arrows(
     let Some(allowed) = allowed else { return Vec::new() };
     let too_much =
         known.difference(allowed).map(|d| format!("crates/{folder} may not depend on {d}"));
-    let simulated = allowed.contains("perjury-history").then_some(FOR_TESTS);
+    let has_histories = folder == "history" || allowed.contains("perjury-history");
     let in_tests = with_tests
         .difference(known)
-        .filter(|d| Some(d.as_str()) != simulated && !allowed.contains(*d));
+        .filter(|d| !(allowed.contains(*d) || has_histories && FOR_TESTS.contains(&d.as_str())));
     let in_tests = in_tests.map(|d| format!("tests of crates/{folder} may not depend on {d}"));
     let stale = allowed.difference(known);
     let stale = stale.map(|d| {

@@ -1,7 +1,7 @@
 //! Work that is measured in processes of its own.
 
 use perjury_checker::{Options, check};
-use perjury_history::{History, ReadOptions, edn, formats, jsonl, parquet};
+use perjury_history::{History, ReadOptions, edn, formats, jsonl};
 use perjury_sim::generate;
 use std::error::Error;
 use std::fs::File;
@@ -103,14 +103,14 @@ pub(crate) fn write(history: &History, form: &str, folder: &Path) -> std::io::Re
     match form {
         "jsonl" => jsonl::write(history, &mut out),
         "edn" => edn::write_edn(history, &mut out),
-        _ => parquet::write(history, &mut out),
+        _ => perjury_parquet::write(history, &mut out),
     }
 }
 
 fn read(path: &Path, form: &str) -> Result<History, Box<dyn Error>> {
     let file = File::open(path)?;
     if form == "parquet" {
-        return Ok(parquet::read(file, "bench", &ReadOptions::default())?);
+        return Ok(perjury_parquet::read(file, "bench", &ReadOptions::default())?);
     }
     Ok(formats::read_any(BufReader::with_capacity(1 << 20, file), "bench", None)?)
 }

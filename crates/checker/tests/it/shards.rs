@@ -5,7 +5,7 @@ use crate::support;
 use perjury_checker::{
     Contract, Exchange, ExchangeError, Limits, Options, Report, Verdict, check, check_shard,
 };
-use perjury_history::{History, Parts, SubVia, formats, parquet};
+use perjury_history::{History, Parts, ReadOptions, SubVia};
 use perjury_sim::{Defect, generate};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -71,8 +71,9 @@ pub(crate) fn assert_alike(history: &History, options: &Options, of: u32, name: 
 
 fn stored(history: &History) -> History {
     let mut bytes = Vec::new();
-    parquet::write(history, &mut bytes).expect("memory takes it");
-    formats::read_any(bytes.as_slice(), "segment", None).expect("what was written")
+    perjury_parquet::write(history, &mut bytes).expect("memory takes it");
+    perjury_parquet::read(bytes::Bytes::from(bytes), "segment", &ReadOptions::default())
+        .expect("what was written")
 }
 
 /// Segments are read, dealt out one by one, and put together in each shard: the way that they take on Spark.

@@ -1,7 +1,7 @@
 //! The same history written in a form and read again.
 
 use perjury_history::formats::read_any;
-use perjury_history::{Format, History, Part, Parts, ReadOptions, edn, jsonl, parquet};
+use perjury_history::{Format, History, Part, Parts, ReadOptions, edn, jsonl};
 use perjury_sim::in_parts;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -16,16 +16,24 @@ pub(crate) fn native(history: &History) -> Vec<u8> {
     bytes
 }
 
-/// Writes a history and reads it; the format is recognised from the content.
+/// Writes a history and reads it; the format of a text is recognised from the content.
 pub(crate) fn again(history: &History, format: Format) -> History {
     let mut bytes = Vec::new();
     let written = match format {
         Format::JepsenEdn => edn::write_edn(history, &mut bytes),
-        Format::Parquet => parquet::write(history, &mut bytes),
+        Format::Parquet => perjury_parquet::write(history, &mut bytes),
         _ => jsonl::write(history, &mut bytes),
     };
     written.unwrap();
-    read_any(bytes.as_slice(), "written again", None).unwrap_or_else(|e| panic!("{format}: {e}"))
+    let read = match format {
+        Format::Parquet => perjury_parquet::read(
+            bytes::Bytes::from(bytes),
+            "written again",
+            &ReadOptions::default(),
+        ),
+        _ => read_any(bytes.as_slice(), "written again", None),
+    };
+    read.unwrap_or_else(|e| panic!("{format}: {e}"))
 }
 
 /// The parts of a history that was cut where the seed says, each read alone. The last one stands in lines, the others in columns.

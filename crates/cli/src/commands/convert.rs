@@ -5,7 +5,7 @@ use crate::exit::usage;
 use crate::progress;
 use anyhow::{Context, Result};
 use perjury_history::parts::{SEGMENTS, segment_names};
-use perjury_history::{Format, History, edn, jsonl, parquet};
+use perjury_history::{Format, History, edn, jsonl};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::num::NonZeroUsize;
@@ -57,7 +57,7 @@ impl Form {
         match self {
             Form::Jsonl => jsonl::write(history, &mut out)?,
             Form::JepsenEdn => edn::write_edn(history, &mut out)?,
-            Form::Parquet => parquet::write(history, &mut out)?,
+            Form::Parquet => perjury_parquet::write(history, &mut out)?,
         }
         out.flush()
     }
@@ -73,7 +73,8 @@ impl Form {
         }
         // Half a history would be taken for a whole one, so a file gets its name at the end. Pipes, devices and links have theirs.
         let is_file = into.symlink_metadata().map_or(true, |there| there.is_file());
-        let place = if is_file { into.with_added_extension("tmp") } else { into.to_owned() };
+        let beside = into.with_added_extension(format!("{:08x}.tmp", rand::random::<u32>()));
+        let place = if is_file { beside } else { into.to_owned() };
         let file = File::create(&place)
             .map_err(|e| usage(format!("cannot write {}: {e}", into.display())))?;
         let mut written = self.write(history, BufWriter::with_capacity(1 << 20, file));

@@ -417,7 +417,7 @@ impl HistoryBuilder {
     }
 
     /// Makes room for so many more rows.
-    pub(crate) fn reserve(&mut self, rows: usize) {
+    pub fn reserve(&mut self, rows: usize) {
         let h = &mut self.history;
         h.times.reserve(rows);
         h.processes.reserve(rows);

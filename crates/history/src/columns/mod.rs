@@ -172,7 +172,7 @@ impl<'a> RecordsRef<'a> {
     }
 
     /// What it costs to take the first `len` of them once more, counted in records.
-    pub(crate) fn cost(&self, len: usize) -> u64 {
+    pub fn cost(&self, len: usize) -> u64 {
         self.group.records(self.stretches).split(len).0.cost()
     }
 

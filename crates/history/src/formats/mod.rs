@@ -13,7 +13,6 @@ use crate::columns::History;
 use crate::jsonl::{self, ReadOptions};
 use crate::lines::as_text;
 use crate::numbering::Numbering;
-use crate::parquet;
 use crate::read_error::{ReadError, ReadErrorKind};
 use std::io::BufRead;
 
@@ -133,7 +132,7 @@ pub fn candidates() -> &'static [&'static str] {
 /// Recognises the format from the first bytes of a file and, where these leave it open, from its name. `None` when
 /// neither says.
 pub fn detect(first: &[u8], name: &str) -> Option<Format> {
-    if first.starts_with(parquet::MAGIC) {
+    if first.starts_with(b"PAR1") {
         return Some(Format::Parquet);
     }
     let valid = match std::str::from_utf8(first) {
@@ -404,12 +403,7 @@ fn read_format(
         Format::Intervals => intervals::read(source, name, options),
         Format::TxnText => txn_text::read(source, name, options),
         Format::Verifiable => kafka_tools::read(&mut [(name, &mut source)], options),
-        Format::Parquet => {
-            // Its table of contents stands at the end, so a stream is taken in whole.
-            let mut bytes = Vec::new();
-            source.read_to_end(&mut bytes).map_err(|e| error(ReadErrorKind::Io(e)))?;
-            parquet::read(bytes::Bytes::from(bytes), name, options)
-        }
+        Format::Parquet => Err(error(ReadErrorKind::Parquet("it must be a file by itself".into()))),
     }
 }
 

@@ -4,15 +4,15 @@
 use crate::cases;
 use crate::common;
 
-use ::parquet::file::metadata::{
-    FileMetaData, ParquetMetaData, ParquetMetaDataReader, ParquetMetaDataWriter, RowGroupMetaData,
-};
 use bytes::Bytes;
 use common::events;
+use parquet::file::metadata::{
+    FileMetaData, ParquetMetaData, ParquetMetaDataReader, ParquetMetaDataWriter, RowGroupMetaData,
+};
 use perjury_history::formats::{self, Format};
 use perjury_history::{
     Configuration, Event, F, Header, History, HistoryBuilder, Kind, ReadError, ReadErrorKind,
-    ReadOptions, RecordMeta, jsonl, parquet,
+    ReadOptions, RecordMeta, jsonl,
 };
 use proptest::prelude::*;
 use rand::{Rng, SeedableRng};
@@ -26,12 +26,12 @@ fn history(events: &[Event], header: Header) -> History {
 
 fn written(history: &History) -> Vec<u8> {
     let mut bytes = Vec::new();
-    parquet::write(history, &mut bytes).unwrap();
+    perjury_parquet::write(history, &mut bytes).unwrap();
     bytes
 }
 
 fn read(bytes: Vec<u8>) -> Result<History, ReadError> {
-    parquet::read(Bytes::from(bytes), "test.parquet", &ReadOptions::default())
+    perjury_parquet::read(Bytes::from(bytes), "test.parquet", &ReadOptions::default())
 }
 
 fn native(history: &History) -> String {
@@ -122,7 +122,7 @@ fn the_format_is_recognised() {
     let before = plain(10);
     let bytes = written(&before);
     assert_eq!(formats::detect(&bytes, "x"), Some(Format::Parquet));
-    let after = formats::read_any(bytes.as_slice(), "x", None).unwrap();
+    let after = read(bytes.clone()).unwrap();
     assert_eq!(native(&before), native(&after));
 }
 
@@ -130,7 +130,7 @@ fn the_format_is_recognised() {
 fn limits_hold() {
     let bytes = written(&plain(10));
     let options = ReadOptions { events_max: 39, ..ReadOptions::default() };
-    let error = parquet::read(Bytes::from(bytes), "x", &options).unwrap_err();
+    let error = perjury_parquet::read(Bytes::from(bytes), "x", &options).unwrap_err();
     assert!(matches!(error.kind, ReadErrorKind::TooMany { limit: 39 }), "{error}");
     assert_eq!(error.line, 40);
 }

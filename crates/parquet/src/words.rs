@@ -3,22 +3,22 @@
 //! The decoder is made to believe that the column holds numbers. Its pages are handed on as they are, but for the texts in
 //! them: the dictionary, and pages that hold texts themselves.
 
-use super::columns::Column;
-use super::read::{Bad, Field};
-use ::bytes::Bytes;
-use ::parquet::basic::{Encoding, Type as PhysicalType};
-use ::parquet::column::page::{Page, PageMetadata, PageReader};
-use ::parquet::column::reader::ColumnReaderImpl;
-use ::parquet::data_type::Int32Type;
-use ::parquet::errors::{ParquetError, Result};
-use ::parquet::file::reader::RowGroupReader;
-use ::parquet::schema::types::{ColumnDescriptor, Type};
+use crate::columns::Column;
+use crate::read::{Bad, Field};
+use bytes::Bytes;
+use parquet::basic::{Encoding, Type as PhysicalType};
+use parquet::column::page::{Page, PageMetadata, PageReader};
+use parquet::column::reader::ColumnReaderImpl;
+use parquet::data_type::Int32Type;
+use parquet::errors::{ParquetError, Result};
+use parquet::file::reader::RowGroupReader;
+use parquet::schema::types::{ColumnDescriptor, Type};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 /// A column of texts. Its numbers are positions in what the texts mean.
-pub(super) struct Words<T> {
+pub(crate) struct Words<T> {
     numbers: Field<Int32Type>,
     new: Receiver<Bytes>,
     meaning: fn(&[u8]) -> T,
@@ -26,7 +26,7 @@ pub(super) struct Words<T> {
 }
 
 impl<T> Words<T> {
-    pub(super) fn open(
+    pub(crate) fn open(
         group: &dyn RowGroupReader,
         are_void: &[bool],
         at: usize,
@@ -46,7 +46,7 @@ impl<T> Words<T> {
     }
 
     /// Reads the next rows as `read` does.
-    pub(super) fn read(
+    pub(crate) fn read(
         &mut self,
         read: impl FnOnce(&mut Field<Int32Type>) -> std::result::Result<(), Bad>,
     ) -> std::result::Result<(), Bad> {
@@ -57,12 +57,12 @@ impl<T> Words<T> {
     }
 
     /// The rows that were read last.
-    pub(super) fn rows(&self) -> &Column<i32> {
+    pub(crate) fn rows(&self) -> &Column<i32> {
         self.numbers.rows()
     }
 
     /// What the text of this number means.
-    pub(super) fn meaning(&self, number: i32) -> Option<&T> {
+    pub(crate) fn meaning(&self, number: i32) -> Option<&T> {
         self.meanings.get(usize::try_from(number).ok()?)
     }
 }

@@ -1,20 +1,19 @@
 //! Reading a history in batches of rows.
 
-use super::columns::Column;
-use super::items::{Items, Name};
-use super::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
-use super::words::Words;
-use super::{AGAIN_PER_ITEM, room};
-use crate::columns::{Extra, History, HistoryBuilder, PROCESS_MAX};
-use crate::event::{F, Kind, OpError, Payload, Process, Scalar};
-use crate::extras::ExtraCache;
-use crate::jsonl::{ReadOptions, parse_header};
-use crate::read_error::{Fault, ReadError, ReadErrorKind};
-use ::parquet::basic::{Compression, Encoding};
-use ::parquet::column::reader::{ColumnReaderImpl, get_typed_column_reader};
-use ::parquet::data_type::{ByteArrayType, DataType, Int32Type, Int64Type};
-use ::parquet::errors::ParquetError;
-use ::parquet::file::reader::{ChunkReader, FileReader, RowGroupReader, SerializedFileReader};
+use crate::columns::Column;
+use crate::items::{Items, Name};
+use crate::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
+use crate::words::Words;
+use crate::{AGAIN_PER_ITEM, room};
+use parquet::basic::{Compression, Encoding};
+use parquet::column::reader::{ColumnReaderImpl, get_typed_column_reader};
+use parquet::data_type::{ByteArrayType, DataType, Int32Type, Int64Type};
+use parquet::errors::ParquetError;
+use parquet::file::reader::{ChunkReader, FileReader, RowGroupReader, SerializedFileReader};
+use perjury_history::{
+    Extra, ExtraCache, F, History, HistoryBuilder, Kind, OpError, PROCESS_MAX, Payload, Process,
+    ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
+};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,7 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// How many rows are decoded at a time.
 const BATCH: usize = 4096;
 
-/// Reads a history that [`write`](super::write) wrote. `name` is only for messages. The source is a file, or bytes in
+/// Reads a history that [`write`](crate::write) wrote. `name` is only for messages. The source is a file, or bytes in
 /// memory; never more than a batch of it is held decoded.
 ///
 /// # Errors
@@ -43,7 +42,7 @@ pub fn read(
 }
 
 /// A flaw and its place.
-pub(super) struct Bad {
+pub(crate) struct Bad {
     row: u64,
     item: u64,
     kind: ReadErrorKind,
@@ -162,7 +161,7 @@ fn begin(file: &dyn FileReader) -> Result<State, Bad> {
     let metadata = file.metadata().file_metadata();
     let known = message()?;
     let found = metadata.schema_descr();
-    let expected = ::parquet::schema::types::SchemaDescriptor::new(std::sync::Arc::new(known));
+    let expected = parquet::schema::types::SchemaDescriptor::new(std::sync::Arc::new(known));
     let same = found.num_columns() == column::COUNT
         && (0..column::COUNT).all(|i| {
             let (a, b) = (found.column(i), expected.column(i));
@@ -179,11 +178,8 @@ fn begin(file: &dyn FileReader) -> Result<State, Bad> {
         entries.iter().find(|e| e.key == key)?.value.as_deref()
     };
     let header = entry(HEADER).ok_or_else(|| flaw(0, 0, "its metadata has no entry perjury"))?;
-    let header = parse_header(header.as_bytes()).map_err(|fault| Bad {
-        row: 0,
-        item: 0,
-        kind: fault.kind,
-    })?;
+    let header = jsonl::read_header(header.as_bytes(), HEADER, &ReadOptions::default())
+        .map_err(|error| Bad { row: 0, item: 0, kind: error.kind })?;
     let mut builder = HistoryBuilder::new(header);
     if let Some(bytes) = entry(TORN) {
         let bytes = bytes.parse().map_err(|_| flaw(0, 0, "perjury.torn is not a number"))?;
@@ -193,7 +189,7 @@ fn begin(file: &dyn FileReader) -> Result<State, Bad> {
 }
 
 /// A column of a row group, with some of its rows in memory.
-pub(super) struct Field<T: DataType> {
+pub(crate) struct Field<T: DataType> {
     reader: ColumnReaderImpl<T>,
     is_void: bool,
     rows: Column<T::T>,
@@ -204,12 +200,12 @@ impl<T: DataType> Field<T> {
         Ok(Field::new(get_typed_column_reader(group.get_column_reader(at)?), are_void[at]))
     }
 
-    pub(super) fn new(reader: ColumnReaderImpl<T>, is_void: bool) -> Self {
+    pub(crate) fn new(reader: ColumnReaderImpl<T>, is_void: bool) -> Self {
         Field { reader, is_void, rows: Column::default() }
     }
 
     /// Reads the next rows in place of those before.
-    pub(super) fn next(&mut self, count: usize) -> Result<(), Bad> {
+    pub(crate) fn next(&mut self, count: usize) -> Result<(), Bad> {
         self.rows.clear();
         let Column { values, def, rep } = &mut self.rows;
         let (read, ..) = self.reader.read_records(count, Some(def), Some(rep), values)?;
@@ -230,25 +226,25 @@ impl<T: DataType> Field<T> {
     }
 
     /// The rows that were read last.
-    pub(super) fn rows(&self) -> &Column<T::T> {
+    pub(crate) fn rows(&self) -> &Column<T::T> {
         &self.rows
     }
 }
 
 /// The columns of a row group.
-pub(super) struct Group {
+pub(crate) struct Group {
     time: Field<Int64Type>,
     process: Field<Int64Type>,
     kind: Words<Option<Kind>>,
     f: Words<Option<F>>,
     extra: Field<ByteArrayType>,
-    pub(super) what: Field<Int32Type>,
-    pub(super) key: Field<Int64Type>,
-    pub(super) key_text: Words<Name>,
-    pub(super) offset: Field<Int64Type>,
-    pub(super) value: Field<Int64Type>,
-    pub(super) value_text: Field<ByteArrayType>,
-    pub(super) meta: Field<ByteArrayType>,
+    pub(crate) what: Field<Int32Type>,
+    pub(crate) key: Field<Int64Type>,
+    pub(crate) key_text: Words<Name>,
+    pub(crate) offset: Field<Int64Type>,
+    pub(crate) value: Field<Int64Type>,
+    pub(crate) value_text: Field<ByteArrayType>,
+    pub(crate) meta: Field<ByteArrayType>,
 }
 
 impl Group {
@@ -338,7 +334,7 @@ impl State {
                 Some(text) => self
                     .extras
                     .get([text.data()].into_iter(), &mut self.builder, || parse_extra(text.data()))
-                    .map_err(|fault| Bad { row, item: 1, kind: fault.kind })?,
+                    .map_err(|kind| Bad { row, item: 1, kind })?,
             };
             self.builder.finish_row_shared(time, process, kind, f, extra);
             if self.builder.is_full() {
@@ -385,9 +381,9 @@ fn there<'de, D: Deserializer<'de>>(json: D) -> Result<Option<Value>, D::Error> 
     Value::deserialize(json).map(Some)
 }
 
-fn parse_extra(text: &[u8]) -> Result<Extra, Fault> {
+fn parse_extra(text: &[u8]) -> Result<Extra, ReadErrorKind> {
     let Described { keys, json, error, ext } =
-        serde_json::from_slice(text).map_err(|e| Fault::field(0, format!("extra: {e}")))?;
+        serde_json::from_slice(text).map_err(|e| ReadErrorKind::BadField(format!("extra: {e}")))?;
     let keys = keys.map(Payload::Keys);
     let payload = keys.or(json.map(Payload::Json)).unwrap_or_default();
     Ok(Extra { payload, error, ext })

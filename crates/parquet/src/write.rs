@@ -1,17 +1,16 @@
 //! Writing a history in row groups.
 
-use super::columns::Column;
-use super::schema::{CLUSTER, HEADER, NEMESIS, PADDING, TORN, column, message, what};
-use super::{AGAIN_PER_ITEM, lacking};
-use crate::columns::{Extra, History, MopRef, RecordsRef};
-use crate::event::{Payload, Process, Scalar};
-use ::parquet::basic::{Compression, Encoding};
-use ::parquet::data_type::{ByteArray, ByteArrayType, DataType, Int32Type, Int64Type};
-use ::parquet::errors::{ParquetError, Result};
-use ::parquet::file::metadata::KeyValue;
-use ::parquet::file::properties::{EnabledStatistics, WriterProperties};
-use ::parquet::file::writer::{SerializedFileWriter, SerializedRowGroupWriter};
-use ::parquet::schema::types::ColumnPath;
+use crate::columns::Column;
+use crate::schema::{CLUSTER, HEADER, NEMESIS, PADDING, TORN, column, message, what};
+use crate::{AGAIN_PER_ITEM, lacking};
+use parquet::basic::{Compression, Encoding};
+use parquet::data_type::{ByteArray, ByteArrayType, DataType, Int32Type, Int64Type};
+use parquet::errors::{ParquetError, Result};
+use parquet::file::metadata::KeyValue;
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use parquet::file::writer::{SerializedFileWriter, SerializedRowGroupWriter};
+use parquet::schema::types::ColumnPath;
+use perjury_history::{Extra, History, MopRef, Payload, Process, RecordsRef, Scalar};
 use serde_json::{Map, Value};
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use std::sync::Arc;
 const ROWS: usize = 1 << 16;
 const ITEMS: usize = 1 << 20;
 
-/// Writes a history as Parquet. What [`read`](super::read) gives of it equals it: header, events in order, torn end.
+/// Writes a history as Parquet. What [`read`](crate::read) gives of it equals it: header, events in order, torn end.
 ///
 /// # Errors
 /// Those of the sink.
@@ -299,9 +298,8 @@ fn json(value: &impl serde::Serialize) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::jsonl;
-    use crate::{HistoryBuilder, ReadOptions};
-    use ::parquet::file::properties::WriterVersion;
+    use parquet::file::properties::WriterVersion;
+    use perjury_history::{HistoryBuilder, ReadOptions, jsonl};
 
     /// Rows of every kind: polls with and without holes, texts, absent offsets, details, rows without items.
     fn history(operations: u32) -> History {
@@ -367,8 +365,8 @@ mod tests {
             }
             let mut bytes = Vec::new();
             write_with(&before, &mut bytes, properties.build()).expect("memory takes it");
-            let source = ::bytes::Bytes::from(bytes);
-            let after = super::super::read(source, "x", &ReadOptions::default());
+            let source = bytes::Bytes::from(bytes);
+            let after = crate::read(source, "x", &ReadOptions::default());
             let after = after.unwrap_or_else(|e| panic!("{version:?}, {dictionary}, {rows}: {e}"));
             assert!(native(&after) == expected, "{version:?}, {dictionary}, {rows}");
         }

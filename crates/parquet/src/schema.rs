@@ -1,9 +1,9 @@
 //! The columns, by number and by name.
 
-use ::parquet::schema::types::Type;
+use parquet::schema::types::Type;
 
 /// The message type, in Parquet's own notation.
-pub(super) const MESSAGE: &str = "message history {
+pub(crate) const MESSAGE: &str = "message history {
     optional int64 time;
     optional int64 process;
     required binary type (utf8);
@@ -21,20 +21,20 @@ pub(super) const MESSAGE: &str = "message history {
 }";
 
 /// The metadata entry that holds the header.
-pub(super) const HEADER: &str = "perjury";
+pub(crate) const HEADER: &str = "perjury";
 /// The metadata entry that counts the bytes of a torn last line.
-pub(super) const TORN: &str = "perjury.torn";
+pub(crate) const TORN: &str = "perjury.torn";
 
 /// The metadata entry that makes the file of a very regular history as large as its number of rows and items demands.
-pub(super) const PADDING: &str = "perjury.padding";
+pub(crate) const PADDING: &str = "perjury.padding";
 
 /// The process codes that are no clients.
-pub(super) const NEMESIS: i64 = -1;
+pub(crate) const NEMESIS: i64 = -1;
 /// See [`NEMESIS`].
-pub(super) const CLUSTER: i64 = -2;
+pub(crate) const CLUSTER: i64 = -2;
 
 /// Columns in the order of the schema.
-pub(super) mod column {
+pub(crate) mod column {
     pub(in super::super) const TIME: usize = 0;
     pub(in super::super) const PROCESS: usize = 1;
     pub(in super::super) const TYPE: usize = 2;
@@ -52,7 +52,7 @@ pub(super) mod column {
 }
 
 /// What an item is.
-pub(super) mod what {
+pub(crate) mod what {
     pub(in super::super) const SEND: i32 = 0;
     pub(in super::super) const SENT: i32 = 1;
     pub(in super::super) const POLL: i32 = 2;
@@ -63,6 +63,6 @@ pub(super) mod what {
 }
 
 /// The parsed message type.
-pub(super) fn message() -> ::parquet::errors::Result<Type> {
-    ::parquet::schema::parser::parse_message_type(MESSAGE)
+pub(crate) fn message() -> parquet::errors::Result<Type> {
+    parquet::schema::parser::parse_message_type(MESSAGE)
 }

@@ -5,45 +5,45 @@
 
 /// One column of a row group or of a batch.
 #[derive(Debug, Default)]
-pub(super) struct Column<T> {
-    pub(super) values: Vec<T>,
-    pub(super) def: Vec<i16>,
-    pub(super) rep: Vec<i16>,
+pub(crate) struct Column<T> {
+    pub(crate) values: Vec<T>,
+    pub(crate) def: Vec<i16>,
+    pub(crate) rep: Vec<i16>,
 }
 
 impl<T> Column<T> {
     /// Appends a field of a row that may be absent.
-    pub(super) fn optional(&mut self, value: Option<T>) {
+    pub(crate) fn optional(&mut self, value: Option<T>) {
         self.def.push(i16::from(value.is_some()));
         self.values.extend(value);
     }
 
     /// Appends a required field of a row.
-    pub(super) fn required(&mut self, value: T) {
+    pub(crate) fn required(&mut self, value: T) {
         self.values.push(value);
     }
 
     /// Appends a field of an item.
-    pub(super) fn item(&mut self, rep: i16, value: Option<T>) {
+    pub(crate) fn item(&mut self, rep: i16, value: Option<T>) {
         self.rep.push(rep);
         self.def.push(1 + i16::from(value.is_some()));
         self.values.extend(value);
     }
 
     /// Appends a row without items.
-    pub(super) fn no_item(&mut self) {
+    pub(crate) fn no_item(&mut self) {
         self.rep.push(0);
         self.def.push(0);
     }
 
     /// What each level has: a value where its definition level is `full`.
-    pub(super) fn levels(&self, full: i16) -> impl Iterator<Item = Option<&T>> {
+    pub(crate) fn levels(&self, full: i16) -> impl Iterator<Item = Option<&T>> {
         let mut values = self.values.iter();
         self.def.iter().map(move |def| if *def == full { values.next() } else { None })
     }
 
     /// Forgets everything, keeping the memory.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.values.clear();
         self.def.clear();
         self.rep.clear();

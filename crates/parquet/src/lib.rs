@@ -31,12 +31,8 @@ mod schema;
 mod words;
 mod write;
 
-pub use ::parquet::file::reader::{ChunkReader, Length};
 pub use read::read;
 pub use write::write;
-
-/// The first four bytes of every Parquet file.
-pub const MAGIC: &[u8; 4] = b"PAR1";
 
 /// Rows and items that any file may have, whatever its size.
 const FREE: u64 = 1 << 21;

@@ -1,12 +1,10 @@
 //! The items of some rows, which become micro-operations.
 
-use super::read::Group;
-use super::schema::what;
-use super::words::Words;
-use crate::columns::HistoryBuilder;
-use crate::event::RecordMeta;
-use crate::intern::{KeyId, ValueId};
-use ::parquet::data_type::ByteArray;
+use crate::read::Group;
+use crate::schema::what;
+use crate::words::Words;
+use parquet::data_type::ByteArray;
+use perjury_history::{HistoryBuilder, KeyId, RecordMeta, ValueId};
 use std::cell::Cell;
 use std::slice::Iter;
 
@@ -31,13 +29,13 @@ const FIELDS: [u8; 7] = {
 type Flaw = &'static str;
 
 /// The name of a key, and its number once an item had it.
-pub(super) struct Name {
+pub(crate) struct Name {
     text: Option<Box<str>>,
     id: Cell<Option<KeyId>>,
 }
 
 impl Name {
-    pub(super) fn new(text: &[u8]) -> Self {
+    pub(crate) fn new(text: &[u8]) -> Self {
         Name { text: std::str::from_utf8(text).ok().map(Box::from), id: Cell::new(None) }
     }
 
@@ -61,7 +59,7 @@ enum Place {
 }
 
 /// The items that are not appended yet. Each takes values from the columns of its own fields alone.
-pub(super) struct Items<'a> {
+pub(crate) struct Items<'a> {
     levels: std::vec::IntoIter<u8>,
     what: Iter<'a, i32>,
     key: Iter<'a, i64>,
@@ -75,7 +73,7 @@ pub(super) struct Items<'a> {
 
 impl<'a> Items<'a> {
     /// Those of the rows that were read last.
-    pub(super) fn of(group: &'a Group) -> Self {
+    pub(crate) fn of(group: &'a Group) -> Self {
         let what = group.what.rows();
         let mut levels = vec![0; what.rep.len()];
         for (of_field, when, bit) in [
@@ -108,7 +106,7 @@ impl<'a> Items<'a> {
     /// Appends the items of the next row to a history, and takes what repeated records cost from what may yet be spent. An error
     /// says at which item, counted from 1.
     #[inline]
-    pub(super) fn row(
+    pub(crate) fn row(
         &mut self,
         builder: &mut HistoryBuilder,
         left: &mut u64,
