@@ -179,6 +179,7 @@ fn logs(prepared: &Prepared, lines_max: usize) -> Value {
         let offset = example.offset.unwrap_or(0);
         let from = offset.saturating_sub(OFFSETS_AROUND).max(0);
         let view = log(&prepared.history, key, from, offset.saturating_add(OFFSETS_AROUND));
+        let view = view.filter(|view| !view.is_too_large);
         views.extend(view.map(|view| json!(view)));
     }
     let lines = &prepared.lines[..lines_max.min(prepared.lines.len())];

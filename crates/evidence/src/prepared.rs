@@ -2,10 +2,10 @@
 //! needs. Everything in a bundle comes from here, so nothing of the original can slip past.
 
 use crate::error::EvidenceError;
-use crate::judged::{Judged, Outcome};
 use crate::redact::{Cleaner, Dictionary, Redaction};
 use crate::shrunk::{Shrunk, shrunk};
 use crate::source::Source;
+use crate::{Judged, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
 use perjury_history::{History, jsonl};

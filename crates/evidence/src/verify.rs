@@ -4,10 +4,10 @@ use crate::bundle::{HISTORY, MANIFEST, Manifest, PAGE, REPORT, SCHEMA, SHRUNK, S
 use crate::container::{Member, members};
 use crate::error::EvidenceError;
 use crate::hash::sha256;
-use crate::judged::{Judged, Outcome};
 use crate::page::looks_like_one;
 use crate::sign::{PublicKey, Signed};
 use crate::verify_page::verify_page;
+use crate::{Judged, Outcome};
 use perjury_checker::Report;
 use perjury_history::{History, jsonl};
 use serde::Serialize;

@@ -4,11 +4,11 @@ use crate::data::{
     SCHEMA, data_sha256, is_whole, operation_digest, operation_name, section_sha256,
 };
 use crate::hash::sha256;
-use crate::judged::{Judged, Outcome};
 use crate::page::{cut, inside};
 use crate::proof::Proof;
 use crate::sign::{PublicKey, Signed};
 use crate::verify::Verification;
+use crate::{Judged, Outcome};
 use perjury_history::History;
 use perjury_view::operation::{Op, OperationView};
 use serde_json::{Map, Value};

@@ -154,7 +154,7 @@ async fn execute(
         Some(id) => store.claim(id, started)?,
         None => store.create_run(&plan.name, started)?,
     };
-    dir.write_plan(plan)?;
+    dir.write_plan(plan).and_then(|()| judging.keep(&dir))?;
     console.print(&format!("run     {}", dir.path().display()));
     console.print(&format!("seed    {}", plan.worker.seed));
     if let Some(note) = crate::preflight::never_injected(plan) {
@@ -188,6 +188,7 @@ async fn execute(
         dir.mark_interrupted(Utc::now(), &problems.join("; "))?;
         return Err(RunError::Preflight(problems.join("\n")));
     }
+    topics::note(plan, &dir)?;
     let header = header(plan, started, driver.as_ref());
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
     let recorder = recorder.with_threads(plan.worker.concurrency);
@@ -210,7 +211,7 @@ async fn execute(
     let recorded_ms = origin.elapsed().as_millis();
     close(&recorder, console).await?;
     let finished = finish(plan, dir, cut, judging, recorded_ms, console).await?;
-    topics::clear(plan, &bootstrap, finished.report.verdict, console).await;
+    topics::clear(plan, &finished.dir, &bootstrap, finished.report.verdict, console).await;
     Ok(finished)
 }
 

@@ -1,9 +1,10 @@
 //! From a history on disk to a report, within bounds of time and memory.
 
 use perjury_checker::report::{Calibrated, Coverage};
-use perjury_checker::{Budget, Exhausted, Limits, Options, Report, Verdict, check_within};
+use perjury_checker::{Budget, Exhausted, Judged, Limits, Options, Report, Verdict, check_within};
 use perjury_history::History;
 use perjury_intake::IntakeError;
+use perjury_store::{RunDir, StoreError};
 use perjury_worker::plan::WorkerPlan;
 use std::fmt;
 use std::path::Path;
@@ -62,6 +63,20 @@ impl Budget for Clocked {
 }
 
 impl Judging {
+    /// With the options with which this run was made or judged last.
+    #[must_use]
+    pub fn of(run: &RunDir) -> Judging {
+        Judging { options: Judged::of(&run.contract()).options(), ..Judging::default() }
+    }
+
+    /// Writes the options into a run, for [`Judging::of`].
+    ///
+    /// # Errors
+    /// When the directory cannot be written.
+    pub fn keep(&self, run: &RunDir) -> Result<(), StoreError> {
+        Judged::contract(&self.options).map_or(Ok(()), |contract| run.write_contract(&contract))
+    }
+
     /// Checks a history.
     #[must_use]
     pub fn check(&self, history: &History) -> Report {

@@ -49,4 +49,5 @@ pub use salvage::{Ending, salvage};
 pub use scenarios::{NAMED_RUNS, NamedRun};
 pub use settings::{CHECKS, Network, Settings};
 pub use stop::Stop;
+pub use topics::topics_left;
 pub use values::{Clients, Pair, Span};

@@ -4,15 +4,75 @@ use crate::drivers;
 use crate::execute::Console;
 use crate::plan::RunPlan;
 use perjury_checker::Verdict;
+use perjury_store::{RunDir, RunId, Store, StoreError, write_json};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 /// How long the cluster may take to delete a topic.
 const DELETE_LIMIT: Duration = Duration::from_secs(20);
 
+/// Stands in a run's directory from before its first topic is made until it has deleted them, or kept them on purpose.
+const FILE_NAME: &str = "topics.json";
+
+/// Where a run makes its topics, and how their names begin.
+#[derive(Serialize, Deserialize)]
+struct Made {
+    bootstrap: String,
+    prefix: String,
+}
+
+/// Writes down which topics a run is going to make, if their cluster outlives it.
+pub(crate) fn note(plan: &RunPlan, dir: &RunDir) -> Result<(), StoreError> {
+    if plan.cluster.topic_prefix.is_none() {
+        return Ok(());
+    }
+    let bootstrap = plan.cluster.bootstrap.clone().unwrap_or_else(|| "HOST:PORT".into());
+    let made = Made { bootstrap, prefix: plan.worker.topic.topic.clone() };
+    write_json(&dir.path().join(FILE_NAME), &made)
+}
+
+/// One line for each run of a store that has ended and may have left topics. They are not deleted here: no password is stored,
+/// and they may be evidence.
+#[must_use]
+pub fn topics_left(store: &Path) -> Vec<String> {
+    let names = |dir: &Path| -> BTreeSet<String> {
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+        entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+    };
+    let left = |name: &str, time: &str| {
+        let text = fs::read(store.join(name).join(time).join(FILE_NAME)).ok()?;
+        let run = Store::open(store).ok()?.run_dir(&RunId::new(name, time).ok()?).ok()?;
+        let lives = run.status().ok().flatten().is_some_and(|status| status.writer_lives());
+        told(&serde_json::from_slice(&text).ok()?, run.path()).filter(|_| !lives)
+    };
+    let mut lines = Vec::new();
+    for name in names(store) {
+        lines.extend(names(&store.join(&name)).iter().filter_map(|time| left(&name, time)));
+    }
+    lines
+}
+
+/// A run may have been copied from elsewhere: it brings no command, and no pattern for the topics of others.
+fn told(Made { bootstrap, prefix }: &Made, run: &Path) -> Option<String> {
+    let is_plain = |text: &str, more: &str| {
+        !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || more.contains(c))
+    };
+    let (pattern, run) = (prefix.replace('.', "\\."), run.display());
+    (is_plain(prefix, "._-") && is_plain(bootstrap, "._-:,/[] ")).then(|| {
+        format!(
+            "left by {run}: topics that begin with {prefix} may still be in the cluster: delete them with `kafka-topics.sh \
+             --bootstrap-server '{bootstrap}' --delete --topic '{pattern}.*'`, then remove {run}/{FILE_NAME}"
+        )
+    })
+}
+
 /// Deletes the topics that a run made in a cluster that outlives it, and tells which it leaves there and why.
 pub(crate) async fn clear(
     plan: &RunPlan,
+    dir: &RunDir,
     bootstrap: &str,
     verdict: Verdict,
     console: &dyn Console,
@@ -24,19 +84,28 @@ pub(crate) async fn clear(
     let nodes: Vec<&str> = bootstrap.split(',').collect();
     // No other run's topics begin so: the name ends with the time of this one.
     let own = &plan.worker.topic.topic;
-    let mut topics = BTreeSet::new();
+    let mut topics: Option<BTreeSet<String>> = None;
     for node in &nodes {
         if let Ok(metadata) = probe.metadata(node).await {
             let named = metadata.partitions.into_iter().map(|partition| partition.topic);
-            topics.extend(named.filter(|topic| topic.starts_with(own.as_str())));
+            topics = Some(named.filter(|topic| topic.starts_with(own.as_str())).collect());
             break;
         }
     }
+    let Some(topics) = topics else {
+        console.print(&format!(
+            "kept in the cluster, which does not answer: topics that begin with {own}"
+        ));
+        return;
+    };
+    // A note that stays only says once more what was said.
+    let settled = || drop(fs::remove_file(dir.path().join(FILE_NAME)));
     if verdict == Verdict::Invalid {
         let left = topics.into_iter().collect::<Vec<_>>().join(", ");
         console.print(&format!("kept in the cluster as evidence: {left}"));
-        return;
+        return settled();
     }
+    let mut are_gone = true;
     for topic in topics {
         let mut why = String::new();
         for node in &nodes {
@@ -50,6 +119,26 @@ pub(crate) async fn clear(
         }
         if !why.is_empty() {
             console.print(&format!("kept in the cluster: topic {topic} cannot be deleted: {why}"));
+            are_gone = false;
+        }
+    }
+    if are_gone {
+        settled();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copied_run_brings_no_command_and_no_pattern() {
+        let told = |bootstrap: &str, prefix: &str| {
+            told(&Made { bootstrap: bootstrap.into(), prefix: prefix.into() }, Path::new("run"))
+        };
+        assert!(told("[::1]:9092,b:9092", "a.b-1").unwrap().contains(r"--topic 'a\.b-1.*'"));
+        for (bootstrap, prefix) in [("b';id'", "a"), ("b", ""), ("b", "a|"), ("b", "a\n")] {
+            assert_eq!(told(bootstrap, prefix), None);
         }
     }
 }

@@ -4,9 +4,10 @@
 use crate::AppState;
 use crate::live::Tail;
 use crate::routes::events::under_way;
-use perjury_store::{RunDir, RunFinding};
+use chrono::{TimeDelta, Utc};
+use perjury_store::{RunDir, RunFinding, RunQuery};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
@@ -14,6 +15,8 @@ use ureq::Agent;
 
 /// How often runs under way are looked at.
 const EVERY: Duration = Duration::from_secs(1);
+/// A run that began and ended between two looks is found if it began no longer ago than this.
+const RECENT: TimeDelta = TimeDelta::minutes(10);
 /// So many messages wait for an address that does not answer; more are left out.
 const WAITING_MAX: usize = 256;
 /// How often a message is sent at most, and how long the first pause is. Each pause is twice as long as the one before.
@@ -45,11 +48,15 @@ impl Message {
     }
 }
 
-/// A run under way.
-struct Watched {
-    dir: RunDir,
-    tail: Tail,
-    is_told: bool,
+/// What is remembered from one look to the next.
+#[derive(Default)]
+struct Runs {
+    /// Those under way; without a tail once their first violation is told.
+    tails: BTreeMap<String, Option<Tail>>,
+    /// Those whose verdict is yet to come. That of a run which was killed comes when somebody checks it.
+    awaited: BTreeMap<String, RunDir>,
+    /// The recent ones; nothing before the first look, to which the past is no news.
+    recent: Option<BTreeSet<String>>,
 }
 
 /// Looks at the runs under way for ever. Nothing here waits for the address.
@@ -57,7 +64,7 @@ pub(crate) async fn watch(state: AppState, url: Arc<str>) {
     let (told, waiting) = mpsc::channel(WAITING_MAX);
     // Ends by itself when this does: nothing comes any more.
     tokio::spawn(deliver(url, waiting, FIRST_PAUSE));
-    let mut runs = BTreeMap::new();
+    let mut runs = Runs::default();
     loop {
         let (looking, told) = (state.clone(), told.clone());
         // After a panic it begins anew.
@@ -67,30 +74,47 @@ pub(crate) async fn watch(state: AppState, url: Arc<str>) {
     }
 }
 
-type Runs = BTreeMap<String, Watched>;
+/// The runs that began a short while ago. An upload has no plan, and is no run of this store.
+fn recent(state: &AppState) -> Option<BTreeMap<String, RunDir>> {
+    let since_ms = Some((Utc::now() - RECENT).timestamp_millis());
+    let query = RunQuery { since_ms, limit: usize::MAX, ..RunQuery::default() };
+    let made = |id: String| {
+        let dir = state.store.run_dir(&id.parse().ok()?).ok()?;
+        dir.plan_path().exists().then_some((id, dir))
+    };
+    Some(state.index.list(&query).ok()?.runs.into_iter().filter_map(|run| made(run.id)).collect())
+}
 
-fn look(state: &AppState, mut before: Runs, told: &Sender<Message>) -> Runs {
+fn look(state: &AppState, mut runs: Runs, told: &Sender<Message>) -> Runs {
     let tell = |message| {
         if told.try_send(message).is_err() {
             tracing::warn!("the webhook does not answer; dropping a message");
         }
     };
-    let mut runs = Runs::new();
-    for dir in under_way(&state.index, &state.store) {
+    let mut before = std::mem::take(&mut runs.tails);
+    for dir in under_way(&state.index, &state.store, usize::MAX) {
         let id = dir.id().to_string();
-        let new = || Watched { tail: Tail::of(&dir), dir: dir.clone(), is_told: false };
-        let mut run = before.remove(&id).unwrap_or_else(new);
-        if !run.is_told
-            && run.tail.look().is_ok()
-            && let Some((anomaly, sentence)) = run.tail.first_violation()
+        let mut tail = before.remove(&id).unwrap_or_else(|| Some(Tail::of(&dir)));
+        if let Some(open) = &mut tail
+            && open.look().is_ok()
+            && let Some((anomaly, sentence)) = open.first_violation()
         {
             tell(Message::of("violation", id.clone(), Some(anomaly.to_owned()), sentence));
-            run.is_told = true;
+            tail = None;
         }
-        runs.insert(id, run);
+        runs.awaited.insert(id.clone(), dir);
+        runs.tails.insert(id, tail);
     }
-    for over in before.into_values() {
-        let Ok(run) = state.store.load(over.dir.id()) else { continue };
+    if let Some(recent) = recent(state)
+        && let Some(known) = runs.recent.replace(recent.keys().cloned().collect())
+    {
+        runs.awaited.extend(recent.into_iter().filter(|(id, _)| !known.contains(id)));
+    }
+    let is_over = |id: &String, dir: &mut RunDir| {
+        !runs.tails.contains_key(id) && (dir.report_path().exists() || !dir.path().exists())
+    };
+    for (_, over) in runs.awaited.extract_if(.., is_over) {
+        let Ok(run) = state.store.load(over.id()) else { continue };
         let run = run.summary;
         if run.verdict.as_deref() == Some("invalid") {
             let finding = run.findings.into_iter().find(RunFinding::is_violation);
@@ -193,8 +217,8 @@ mod tests {
         let (told, mut waiting) = mpsc::channel(8);
         let mut history = "{\"perjury\":\"history\",\"format\":\"1.0\"}\n".to_owned();
         std::fs::write(dir.history_path(), &history).unwrap();
-        let mut runs = look(&state, Runs::new(), &told);
-        assert!(runs.len() == 1 && waiting.try_recv().is_err());
+        let mut runs = look(&state, Runs::default(), &told);
+        assert!(runs.tails.len() == 1 && waiting.try_recv().is_err());
         // Two values at one offset.
         for n in [1, 2] {
             history.push_str(&format!("{{\"index\":{n},\"time\":{n},\"process\":{n},\"type\":\"ok\",\"f\":\"send\",\"value\":[[\"send\",\"t-0\",[7,{n}]]]}}\n"));
@@ -212,9 +236,40 @@ mod tests {
         let report = serde_json::json!({"schema": "perjury.report/1", "verdict": "invalid", "headline": "INVALID"});
         dir.write_report(&report).unwrap();
         dir.mark_complete(chrono::Utc::now()).unwrap();
-        assert!(look(&state, runs, &told).is_empty());
+        assert!(look(&state, runs, &told).awaited.is_empty());
         let message = waiting.try_recv().unwrap();
         assert_eq!((message.event, message.path), ("verdict", format!("/runs/{}", dir.id())));
+    }
+
+    #[test]
+    fn every_verdict_is_told_once_however_many_runs_there_are_and_however_they_end() {
+        let root = tempfile::tempdir().unwrap();
+        let store = perjury_store::Store::open(root.path()).unwrap();
+        let state = AppState::open(store, Arc::new(Idle)).unwrap();
+        let (told, mut waiting) = mpsc::channel(64);
+        let begin = |name: &str| {
+            let dir = state.store.create_run(name, Utc::now()).unwrap();
+            dir.write_plan(&serde_json::json!({})).unwrap();
+            dir
+        };
+        let end = |dir: &RunDir| {
+            let report = serde_json::json!({"schema": "perjury.report/1", "verdict": "invalid"});
+            dir.write_report(&report).unwrap();
+            dir.mark_complete(Utc::now()).unwrap();
+        };
+        end(&begin("past"));
+        let mut all: Vec<RunDir> = (0..10).map(|n| begin(&format!("run-{n}"))).collect();
+        let mut runs = look(&state, Runs::default(), &told);
+        all[9].mark_interrupted(Utc::now(), "killed").unwrap();
+        runs = look(&state, runs, &told);
+        all.push(begin("short"));
+        all.iter().for_each(end);
+        end(&state.store.create_run("uploaded", Utc::now()).unwrap());
+        for _ in 0..2 {
+            runs = look(&state, runs, &told);
+        }
+        let sent: Vec<String> = std::iter::from_fn(|| Some(waiting.try_recv().ok()?.run)).collect();
+        assert_eq!(sent, all.iter().map(|dir| dir.id().to_string()).collect::<Vec<_>>());
     }
 
     #[tokio::test]

@@ -12,3 +12,6 @@ pub mod operation;
 pub mod sample;
 pub mod source;
 pub mod timeline;
+
+/// No more is gathered for one window of operations or of a log, in bytes of memory: a history chooses how long its values are.
+pub const WINDOW_BYTES_MAX: usize = 32 << 20;

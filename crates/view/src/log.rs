@@ -1,5 +1,6 @@
 //! One key's log as the clients saw it: for each offset, who wrote what there and who read what.
 
+use crate::WINDOW_BYTES_MAX;
 use crate::filter::looks;
 use perjury_history::{History, KeyId, Kind, MopRef, Process, Scalar};
 use schemars::JsonSchema;
@@ -48,6 +49,9 @@ pub struct LogView {
     /// Those who read anything of this key, in order.
     observers: Vec<Process>,
     rows: Vec<Row>,
+    /// Whether it has no rows since they would take more than [`WINDOW_BYTES_MAX`].
+    #[serde(skip)]
+    pub is_too_large: bool,
 }
 
 /// The offsets `from` to `to` (closed) of this key; `None` when the key is not in the history.
@@ -69,12 +73,22 @@ pub struct Window {
     /// Those who read anything of this key.
     pub observers: BTreeSet<Process>,
     rows: BTreeMap<i64, Row>,
+    /// What the rows take in memory.
+    bytes: usize,
 }
 
 impl Window {
     /// The offsets `from` to `to` (closed) of this key, of which nothing is known yet.
     pub fn new(key: Scalar, from: i64, to: i64) -> Window {
-        Window { key, from, to, highest: None, observers: BTreeSet::new(), rows: BTreeMap::new() }
+        Window {
+            key,
+            from,
+            to,
+            highest: None,
+            observers: BTreeSet::new(),
+            rows: BTreeMap::new(),
+            bytes: 0,
+        }
     }
 
     /// The next stretch, whose first row is row `first` of the whole history. Only rows that tell how an operation ended
@@ -94,7 +108,8 @@ impl Window {
             match mop {
                 MopRef::Send { key, value, offset: Some(offset), .. } if key == id => {
                     if let Some(row) = self.row(offset) {
-                        row.writes.push(seen(history, i, first, history.value(value)));
+                        self.bytes +=
+                            keep(&mut row.writes, seen(history, i, first, history.value(value)));
                     }
                 }
                 MopRef::Poll(Some(poll)) => {
@@ -103,7 +118,10 @@ impl Window {
                         for (offset, value) in group.iter() {
                             let Some(row) = offset.and_then(|o| self.row(o)) else { continue };
                             if row.reads.len() < READS_OF_OFFSET_MAX {
-                                row.reads.push(seen(history, i, first, history.value(value)));
+                                self.bytes += keep(
+                                    &mut row.reads,
+                                    seen(history, i, first, history.value(value)),
+                                );
                             } else {
                                 row.hidden_reads += 1;
                             }
@@ -117,7 +135,7 @@ impl Window {
 
     fn row(&mut self, offset: i64) -> Option<&mut Row> {
         self.highest = self.highest.max(Some(offset));
-        if offset < self.from || offset > self.to {
+        if offset < self.from || offset > self.to || self.bytes > WINDOW_BYTES_MAX {
             return None;
         }
         Some(self.rows.entry(offset).or_insert_with(|| Row { offset, ..Row::default() }))
@@ -125,15 +143,24 @@ impl Window {
 
     /// What was gathered.
     pub fn finish(self) -> LogView {
+        let is_too_large = self.bytes > WINDOW_BYTES_MAX;
         LogView {
+            is_too_large,
             key: self.key,
             from: self.from,
             to: self.to,
             highest: self.highest,
             observers: self.observers.into_iter().collect(),
-            rows: self.rows.into_values().collect(),
+            rows: if is_too_large { Vec::new() } else { self.rows.into_values().collect() },
         }
     }
+}
+
+/// Says how many bytes it takes there.
+fn keep(all: &mut Vec<Seen>, one: Seen) -> usize {
+    let bytes = size_of::<Seen>() + one.value.weight();
+    all.push(one);
+    bytes
 }
 
 fn seen(history: &History, i: usize, first: usize, value: Scalar) -> Seen {

@@ -87,6 +87,11 @@ impl OperationView {
         let hidden_records = complete.as_mut().map_or(0, |e| cut_records(e, records_max));
         OperationView { invoke, complete, hidden_records }
     }
+
+    /// About how many bytes it takes in memory.
+    pub fn weight(&self) -> usize {
+        self.invoke.iter().chain(&self.complete).map(Event::weight).sum()
+    }
 }
 
 /// Leaves out all but the first `max` polled records; says how many went.
@@ -100,8 +105,10 @@ fn cut_records(event: &mut Event, max: usize) -> usize {
             hidden += records.len() - kept;
             room -= kept;
             records.truncate(kept);
+            records.shrink_to_fit();
         }
         groups.retain(|(_, records)| !records.is_empty());
+        groups.shrink_to_fit();
     }
     hidden
 }

@@ -173,6 +173,8 @@ pub(crate) struct FaultTimeline {
     deleted: BTreeMap<String, Option<usize>>,
     /// The topics that were deleted and made again.
     pub(crate) recreated: BTreeSet<String>,
+    /// The ids that they have at last, where the cluster told them.
+    pub(crate) new_ids: BTreeMap<String, String>,
     /// The time of the last row.
     pub(crate) end: Option<i64>,
 }
@@ -261,7 +263,8 @@ impl FaultTimeline {
                 self.described.push(Described { row, topic, values });
             }
             Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
-            Observation::TopicRecreated { topic, .. } => {
+            Observation::TopicRecreated { topic, id } => {
+                self.new_ids.insert(topic.clone(), id);
                 self.recreated.insert(topic);
             }
             _ => {}

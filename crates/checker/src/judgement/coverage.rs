@@ -195,8 +195,12 @@ fn whole(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) {
     if let Some(why) = &around.interrupted {
         gate.reason("interrupted", format!("The run was cut short: {why}."));
     }
-    let topics: Vec<&String> =
-        around.recreated.iter().filter(|topic| is_used(history, topic)).collect();
+    let with_id = |topic: &String| match around.new_ids.get(topic) {
+        Some(id) => format!("{topic} (new topic id {id})"),
+        None => topic.clone(),
+    };
+    let topics: Vec<String> =
+        around.recreated.iter().filter(|topic| is_used(history, topic)).map(with_id).collect();
     if !topics.is_empty() {
         let (named, one) = (words::list_some(&topics, 8), topics.len() == 1);
         let message = format!(

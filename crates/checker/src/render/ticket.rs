@@ -131,7 +131,8 @@ fn broken(report: &Report, name: &str, anomaly: &Anomaly, events: usize, blocks:
         happened.push_str(&format!(" In all: {}.", words::list_some(&all, 5)));
     }
     blocks.push(Block::Point("Happened", happened));
-    let Some(finding) = report.findings.iter().find(|finding| finding.is_about(name)) else {
+    let examined = |finding: &&Finding| finding.cause.is_some() || !finding.missing.is_empty();
+    let Some(finding) = report.findings.iter().filter(examined).find(|f| f.is_about(name)) else {
         return;
     };
     let why = [finding.why.clone()].into_iter().chain(finding.missing.iter().cloned());

@@ -85,6 +85,8 @@ fn every_violation_names_its_events_and_its_rule() {
         let (history, report) = case.judged();
         for (name, anomaly) in report.violations() {
             assert!(anomaly.violations > 0 && !anomaly.rule.is_empty(), "{}: {name}", case.name);
+            let has_signature = report.findings.iter().any(|finding| finding.is_about(name));
+            assert!(has_signature, "{}: {name}", case.name);
             for example in &anomaly.examples {
                 assert!(example.sentence.ends_with('.'), "{}: {}", case.name, example.sentence);
                 let inside = example.ops.iter().all(|op| *op < history.len() as u64);

@@ -234,7 +234,7 @@ fn leftovers(store: &std::path::Path) -> Vec<Finding> {
     let kept = CollectedLines::default();
     super::leftovers::undo(store, &kept);
     let told = kept.0.into_inner();
-    let fix = "nothing to do, unless the cleanup failed";
+    let fix = "nothing to do, unless the cleanup failed or topics are left";
     let finding = |text| Finding::new(Severity::Warning, LikelyCause::known("leftover", text, fix));
     told.into_iter().map(finding).collect()
 }

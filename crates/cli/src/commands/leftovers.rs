@@ -4,7 +4,8 @@ use perjury_cluster::undo::{self, UndoOutcome};
 use perjury_run::Console;
 use std::path::Path;
 
-/// Takes back what runs, doctors and trials that were killed have left on the machine, whatever store they used.
+/// Takes back what runs, doctors and trials that were killed have left on the machine, whatever store they used, and
+/// names what runs of this store have left in clusters.
 pub(crate) fn undo(store: &Path, console: &dyn Console) {
     for (journal, undone) in undo::replay_left(store) {
         for one in undone {
@@ -20,5 +21,8 @@ pub(crate) fn undo(store: &Path, console: &dyn Console) {
             let by = by.map_or("a trial".to_owned(), |run| run.display().to_string());
             console.print(&format!("left by {by}: {}: {done}", one.entry.action));
         }
+    }
+    for line in perjury_run::topics_left(store) {
+        console.print(&line);
     }
 }

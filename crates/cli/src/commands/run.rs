@@ -86,7 +86,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         plan,
         store: &args.store,
         into: args.into.as_ref(),
-        judging: args.judging.judging()?,
+        judging: args.judging.judging(&[])?,
         output: args.output,
         until_stdin_closes: args.until_stdin_closes,
     };

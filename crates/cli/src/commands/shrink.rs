@@ -45,7 +45,7 @@ enum Form {
 const QUIET_FOR: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
-    let options = args.judging.options()?;
+    let options = args.judging.judging(std::slice::from_ref(&args.path))?.options;
     let (history, path) = check::read(std::slice::from_ref(&args.path), args.format)?;
     let began = Instant::now();
     let deadline = began + args.judging.search_time.0;

@@ -119,6 +119,15 @@ fn a_conversion_that_is_killed_leaves_no_half_of_a_history() {
 }
 
 #[test]
+fn a_conversion_leaves_the_files_beside_its_own_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let [from, into] = ["a.edn.tmp", "a.edn"].map(|name| path(dir.path(), name));
+    std::fs::copy("../../histories/lost-write/passed-over.jsonl", &from).unwrap();
+    done(&["convert", &from, &into]);
+    assert!(Path::new(&from).exists());
+}
+
+#[test]
 fn a_foreign_history_whose_time_goes_back_is_unknown_in_every_form() {
     let dir = tempfile::tempdir().unwrap();
     for name in ["a.jsonl", "a.parquet", "a.edn"] {

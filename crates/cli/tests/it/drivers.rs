@@ -155,6 +155,7 @@ fn a_running_cluster_is_attached_to_and_left_as_it_was() {
     assert!(report["counts"]["acknowledged"].as_u64().unwrap() > 50);
     assert!(history.contains("perjury-queue-"), "topics have our prefix and a name of their own");
     assert_eq!(topics(&foreign), Vec::<String>::new(), "what the run made is gone");
+    assert_eq!(perjury_run::topics_left(store.path()), Vec::<String>::new());
 
     for (args, remedy) in [
         (["--nemesis", "kill"], "--i-own-this-cluster"),
@@ -165,6 +166,29 @@ fn a_running_cluster_is_attached_to_and_left_as_it_was() {
         assert_eq!(refused.status.code(), Some(254));
         assert!(stderr(&refused).contains(remedy), "{}", stderr(&refused));
     }
+}
+
+#[test]
+fn an_attached_run_that_is_killed_keeps_its_options_and_the_next_start_names_its_topics() {
+    let _turn = turn();
+    let (store, foreign) = (tempfile::tempdir().unwrap(), foreign());
+    let root = store.path().to_str().unwrap();
+    let mut run = binary();
+    run.args(["run", "--store", root, "-b", &foreign.address, "--replication-factor", "1"]);
+    run.args(["--ignore", "lost-write"]).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut run = run.spawn().unwrap();
+    let made = (0..600).find_map(|_| {
+        std::thread::sleep(Duration::from_millis(100));
+        topics(&foreign).pop()
+    });
+    let meanwhile = perjury_run::topics_left(store.path());
+    run.kill().unwrap();
+    run.wait().unwrap();
+    assert_eq!(meanwhile, Vec::<String>::new());
+    let said = stdout(&perjury(&["doctor", "--no-start", "--store", root]));
+    assert!(said.contains(&made.unwrap()) && said.contains(&foreign.address), "{said}");
+    let checked = stderr(&perjury(&["check", latest(store.path()).to_str().unwrap()]));
+    assert!(checked.contains("--ignore=lost-write"), "{checked}");
 }
 
 #[test]

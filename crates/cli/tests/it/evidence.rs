@@ -371,3 +371,17 @@ fn a_history_writes_no_line_of_its_own_into_the_list_of_findings() {
     let listed = stdout(&perjury(&["findings", "--store", arg(&store)]));
     assert!(listed.starts_with("a_b_kafka_lost-tail___ lost-write"), "{listed}");
 }
+
+#[test]
+fn a_violation_of_any_model_can_be_known() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, known) = (dir.path().join("store"), dir.path().join("known.txt"));
+    let history = "../../histories/nonlinearizable/clients-have-names.edn";
+    perjury(&["check", history, "--keep", "a", "--store", arg(&store)]);
+    let listed = stdout(&perjury(&["findings", "--store", arg(&store)]));
+    assert!(listed.contains(" nonlinearizable "), "{listed}");
+    std::fs::write(&known, listed).unwrap();
+    let code = |history| perjury(&["check", history, "--known", arg(&known)]).status.code();
+    assert_eq!(code(history), Some(0));
+    assert_eq!(code("../../histories/G2-item/lines-of-transactions.log"), Some(1));
+}

@@ -251,3 +251,34 @@ fn the_name_of_a_run_is_never_taken_for_an_option() {
     let at = format!("/api/v1/runs/{}/evidence", made["id"].as_str().unwrap());
     assert!(service.saved(&at).1.starts_with(b"PK"));
 }
+
+#[test]
+fn a_run_is_judged_again_with_the_options_with_which_it_came() {
+    let store = tempfile::tempdir().unwrap();
+    let service = Service::start(store.path(), &[]);
+    for (history, asked, verdict) in [
+        ("lost-write/passed-over.jsonl", "config=acks=1", "valid"),
+        (
+            "valid/write-skew-under-snapshot-isolation.edn",
+            "consistency_model=snapshot-isolation",
+            "valid",
+        ),
+        ("nonlinearizable/clients-have-names.edn", "consistency_model=serializable", "unknown"),
+    ] {
+        let (_, made) = service.post(&format!("/api/v1/histories?{asked}"), &golden(history));
+        assert_eq!(made["verdict"], verdict, "{asked}: {made}");
+        let id = made["id"].as_str().unwrap();
+        let (_, found) = service.get(&format!("/api/v1/runs/{id}/findings"));
+        let findings = found["findings"].as_array().unwrap();
+        assert!(findings.iter().all(|f| f["judgement"] != "violation"), "{asked}: {found}");
+        let again = || service.post(&format!("/api/v1/runs/{id}/report"), b"").1;
+        assert_eq!(again()["verdict"], verdict, "{asked}");
+        let run = store.path().join(id);
+        std::fs::write(run.join("report.json"), "{").unwrap();
+        assert_eq!(again()["verdict"], verdict, "{asked}, without its report");
+        let code =
+            |path: &std::path::Path| perjury(&["check", path.to_str().unwrap()]).status.code();
+        assert_ne!(code(&run), Some(1), "{asked}");
+        assert_eq!(code(&run.join("history.jsonl")), Some(1), "{asked}");
+    }
+}

@@ -36,15 +36,20 @@ pub fn keep_first_screen(dir: &RunDir, history: &History, report: &Report, bytes
 
 fn first_screen(history: &History, report: &Report, bytes: u64) -> Value {
     let mut operations: BTreeMap<usize, OperationView> = BTreeMap::new();
+    let mut weight = 0;
     let told = report.story.iter().flat_map(|s| &s.ops);
     let shown = report.anomalies.values().flat_map(|a| &a.examples).flat_map(|e| &e.ops);
     let named = told.chain(shown);
     for index in named.filter_map(|i| usize::try_from(*i).ok()).filter(|i| *i < history.len()) {
-        if operations.len() >= OPERATIONS_MAX {
+        if operations.len() >= OPERATIONS_MAX || weight > perjury_view::WINDOW_BYTES_MAX {
             break;
         }
         let op = Op::of(history, index);
-        operations.entry(op.first()).or_insert_with(|| OperationView::of(history, op, RECORDS_MAX));
+        operations.entry(op.first()).or_insert_with(|| {
+            let view = OperationView::of(history, op, RECORDS_MAX);
+            weight += view.weight();
+            view
+        });
     }
     let Ok(timeline) = timeline(history, None, None, POINTS);
     json!({

@@ -137,10 +137,9 @@ pub(crate) async fn of_run(
     Ok(answer(state, caller, events))
 }
 
-/// The runs that are under way now.
-pub(crate) fn under_way(index: &Index, store: &Store) -> Vec<RunDir> {
-    let query =
-        RunQuery { status: vec!["running".into()], limit: RUNS_WATCHED, ..RunQuery::default() };
+/// The runs that are under way now, at most so many.
+pub(crate) fn under_way(index: &Index, store: &Store, limit: usize) -> Vec<RunDir> {
+    let query = RunQuery { status: vec!["running".into()], limit, ..RunQuery::default() };
     let listed = index.refresh().and_then(|_| index.list(&query));
     let runs = listed.map(|page| page.runs).unwrap_or_default();
     let dir = |id: &str| store.run_dir(&id.parse::<RunId>().ok()?).ok();
@@ -210,7 +209,7 @@ impl AllRuns {
 
     async fn tick(&mut self) {
         let (index, store) = (self.state.index.clone(), self.state.store.clone());
-        let running = tokio::task::spawn_blocking(move || under_way(&index, &store));
+        let running = tokio::task::spawn_blocking(move || under_way(&index, &store, RUNS_WATCHED));
         let running = running.await.unwrap_or_default();
         let mut before = std::mem::take(&mut self.runs);
         for dir in running {

@@ -8,6 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use perjury_history::{Kind, Process};
 use perjury_store::RunDir;
+use perjury_view::WINDOW_BYTES_MAX;
 use perjury_view::filter::{Ended, Filter, Found, ProcessFilter, search};
 use perjury_view::log::{LogView, log as build_log};
 use perjury_view::operation::{Op, OperationView};
@@ -54,7 +55,7 @@ pub(crate) struct OperationsQuery {
 #[schemars(rename = "OperationPage")]
 pub(crate) struct OperationsAnswer {
     #[schemars(with = "Vec<OperationView>")]
-    operations: Vec<Value>,
+    operations: Vec<Shown>,
     /// How many match in all.
     total: usize,
     /// How many of them stand before the first one here.
@@ -63,7 +64,15 @@ pub(crate) struct OperationsAnswer {
     next: Option<usize>,
 }
 
-/// Operations by index or by search.
+/// An operation from the first screen, or from the history.
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Shown {
+    Kept(Value),
+    Read(Box<OperationView>),
+}
+
+/// Operations by index or by search. A page of very large ones ends early.
 #[utoipa::path(get, path = "/runs/{name}/{time}/operations", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), OperationsQuery),
     responses((status = 200, description = "a page of them", body = OperationsAnswer),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
@@ -101,7 +110,7 @@ fn kept(run: &RunDir, indices: &str) -> Result<Option<OperationsAnswer>, ApiErro
         let Some(place) = place else { return Ok(None) };
         found.insert(place, all[place].clone());
     }
-    let operations: Vec<Value> = found.into_values().collect();
+    let operations: Vec<Shown> = found.into_values().map(Shown::Kept).collect();
     Ok(Some(OperationsAnswer { total: operations.len(), operations, before: 0, next: None }))
 }
 
@@ -114,12 +123,25 @@ impl Windows {
         })
     }
 
-    fn view(&self, op: Op, records_max: usize) -> Result<Value, ApiError> {
-        let view = match self {
-            Windows::Whole(history) => OperationView::of(history, op, records_max),
-            Windows::Paged(paged) => paged.view(op, records_max)?,
-        };
-        serde_json::to_value(view).map_err(|e| ApiError::internal(e.to_string()))
+    /// As many of these as fit into one answer, at least one, and the index of the first that is left out.
+    fn views(
+        &self,
+        ops: impl IntoIterator<Item = Op>,
+        records_max: usize,
+    ) -> Result<(Vec<Shown>, Option<usize>), ApiError> {
+        let (mut views, mut bytes) = (Vec::new(), 0);
+        for op in ops {
+            let view = match self {
+                Windows::Whole(history) => OperationView::of(history, op, records_max),
+                Windows::Paged(paged) => paged.view(op, records_max)?,
+            };
+            bytes += view.weight();
+            if bytes > WINDOW_BYTES_MAX && !views.is_empty() {
+                return Ok((views, Some(op.first())));
+            }
+            views.push(Shown::Read(Box::new(view)));
+        }
+        Ok((views, None))
     }
 
     fn search(&self, filter: &Filter, from: usize, limit: usize) -> Result<Found, ApiError> {
@@ -152,9 +174,9 @@ fn by_index(windows: &Windows, indices: &str) -> Result<OperationsAnswer, ApiErr
         // An index beyond the end is left out: reports outlive torn histories.
         ops.extend(windows.op(index)?.map(|op| (op.first(), op)));
     }
-    let views = ops.into_values().map(|op| windows.view(op, RECORDS_BY_INDEX));
-    let operations = views.collect::<Result<Vec<Value>, ApiError>>()?;
-    Ok(OperationsAnswer { total: operations.len(), operations, before: 0, next: None })
+    let total = ops.len();
+    let (operations, next) = windows.views(ops.into_values(), RECORDS_BY_INDEX)?;
+    Ok(OperationsAnswer { operations, total, before: 0, next })
 }
 
 fn by_search(windows: &Windows, query: OperationsQuery) -> Result<OperationsAnswer, ApiError> {
@@ -171,12 +193,12 @@ fn by_search(windows: &Windows, query: OperationsQuery) -> Result<OperationsAnsw
     };
     let limit = query.limit.unwrap_or(LIMIT_DEFAULT).clamp(1, LIMIT_MAX);
     let found = windows.search(&filter, query.from.unwrap_or(0), limit)?;
-    let views = found.operations.iter().map(|op| windows.view(*op, RECORDS_IN_SEARCH));
+    let (operations, cut) = windows.views(found.operations, RECORDS_IN_SEARCH)?;
     Ok(OperationsAnswer {
-        operations: views.collect::<Result<_, ApiError>>()?,
+        operations,
         total: found.total,
         before: found.before,
-        next: found.next,
+        next: cut.or(found.next),
     })
 }
 
@@ -227,6 +249,7 @@ pub(crate) struct LogAnswer(LogView);
 /// Who wrote and who read each offset of a key.
 #[utoipa::path(get, path = "/runs/{name}/{time}/log", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), LogQuery),
     responses((status = 200, description = "who wrote and who read each offset of a key", body = LogAnswer),
+        (status = 422, description = "the values at these offsets are too large for one answer"),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn log(
     State(state): State<AppState>,
@@ -239,6 +262,10 @@ pub(crate) async fn log(
     let to = query.to.unwrap_or(most).min(most);
     let key = query.key.clone();
     let view = tokio::task::spawn_blocking(move || windows.log(&key, from, to)).await??;
+    if view.as_ref().is_some_and(|view| view.is_too_large) {
+        let message = format!("the values from offset {from} to {to} are too large for one answer");
+        return Err(ApiError::unprocessable(message, "Ask for fewer offsets: from=0&to=9."));
+    }
     view.map(|view| Json(LogAnswer(view))).ok_or_else(|| {
         ApiError::not_found(
             format!("no send or poll of the history names the key {:?}", query.key),

@@ -130,3 +130,24 @@ async fn the_first_screen_of_a_long_history_comes_without_the_history() {
     let rows = found["operations"].to_string();
     assert!(ops.iter().all(|i| rows.contains(&format!("\"index\":{i},"))), "{rows}");
 }
+
+#[tokio::test]
+async fn huge_values_end_a_page_early_and_a_log_of_them_is_given_in_parts() {
+    let served = Served::new();
+    let value = "x".repeat(12 << 20);
+    let send = |n: usize| {
+        let mops = format!(r#"[["send","t-0",[{n},"{value}"]]]"#);
+        format!(r#"{{"index":{n},"process":{n},"type":"ok","f":"send","value":{mops}}}"#)
+    };
+    let header = r#"{"perjury":"history","format":"1.0"}"#.to_owned();
+    let history = [header, send(0), send(1), send(2), String::new()].join("\n");
+    fs::write(served.place("lost/20261123T120431.207Z").join("history.jsonl"), history).unwrap();
+    for asked in ["operations", "operations?index=0,1,2"] {
+        let page = served.ok(&format!("{RUN}/{asked}")).await;
+        let shown = page["operations"].as_array().unwrap().len();
+        assert_eq!((shown, &page["total"], &page["next"]), (2, &json!(3), &json!(2)), "{asked}");
+    }
+    let whole = served.get(&format!("{RUN}/log?key=t-0")).await;
+    assert_eq!(whole.status, StatusCode::UNPROCESSABLE_ENTITY);
+    assert_eq!(served.ok(&format!("{RUN}/log?key=t-0&from=2")).await["rows"][0]["offset"], 2);
+}

@@ -1,0 +1,80 @@
+//! How a history was judged, so that it is judged the same way again.
+
+use crate::check::check;
+use crate::options::Options;
+use crate::report::Report;
+use perjury_history::History;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// How a history was judged: what a stranger must choose to get the same report.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Judged {
+    /// The contract: `kafka` or `jepsen`; `consistency` for histories that are not Kafka's.
+    pub contract: String,
+    /// The consistency models that were asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub models: Vec<String>,
+    /// What else was chosen, as options of `perjury check`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
+}
+
+impl Judged {
+    /// As the `contract` of a report says, of whatever version.
+    pub fn of(contract: &Value) -> Judged {
+        let texts = |name: &str| Vec::deserialize(&contract[name]).unwrap_or_default();
+        Judged {
+            contract: contract["name"].as_str().unwrap_or("kafka").to_owned(),
+            models: texts("models"),
+            options: texts("options"),
+        }
+    }
+
+    /// What [`Judged::of`] needs of the `contract` of a report that is made with these options; nothing for the defaults.
+    pub fn contract(options: &Options) -> Option<Value> {
+        let (name, words) = (options.contract, options.words());
+        let is_chosen = name != Options::default().contract || !words.is_empty();
+        is_chosen.then(|| json!({"name": name.as_str(), "options": words}))
+    }
+
+    /// The options that judge so.
+    pub fn options(&self) -> Options {
+        let mut options = Options::default();
+        if let Ok(contract) = self.contract.parse() {
+            options.contract = contract;
+        }
+        if let Some(models) = self.asked_models() {
+            options.consistency_models = models.to_vec();
+        }
+        // One that is not understood shows as another outcome, if anything depends on it.
+        self.options
+            .iter()
+            .fold(options, |so_far, word| so_far.clone().with_word(word).unwrap_or(so_far))
+    }
+
+    /// The same as the end of a command line.
+    pub fn arguments(&self) -> String {
+        let mut words = self.options.clone();
+        words.extend((self.contract == "jepsen").then(|| "--contract=jepsen".to_owned()));
+        words.extend(self.asked_models().map(|m| format!("--consistency-model={}", m.join(","))));
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.,=".contains(c);
+        let quoted = |word: &String| match word.chars().all(is_plain) {
+            true => format!(" {word}"),
+            false => format!(" '{}'", word.replace('\'', "'\\''")),
+        };
+        words.iter().map(quoted).collect()
+    }
+
+    /// The consistency models, where they were asked for and the options do not name them.
+    fn asked_models(&self) -> Option<&[String]> {
+        let is_named = self.options.iter().any(|word| word.starts_with("--consistency-model="));
+        let is_own = self.models.is_empty() || self.models == ["linearizable"];
+        (self.contract == "consistency" && !is_named && !is_own).then_some(&self.models)
+    }
+
+    /// Checks the history so.
+    pub fn check(&self, history: &History) -> Report {
+        check(history, &Options { threads: 2, ..self.options() })
+    }
+}
