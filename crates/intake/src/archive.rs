@@ -11,7 +11,7 @@ use perjury_history::parts::SEGMENTS;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 
 /// A run directory has some tens of members, with the logs of its nodes some hundreds.
 pub(crate) const MEMBERS_MAX: usize = 10_000;
@@ -190,7 +190,14 @@ fn each_file(
     mut each: impl FnMut(String, Member<'_>) -> Result<bool, IntakeError>,
 ) -> Result<(), IntakeError> {
     let bad = |why: io::Error| damaged(archive, why);
-    let mut tar = tar::Archive::new(BufReader::new(file));
+    let mut source = BufReader::new(file);
+    // GNU tar gives the label of a volume a block without a size, which the crate refuses.
+    let first = source.fill_buf().map_err(bad)?.get(..512);
+    if first.is_some_and(|block| tar::Header::from_byte_slice(block).entry_type().as_byte() == b'V')
+    {
+        source.consume(512);
+    }
+    let mut tar = tar::Archive::new(source);
     let mut long_name = None;
     // Raw, since the crate takes in whatever length a long name claims to have.
     for member in tar.entries().map_err(bad)?.raw(true) {

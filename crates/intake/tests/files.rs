@@ -33,6 +33,15 @@ fn tar_of(form: fn() -> tar::Header, members: &[(&str, &[u8])]) -> Vec<u8> {
     out.into_inner().unwrap()
 }
 
+/// The block in which GNU tar keeps the label of a volume.
+fn label() -> tar::Header {
+    let mut header = tar::Header::new_old();
+    header.set_path("label").unwrap();
+    header.set_entry_type(tar::EntryType::new(b'V'));
+    header.set_cksum();
+    header
+}
+
 fn zip(members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut out = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     for (name, content) in members {
@@ -68,6 +77,7 @@ fn packed_histories_are_read() {
         ("run.tgz", gzip(&tar(&[("run/node/a.log", b"x"), ("run/history.edn.gz", &gzip(text))]))),
         ("history.edn.gz", [gzip(&text[..49]), gzip(&text[49..]), vec![0; 900]].concat()),
         ("history.edn.zst", [&b"\x50\x2a\x4d\x18\x01\0\0\0x"[..], &zstd(text)].concat()),
+        ("label.tar", [&label().as_bytes()[..], &tar(&[("history.edn", text)])[..]].concat()),
         ("v7.tar", tar_of(tar::Header::new_old, &[("run/history.edn", text)])),
         ("run.zip", zip(&[("run/results.json", b"{}"), ("run/history.json", text)])),
         ("run.tar.zst", zstd(&tar(&[("x.edn", text)]))),

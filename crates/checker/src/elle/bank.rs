@@ -1,7 +1,7 @@
 //! Banks: whether transfers neither make nor lose money.
 //!
 //! - `wrong-total`: a read's balances do not add up to what the accounts held before the first transfer; where nobody read
-//!   that, to what most of the first reads add up to.
+//!   that, to what most of the first reads add up to. A read that lacks accounts before any transfer may have found them half made.
 //! - `negative-value`: a balance is below 0, and none was before the first transfer. Where no transfer was refused for want of
 //!   money, and those that were made explain the balance, overdrafts may be allowed.
 
@@ -98,16 +98,54 @@ fn least(rows: &[Call<'_>], first: &[(String, i128)]) -> FxHashMap<String, i128>
     least
 }
 
+/// A read with its balances.
+type Read<'r, 'h> = (&'r Call<'h>, Vec<(String, i128)>);
+
+fn total(balances: &[(String, i128)]) -> i128 {
+    balances.iter().map(|(_, balance)| balance).sum()
+}
+
+/// How many accounts a read found; one whose balance is nil is not there.
+fn accounts((read, balances): &Read<'_, '_>) -> usize {
+    let named = read.answered.as_object().into_iter().flat_map(|accounts| accounts.values());
+    let all = named.chain(read.answered.as_array().into_iter().flatten());
+    balances.len() - all.filter(|held| held.is_null()).count()
+}
+
+/// Leaves out the reads that found no account, and those that may have come while the accounts were made; says what they leave open.
+fn leave_out_unmade(rows: &[Call<'_>], reads: &mut Vec<Read<'_, '_>>) -> Open {
+    let all = reads.iter().map(accounts).max()?;
+    let whole = reads.iter().filter(|read| accounts(read) == all).min_by_key(|(r, _)| r.event())?;
+    let (made, held) = (whole.0.event(), total(&whole.1));
+    let transfers = rows.iter().filter(|r| r.f == "transfer" && !r.is_failed());
+    let begun = transfers.map(|r| r.invoke).min().unwrap_or(u64::MAX);
+    let mut open = None;
+    reads.retain(|read| {
+        let (found, is_first) = (accounts(read), read.0.invoke < made);
+        if found == 0 && !is_first && all > 0 {
+            let message = "A read found no account after another one had found them: they were gone, or its answer is not recorded.";
+            open = Some(("accounts-not-found", message));
+        }
+        let is_unmade = found < all && is_first && read.0.event() < begun && total(&read.1) < held;
+        if found > 0 && is_unmade {
+            let message = "A read before the first transfer lacks some accounts and their money: they were still being made, or it \
+                           missed them.";
+            open = Some(("accounts-not-found", message));
+        }
+        found > 0 && !is_unmade
+    });
+    open
+}
+
 pub(super) fn bank(history: &History, rows: &[Call<'_>], cases: &mut Cases) -> Open {
     let may_overdraw = may_overdraw(history, rows);
     let reads = rows.iter().filter(|r| r.f == "read" && r.is_ok());
     let mut reads: Vec<_> = reads.filter_map(|r| Some((r, balances(r.answered)?))).collect();
-    // Who asks for some accounts is not told of all. Accounts that are not there yet hold nothing.
+    // Who asks for some accounts is not told of all.
     let all = reads.iter().map(|(_, balances)| balances.len()).max().unwrap_or_default();
-    reads.retain(|(r, of)| !of.is_empty() && (r.asked.is_null() || of.len() == all));
+    reads.retain(|(r, of)| r.asked.is_null() || of.len() == all);
+    let unmade = leave_out_unmade(rows, &mut reads);
     let reads: Vec<_> = reads.into_iter().map(|(r, balances)| (r.event(), balances)).collect();
-    let total =
-        |balances: &[(String, i128)]| balances.iter().map(|(_, balance)| balance).sum::<i128>();
     // What most of the first reads agree on, the first of them if several do: money that vanished stays away.
     let mut totals: FxHashMap<i128, (usize, std::cmp::Reverse<u64>)> = FxHashMap::default();
     let begun = before_any(rows, "transfer").map(Call::event).max();
@@ -123,7 +161,7 @@ pub(super) fn bank(history: &History, rows: &[Call<'_>], cases: &mut Cases) -> O
     let least = least(rows, reads.first().map_or(&[], |(_, balances)| balances.as_slice()));
     let message =
         "The accounts were read once, and the history does not say what they are to hold together.";
-    let mut open = (reads.len() == 1).then_some(("total-not-known", message));
+    let mut open = unmade.or((reads.len() == 1).then_some(("total-not-known", message)));
     for (event, balances) in &reads {
         let sum = total(balances);
         if sum != expected {

@@ -27,7 +27,7 @@ use crate::graph::{self, Findings, Rel};
 use crate::words::capital;
 use edges::TxnGraph;
 use list::{AppendedTwice, Lists};
-use perjury_history::History;
+use perjury_history::{Format, History, formats};
 use perjury_linear::Budget;
 use register::Registers;
 use report::Cases;
@@ -272,7 +272,20 @@ fn check_registers(history: &History, options: &Options, budget: &mut dyn Budget
                        written, or others wrote it.";
         return GeneralReport::unknown("rw-register", "values-not-told", message.to_owned());
     }
-    let report = judge_registers(&txns, registers.begun_with_rows(), options, budget);
+    if formats::source(history) == Some(Format::TxnText) {
+        return judge_registers(&txns, registers.begun_as_defined(), options, budget);
+    }
+    let registers = registers.begun_with_rows();
+    let is_doubtful = registers.are_rows_doubtful();
+    let mut report = judge_registers(&txns, registers, options, budget);
+    if is_doubtful && report.verdict == GeneralVerdict::Valid {
+        let message = "Half or more of the registers held 0 at first, and others a value that nobody wrote: these are rows that were \
+                       there before the test, or values from nowhere. Record the writes that filled them.";
+        report.verdict = GeneralVerdict::Unknown;
+        report
+            .reasons
+            .push(GeneralReason { code: "first-values-not-known".into(), message: message.into() });
+    }
     // The history does not say what registers held at first.
     if report.verdict == GeneralVerdict::Invalid
         && let Some(registers) = Registers::new(&txns).begun_at_zero()

@@ -48,7 +48,12 @@ const MODELS: &[Model] = &[
         &["monotonic-atomic-view"],
         &["internal", "G1a", "future-read", "fractured-read"],
     ),
-    model("causal-cerone", &[], &["read-atomic"], &["internal", "G1a", "causality-violation"]),
+    model(
+        "causal-cerone",
+        &["causal"],
+        &["read-atomic"],
+        &["internal", "G1a", "causality-violation"],
+    ),
     model("ROLA", &[], &["read-atomic"], &["lost-update"]),
     model("prefix", &[], &["causal-cerone"], &["internal", "G1a"]),
     // No cycle has a single missed write (Cerone and Gotsman 2016), which is what a consistent view rules out.
@@ -208,8 +213,9 @@ pub fn model_names() -> impl Iterator<Item = &'static str> {
     MODELS.iter().map(|m| m.name)
 }
 
-/// The model of this name or alias.
+/// The model of this name or alias, also where it is written as a keyword.
 fn find(name: &str) -> Option<usize> {
+    let name = name.strip_prefix(':').unwrap_or(name);
     MODELS.iter().position(|m| m.name == name || m.aliases.contains(&name))
 }
 
@@ -350,6 +356,12 @@ mod tests {
                 assert!(find(implied).is_some(), "{} implies {implied}", model.name);
             }
         }
+    }
+
+    #[test]
+    fn models_are_known_as_keywords_and_by_short_names() {
+        assert_eq!(canonical_model(":snapshot-isolation"), Some("snapshot-isolation"));
+        assert_eq!(canonical_model("causal"), Some("causal-cerone"));
     }
 
     #[test]

@@ -104,16 +104,14 @@ impl<'t> Registers<'t> {
     }
 
     /// The same with rows that were there before the test, if that may be: no key had two values that nobody wrote, and nothing
-    /// shows that registers begin empty, or half of them at 0.
+    /// shows that registers begin empty.
     pub(super) fn begun_with_rows(mut self) -> Self {
-        let zero = self.txns.values.int(0);
         let mut rows: FxHashMap<u32, u32> = FxHashMap::default();
         let fits = self.initial == NIL
             && self.external.iter().flat_map(|e| e.reads.iter().chain(&e.writes)).all(|(k, v)| {
                 let is_written = self.writers.contains_key(&pair(*k, *v));
                 *v != NIL && (is_written || *rows.entry(*k).or_insert(*v) == *v)
-            })
-            && 2 * rows.values().filter(|v| Some(**v) == zero).count() < rows.len();
+            });
         if fits {
             for read in self.external.iter_mut().flat_map(|e| &mut e.reads) {
                 if rows.get(&read.0) == Some(&read.1) {
@@ -121,6 +119,25 @@ impl<'t> Registers<'t> {
                 }
             }
             self.rows = rows;
+        }
+        self
+    }
+
+    /// Whether half of the rows or more held 0: then all may have, and the other values come from nowhere.
+    pub(super) fn are_rows_doubtful(&self) -> bool {
+        let zero = self.txns.values.int(0);
+        let at_zero = self.rows.values().filter(|v| Some(**v) == zero).count();
+        at_zero > 0 && 2 * at_zero >= self.rows.len()
+    }
+
+    /// The same in a format whose registers hold 0 at first, unless somebody read nil, or several keys show one other first value.
+    pub(super) fn begun_as_defined(mut self) -> Self {
+        let reads = || self.external.iter().flat_map(|e| &e.reads);
+        let is_first =
+            |(k, v): &&(u32, u32)| *v == self.initial && !self.writers.contains_key(&pair(*k, *v));
+        let keys: FxHashSet<u32> = reads().filter(is_first).map(|(k, _)| *k).collect();
+        if keys.len() < 2 && reads().all(|(_, v)| *v != NIL) {
+            self.initial = self.txns.values.int(0).unwrap_or(NIL);
         }
         self
     }

@@ -81,6 +81,7 @@ pub(super) fn check(history: &History, workload: Workload, examples_max: usize) 
     let open =
         if open.iter().all(Option::is_some) { open.into_iter().next().flatten() } else { None };
     let open = open.or_else(|| objects.iter().find_map(|rows| unless_understood(workload, rows)));
+    let open = unless_settled(history, &mut cases).or(open);
     for anomaly in cases.found.values_mut() {
         anomaly.prohibited = true;
     }
@@ -121,6 +122,14 @@ pub(super) type Open = Option<(&'static str, &'static str)>;
 pub(super) fn unless(judged: bool) -> Open {
     let message = "No ok operation of the history shows anything that could be judged.";
     (!judged).then_some(("no-successful-read", message))
+}
+
+/// Takes back what is only wrong in the end, where the recording stops before the nodes had the time to agree.
+fn unless_settled(history: &History, cases: &mut Cases) -> Open {
+    history.header.other.get(formats::UNSETTLED)?;
+    let early = ["lost-element", "out-of-bounds"].map(|name| cases.found.remove(name).is_some());
+    let message = "The nodes are to agree in the end. They did not yet where the log stops, before the final reads.";
+    early.contains(&true).then_some(("no-final-read", message))
 }
 
 /// The functions that change an object.
@@ -434,7 +443,11 @@ fn is_silent(drain: &Call<'_>, rows: &[Call<'_>]) -> bool {
             && r.process == drain.process
             && (drain.invoke..drain.event()).contains(&r.event())
     };
-    let is_other = drain.answered.is_object() || drain.answered.as_u64().is_some_and(|n| n > 0);
+    // A keyword says how it ended.
+    let is_text =
+        drain.answered.as_str().is_some_and(|text| !text.is_empty() && !text.starts_with(':'));
+    let is_other =
+        is_text || drain.answered.is_object() || drain.answered.as_u64().is_some_and(|n| n > 0);
     !drain.is_failed() && (!drain.is_ok() || (is_other && !rows.iter().any(is_within)))
 }
 

@@ -6,9 +6,10 @@ use super::faults::FinalRead;
 use super::index::{KeyIndex, NONE, Slot};
 use super::observed::{Ends, HIGH_WATERMARK};
 use super::passed_over::cover;
+use super::promises::is_printed;
 use super::walk::Gap;
 use crate::options::Contract;
-use perjury_history::{IsolationLevel, KeyId, Kind};
+use perjury_history::{IsolationLevel, KeyId, Kind, MopRef, Process};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -70,6 +71,44 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
     }
     all.retain(|stretch| stretch.opened < stretch.closed);
     all
+}
+
+/// For each run of offsets that were all read or passed, and each producer, the rows of its first and last acknowledgement of one of them; the
+/// first is 0 at the beginning of the log. Kafka's tools print no invocations, but a producer is answered in the order of its records:
+/// what it was acknowledged in between would have to stand there.
+fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usize, usize)>> {
+    let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
+    let mut all: BTreeMap<(u32, i64), (usize, usize)> = BTreeMap::new();
+    let (mut begin, mut next) = (0, None::<u32>);
+    for (place, slot) in
+        (0u32..).zip(key.picked()).filter(|(_, slot)| key.first_read(*slot).is_some())
+    {
+        let offset = key.offset_at(place);
+        // What was not acknowledged at its place may be the very record that is looked for. With acks=0 nothing is.
+        let is_placed = |mop| matches!(mop, MopRef::Send { offset: at, .. } if at == Some(offset));
+        let Some(row) = key.writer(slot).filter(|row| ctx.history.mops(*row).any(is_placed)) else {
+            continue;
+        };
+        // Compaction leaves offsets empty as well, but only of records that have keys.
+        let is_bridged = || {
+            bridges.get(place as usize) == Some(&true)
+                && !ctx.history.event(row).ext.contains_key("record_key")
+        };
+        let follows = next.replace(place + 1) == Some(place)
+            && (key.offset_at(place - 1) == offset - 1 || is_bridged());
+        if !follows {
+            begin = offset;
+        }
+        if let Some(Process::Client(producer)) = ctx.history.process(row) {
+            let first = if begin == 0 { 0 } else { row };
+            all.entry((producer, begin)).or_insert((first, row)).1 = row;
+        }
+    }
+    let mut turns: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
+    for ((producer, _), rows) in all {
+        turns.entry(producer).or_default().push(rows);
+    }
+    turns
 }
 
 /// Whether a record without a place is missing among those that were handed over with it, where their order is kept: everything was
@@ -136,7 +175,7 @@ pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
     let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
         let Some((bound, _)) = bound(key) else { return Vec::new() };
         let unread = key.slots().filter(|s| key.first_read(*s).is_none());
-        let (rows, stretches) = (OnceCell::new(), OnceCell::new());
+        let (rows, stretches, turns) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
         // Whether it would have been read, and stays in its log.
         let is_missing = |slot: Slot, writer: usize| match key.first_and_last(slot) {
             Some((_, last)) if ctx.options.contract == Contract::Jepsen => {
@@ -148,6 +187,13 @@ pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
                 by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
             }
             None if ctx.options.contract == Contract::Jepsen => false,
+            None if is_printed(ctx.history) => {
+                let Some(Process::Client(producer)) = ctx.history.process(writer) else {
+                    return false;
+                };
+                let turns = turns.get_or_init(|| self::turns(ctx, id, key)).get(&producer);
+                turns.into_iter().flatten().any(|(first, last)| (*first..*last).contains(&writer))
+            }
             None => {
                 let all = stretches.get_or_init(|| self::stretches(ctx, id, key));
                 let sent = ctx.invoked(writer);

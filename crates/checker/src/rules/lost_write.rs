@@ -9,6 +9,7 @@
 //!
 //! An acknowledgement without an offset has no place. Its record is lost if reads found every offset from 0 up to that of a
 //! record taken that was sent only after the acknowledgement, or behind it in one operation of a producer that keeps their order.
+//! In what Kafka's tools print, it is lost if reads left no place open between records that its producer was acknowledged before and after.
 //!
 //! Records that may be gone are left out: those that compaction may have removed, and those below an offset up to which
 //! records were to be deleted (see `facts::removals`).

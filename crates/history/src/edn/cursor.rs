@@ -53,7 +53,9 @@ impl<'a> Cursor<'a> {
     pub(crate) fn pass_tags(&mut self) -> Result<u8, Fault> {
         loop {
             match self.peek()? {
-                b'#' if !matches!(self.bytes.get(self.at + 1), Some(b'{' | b'#')) => {
+                b'#' if !matches!(self.bytes.get(self.at + 1), Some(b'{' | b'#'))
+                    && !self.is_at_literal() =>
+                {
                     self.at += 1;
                     if self.token().is_empty() {
                         return Err(self.unexpected("a tag"));
@@ -66,6 +68,33 @@ impl<'a> Cursor<'a> {
                 b => return Ok(b),
             }
         }
+    }
+
+    /// Whether something stands here that Clojure prints and EDN does not know: a regular expression, a var, or an object as old
+    /// versions print it, `#<Class text>`.
+    pub(crate) fn is_at_literal(&self) -> bool {
+        matches!(self.bytes.get(self.at..), Some([b'#', b'"' | b'\'' | b'<', ..]))
+    }
+
+    /// Such a literal as its text; the cursor stands on its `#`.
+    pub(crate) fn literal(&mut self) -> Result<&'a str, Fault> {
+        let (start, mark) = (self.at, self.bytes[self.at + 1]);
+        self.at += 2;
+        let mut open = usize::from(mark != b'\'');
+        if open == 0 {
+            self.token();
+        }
+        while open > 0 {
+            match (mark, self.bytes.get(self.at)) {
+                (_, None) => return Err(Fault::edn(start, "this literal does not end")),
+                (b'"', Some(b'\\')) => self.at += usize::from(self.at + 1 < self.bytes.len()),
+                (b'<', Some(b'<')) => open += 1,
+                (b'"', Some(b'"')) | (b'<', Some(b'>')) => open -= 1,
+                _ => {}
+            }
+            self.at += 1;
+        }
+        Ok(self.slice((start, self.at)))
     }
 
     /// Consumes this byte if it is next.
@@ -195,6 +224,9 @@ impl<'a> Cursor<'a> {
                     done = false;
                 }
                 b'"' => drop(self.string()?),
+                b'#' if self.is_at_literal() => {
+                    self.literal()?;
+                }
                 b'(' | b'[' | b'{' => {
                     depth += 1;
                     self.at += 1;

@@ -23,6 +23,7 @@ fn nested(c: &mut Cursor<'_>, depth: usize) -> Result<Value, Fault> {
         b'"' => Ok(Value::String(c.string()?.into_owned())),
         b'[' => items(c, b']', depth).map(Value::Array),
         b'(' => items(c, b')', depth).map(Value::Array),
+        b'#' if c.is_at_literal() => Ok(Value::String(c.literal()?.to_owned())),
         b'#' => {
             // A set; tags are passed already.
             c.at += 1;

@@ -105,7 +105,8 @@ impl std::str::FromStr for Format {
 }
 
 /// The field of a header that names the foreign format from which a history was read, where its meaning depends on it: in
-/// logs of the etcd test a register holds nothing at first, and a failed compare-and-set found another value.
+/// logs of the etcd test a register holds nothing at first, and a failed compare-and-set found another value; in transaction text it
+/// holds 0.
 pub const SOURCE: &str = "source";
 
 /// The format that [`SOURCE`] names.
@@ -116,6 +117,10 @@ pub fn source(history: &History) -> Option<Format> {
 /// The field of a header that says what the recording leaves open, so that nobody can call the run valid: a list of
 /// `{"code", "message"}`.
 pub const OPEN: &str = "open";
+
+/// The field of a header that says that the nodes agree only in the end, and that the recording stops before they were given the
+/// time for it.
+pub const UNSETTLED: &str = "unsettled";
 
 /// The files of a run directory or a Jepsen store directory that hold its history, the best first.
 pub fn candidates() -> &'static [&'static str] {
@@ -141,7 +146,7 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         Err(e) if e.valid_up_to() + 4 > first.len() => {
             std::str::from_utf8(&first[..e.valid_up_to()]).unwrap_or_default()
         }
-        Err(_) if first.contains(&0) => return None,
+        Err(_) if text_log::hole(first).is_some() => return None,
         // Logs may quote anything.
         Err(_) => return of_log(&String::from_utf8_lossy(first)),
     };
@@ -401,7 +406,11 @@ fn read_format(
         }
         Format::EtcdReport => etcd_report::read(&mut [(name, source)], options),
         Format::Intervals => intervals::read(source, name, options),
-        Format::TxnText => txn_text::read(source, name, options),
+        Format::TxnText => {
+            let mut history = txn_text::read(source, name, options)?;
+            history.header.other.insert(SOURCE.into(), format.as_str().into());
+            Ok(history)
+        }
         Format::Verifiable => kafka_tools::read(&mut [(name, &mut source)], options),
         Format::Parquet => Err(error(ReadErrorKind::Parquet("it must be a file by itself".into()))),
     }

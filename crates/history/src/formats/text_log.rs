@@ -43,6 +43,11 @@ pub(super) fn is_of_another_system(log: &str) -> bool {
     !log.contains("etcd") && !log.split(" jepsen.").skip(1).all(is_jepsens)
 }
 
+/// Where a run of zero bytes begins, which a crash leaves in the place of lines. Single ones are in what nodes print.
+pub(super) fn hole(bytes: &[u8]) -> Option<usize> {
+    memchr::memmem::find(bytes, &[0; 16])
+}
+
 /// A line of a log as plain text.
 pub(super) fn as_logged(line: &str) -> Cow<'_, str> {
     let from_object = || {
@@ -97,7 +102,7 @@ pub(super) fn read(
         let number = lines.number + 1;
         let line = match lines.next_line() {
             Ok(Some(line)) => line,
-            Ok(None) if any => return Ok(builder.finish()),
+            Ok(None) if any => break,
             Ok(None) => {
                 let kind = ReadErrorKind::Empty;
                 return Err(ReadError { name: name.into(), line: 1, column: 1, kind });
@@ -112,7 +117,7 @@ pub(super) fn read(
             Ok(()) => {}
             Err(_) if !line.ended && !builder.is_empty() => {
                 builder.mark_torn(line.bytes.len() as u64);
-                return Ok(builder.finish());
+                break;
             }
             Err(f) => return Err(fault(f)),
         }
@@ -121,6 +126,11 @@ pub(super) fn read(
             return Err(fault(Fault { at: 0, kind }));
         }
     }
+    let mut history = builder.finish();
+    if course.is_maelstrom && !course.is_final && !course.is_over {
+        history.header.other.insert(super::UNSETTLED.into(), true.into());
+    }
+    Ok(history)
 }
 
 fn read_line(
@@ -130,7 +140,7 @@ fn read_line(
     builder: &mut HistoryBuilder,
 ) -> Result<(), Fault> {
     // Logs quote what nodes print, in any encoding.
-    let text = match log {
+    let text = match log && hole(bytes).is_none() {
         true => String::from_utf8_lossy(bytes),
         false => as_text(bytes).map_err(|(at, kind)| Fault { at, kind })?.into(),
     };

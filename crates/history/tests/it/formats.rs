@@ -164,6 +164,23 @@ fn a_log_is_read_whatever_stands_around_its_operations() {
 }
 
 #[test]
+fn a_log_may_quote_a_zero_byte_and_may_not_have_a_hole() {
+    let row = &b"1 jepsen.util 0\t:invoke\t:read\tnil\n"[..];
+    let log = |between: &[u8]| read_any([row, between, row].concat().as_slice(), "x.log", None);
+    assert_eq!(log(b"jepsen.db caf\xe9 \0 is ready\n").expect("a history").len(), 2);
+    let error = log(&[0; 100]).expect_err("a hole");
+    assert!(error.line == 2 && error.to_string().contains("zero byte"), "{error}");
+}
+
+#[test]
+fn what_only_clojure_prints_is_text() {
+    for literal in [r#"#"\d+\"""#, "#'a.b/c", "#<Failure a.Failure: <none> left>"] {
+        let row = format!("{{:process 0, :type :invoke, :f :write, :value [{literal} 1]}}\n");
+        assert_eq!(read(&row, "history.edn").json(0), Some(&json!([literal, 1])));
+    }
+}
+
+#[test]
 fn the_output_of_two_tests_is_no_history() {
     let test = "1 jepsen.util 0\t:invoke\t:read\tnil\n2 jepsen.core Run complete, writing\n";
     assert_eq!(read(test, "jepsen.log").len(), 1);

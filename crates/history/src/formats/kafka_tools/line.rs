@@ -44,6 +44,8 @@ pub(super) enum Said {
     Committed { offsets: Vec<(Scalar, i64)>, is_ok: bool },
     /// A group moves partitions; the line of a client that says it for people.
     Rebalanced,
+    /// A consumer's offset is not in the log any more, and it goes on elsewhere; a line for people as well.
+    Reset(Scalar),
     /// The consumer belongs to a share group; `begins` if this is its first line.
     Shares { begins: bool },
     /// From here on the records of another log file are listed. Without a folder nothing says which partition it is of.
@@ -150,7 +152,7 @@ pub(in crate::formats) fn is_printed(line: &str) -> bool {
         }
         is_of_tool(object).then_some(())
     };
-    json().is_some() || text::parse(line).is_some()
+    json().is_some() || text::parse(line).is_some_and(|(_, said)| !matches!(said, Said::Reset(_)))
 }
 
 /// Whether this is an object that one of the tools prints.

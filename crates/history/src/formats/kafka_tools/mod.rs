@@ -78,6 +78,8 @@ struct Logs {
     began: Option<i64>,
     /// Partitions whose ends kcat found further back than before.
     shorter: BTreeSet<Scalar>,
+    /// Partitions in which some consumer said that it resets its offset.
+    reset: BTreeSet<Scalar>,
     torn: u64,
 }
 
@@ -117,6 +119,8 @@ struct Stream {
     polling: Option<usize>,
     /// Whether records were named since the last count.
     named: bool,
+    /// The assigned topic-partitions of which records were named since the last rebalance: their counts add nothing.
+    listed: BTreeSet<Scalar>,
     /// The topic-partition of the log file that is listed.
     dumping: Option<Scalar>,
     /// Whether the checksum of the batch that is listed is wrong.
@@ -289,7 +293,8 @@ impl Logs {
                 self.given(stream, polling, time, (key, offset, value));
             }
             Said::Committed { offsets, is_ok } => stream.committed(time, offsets, is_ok),
-            Said::Counted(spans) => {
+            Said::Counted(mut spans) => {
+                spans.retain(|(key, ..)| !stream.listed.contains(key));
                 let named = stream.named;
                 // The count of one client may follow that of another, which named its records as well.
                 stream.named &= stream.is_mixed;
@@ -314,6 +319,7 @@ impl Logs {
             }
             // Who is told so by other lines goes on with these.
             Said::Rebalanced if stream.assigned.is_empty() => stream.consumer = None,
+            Said::Reset(key) => drop(self.reset.insert(key)),
             Said::Shares { begins } => {
                 if begins {
                     *stream = Stream::default();
@@ -337,6 +343,7 @@ impl Logs {
         record: (Scalar, i64, Scalar),
     ) {
         stream.named = true;
+        stream.listed.extend(stream.assigned.get(&record.0).cloned());
         stream.tell_apart(Side::Reads, &record.0, record.1);
         let process = *stream.consumer.get_or_insert_with(|| self.process());
         let behind = stream.commits.behind(process, time, (&record.0, record.1));
@@ -384,6 +391,7 @@ impl Logs {
     }
 
     fn subscribe(&mut self, stream: &mut Stream, time: Option<i64>) {
+        stream.listed.clear();
         // Nobody knows whose partitions these are, nor who reads on.
         if stream.is_mixed {
             stream.consumer = None;

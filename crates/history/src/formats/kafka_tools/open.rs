@@ -10,6 +10,7 @@
 //! - No member of a share group was given them: a lock may hold them back.
 //! - Copies may be another producer's which numbers its records the same way.
 //! - kcat found the end of a partition further back than before: what stood behind it is gone, or the topic was made anew.
+//! - A consumer went back where an offset was reset: the log was cut, or it asked a replica that was behind.
 //! - One of two readers of the same records went past one that the other was given: they are members of a group, or it was gone.
 //! - A reader does not print where its records stand, and they fit nowhere, or in several places.
 
@@ -54,6 +55,50 @@ pub(super) fn tell_shorter(logs: &Logs, open: &mut Vec<Value>) {
         open.push(json!({"code": "log-became-shorter", "message": format!(
             "kcat found the end of {key} further back than before: records that stood there are lost, or the topic was deleted \
              and made again.")}));
+    }
+}
+
+/// Who does not go on where it stood, in a partition where an offset was reset, counts as another reader from there on. The messages
+/// of a client may have a file of their own, so that nobody knows who was reset, nor when.
+pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
+    let Logs { rows, reset, processes, .. } = logs;
+    if reset.is_empty() {
+        return;
+    }
+    let is_reset = |commit: &Value| reset.iter().any(|key| commit.get(key.to_string()).is_some());
+    rows.retain(|row| !matches!(&row.act, Act::Other("commit", commit) if is_reset(commit)));
+    let mut now: FxHashMap<u32, u32> = FxHashMap::default();
+    let mut stands: FxHashMap<(u32, Scalar), i64> = FxHashMap::default();
+    let mut back: BTreeMap<Scalar, i64> = BTreeMap::new();
+    for row in rows {
+        match &row.act {
+            Act::Subscribe(keys) => {
+                for key in reset.iter().filter(|key| !keys.contains(key)) {
+                    stands.remove(&(row.process, key.clone()));
+                }
+            }
+            Act::Poll(records) => {
+                let mut begun = BTreeSet::new();
+                for (key, offset, _) in records.iter().filter(|record| reset.contains(&record.0)) {
+                    let before = stands.insert((row.process, key.clone()), *offset);
+                    if begun.insert(key) && before.is_some_and(|at| at.saturating_add(1) != *offset)
+                    {
+                        now.insert(row.process, *processes);
+                        *processes += 1;
+                        if before >= Some(*offset) {
+                            back.entry(key.clone()).or_insert(*offset);
+                        }
+                    }
+                }
+            }
+            _ => {}
+        }
+        row.process = *now.get(&row.process).unwrap_or(&row.process);
+    }
+    for (key, offset) in back {
+        open.push(json!({"code": "offset-was-reset", "message": format!(
+            "A consumer went back to offset {offset} of {key}, where a client says that its offset was not in the log: the log had \
+             been cut, or a replica that was behind had answered.")}));
     }
 }
 

@@ -41,6 +41,7 @@ pub(super) fn history(mut logs: Logs) -> History {
     open::leave_out_differing(&mut logs, &mut open);
     let strangers = Readings::name(&mut logs.rows, sends, &mut open);
     readers::split_polls(&mut logs, &mut open);
+    open::split_at_resets(&mut logs, &mut open);
     open::leave_out_unreached(&mut logs, &mut open);
     open::tell_shorter(&logs, &mut open);
     build(logs, strangers, open)

@@ -28,6 +28,8 @@ const REBALANCED: [&str; 3] = [
     "Adding newly assigned partitions",
     "Revoke previously assigned partitions",
 ];
+/// What the client in Java says before the partition in which it cannot go on where it stands.
+const RESET: [&str; 2] = [" is out of range for partition ", "Truncation detected for partition "];
 /// What may stand between what a console consumer prints, a tab unless it is told otherwise (`key.separator`).
 const SEPARATORS: [char; 6] = ['\t', '|', ',', ';', ':', ' '];
 
@@ -58,8 +60,21 @@ pub(super) fn parse(line: &str) -> Option<(usize, Said)> {
     {
         return Some((at, said));
     }
-    let at = first(&FIELDS)?;
-    Some((at, console(&line[at..])?))
+    match first(&FIELDS).and_then(|at| Some((at, console(&line[at..])?))) {
+        None => reset(before).map(|(at, key)| (at, Said::Reset(key))),
+        record => record,
+    }
+}
+
+/// The partition whose offset a client resets. librdkafka says `orders [0]: offset reset (at offset 7, …`.
+fn reset(line: &str) -> Option<(usize, Scalar)> {
+    if let Some((before, rest)) = RESET.iter().find_map(|words| line.split_once(words)) {
+        return Some((before.len(), rest.split([',', ' ']).next()?.into()));
+    }
+    let (before, _) = line.split_once("]: offset reset (at offset ")?;
+    let (before, partition) = before.rsplit_once(" [")?;
+    let topic = before.rsplit(' ').next()?;
+    Some((before.len() - topic.len(), key(topic, partition.parse().ok()?)))
 }
 
 /// A place as kcat prints it, `orders [0] at offset 7`, and what follows.
