@@ -18,7 +18,7 @@ const LAYERS: [(&str, &[&str]); 8] = [
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
-    ("the checks", &["check", "general", "render", "shrink", "stream"]),
+    ("the checks", &["check", "general", "judged", "render", "shrink", "stream"]),
 ];
 
 /// What is wrong with the imports of this file; nothing for files outside of the checker, and for its root, which names all.
