@@ -51,7 +51,7 @@ pub(crate) struct Args {
     /// Stretch all times by this factor, in percent, on a slow or busy machine.
     #[arg(long, default_value_t = 100, value_name = "PERCENT")]
     time_scale: u32,
-    /// Keep all runs [default: only those with an unexpected verdict].
+    /// Keep all runs [default: only those with an unexpected verdict or cause].
     #[arg(long)]
     keep: bool,
     /// Resume an interrupted calibration, with its original design [default: the newest].

@@ -68,7 +68,7 @@ fn bad_arguments_end_with_254_and_name_what_works() {
         (&["check", "--consistency-model", "serializable,strong", "x"], "snapshot-isolation"),
         (&["check", "--only", "lost-rite", "x"], "lost-write"),
         (&["check", "--known", "/dev/zero", "x"], "longer than any list"),
-        (&["generate", "--info-rate", "2"], "0 to 1"),
+        (&["generate", "--info-rate", "2"], "between 0 and 1"),
         (&["generate", "--operations", "18446744073709551615"], "2000000000"),
         (&["frobnicate"], "frobnicate"),
     ];
