@@ -88,7 +88,7 @@ fn with_every_nemesis_replaced_by_a_no_op_ten_of_ten_runs_are_unknown() {
     // Every kind that can be injected here is in one of the runs.
     let share = |n: usize| possible.iter().map(|(kind, _)| *kind).skip(n).step_by(DISARMED_RUNS);
     let store = tempfile::tempdir().unwrap();
-    let disarmed = |n: usize| {
+    let disarmed = |n: usize, again: usize| {
         let mut args: Vec<String> = Vec::new();
         for (at, kind) in share(n).enumerate() {
             args.push("--schedule".to_owned());
@@ -98,28 +98,27 @@ fn with_every_nemesis_replaced_by_a_no_op_ten_of_ten_runs_are_unknown() {
         args.extend(more.map(str::to_owned));
         args.extend(["--seed".to_owned(), n.to_string()]);
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
-        // A machine that is too busy for five clusters at once forms them one after another.
-        let mut tries = (0..3).map(|again| {
-            let store = store.path().join(format!("{n}-{again}"));
-            (run(&store, &args), store)
-        });
-        tries.find(|(ran, _)| !ran.reasons().contains(&"cluster-did-not-form")).unwrap()
+        let store = store.path().join(format!("{n}-{again}"));
+        (run(&store, &args), store)
     };
     let runs: Vec<usize> = (0..DISARMED_RUNS).collect();
     for some in runs.chunks(AT_A_TIME) {
-        std::thread::scope(|scope| {
-            let each = some.iter().map(|n| (*n, scope.spawn(move || disarmed(*n))));
-            for (n, ran) in each.collect::<Vec<_>>() {
-                let (ran, store) = ran.join().unwrap();
-                assert_eq!(ran.code, 2, "{}\n{:#}", ran.said, ran.report);
-                assert_eq!(ran.report["verdict"], "unknown");
-                assert!(ran.reasons().contains(&"no-fault-witnessed"), "{:?}", ran.reasons());
-                let latest = latest(&store);
-                let history = std::fs::read_to_string(latest.join("history.jsonl")).unwrap();
-                let injected = history.matches("\"phase\":\"injected\"").count();
-                assert_eq!(injected, share(n).count(), "{}", ran.said);
-            }
+        let together: Vec<_> = std::thread::scope(|scope| {
+            let each: Vec<_> = some.iter().map(|n| scope.spawn(move || disarmed(*n, 0))).collect();
+            each.into_iter().map(|ran| ran.join().unwrap()).collect()
         });
+        for (n, first) in some.iter().copied().zip(together) {
+            // A machine that is too busy for five clusters at once forms them one after another.
+            let mut tries = std::iter::once(first).chain((1..3).map(|again| disarmed(n, again)));
+            let formed = tries.find(|(ran, _)| !ran.reasons().contains(&"cluster-did-not-form"));
+            let (ran, store) = formed.expect("a cluster forms when it is alone");
+            assert_eq!(ran.code, 2, "{}\n{:#}", ran.said, ran.report);
+            assert_eq!(ran.report["verdict"], "unknown");
+            assert!(ran.reasons().contains(&"no-fault-witnessed"), "{:?}", ran.reasons());
+            let history = std::fs::read_to_string(latest(&store).join("history.jsonl")).unwrap();
+            let injected = history.matches("\"phase\":\"injected\"").count();
+            assert_eq!(injected, share(n).count(), "{}", ran.said);
+        }
     }
     assert_eq!(processes_of(store.path()), Vec::<i32>::new());
 }
