@@ -39,8 +39,8 @@ mod replica;
 mod weight;
 
 pub use columns::{
-    Extra, ExtraId, History, HistoryBuilder, MopRef, PROCESS_MAX, Place, PollRef, RecordsRef, Row,
-    Shard,
+    Extra, ExtraId, FunctionId, Heads, History, HistoryBuilder, MopRef, NO_TIME, PROCESS_MAX,
+    Place, PollRef, ProcessCode, RecordsRef, Row, Shard,
 };
 pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
 pub use event::{

@@ -3,6 +3,8 @@
 //! Definition levels count what is there on the way to a value: for a column of `item` 0 is a row without items, 1 an
 //! item without this field, 2 an item with it. A repetition level of 0 begins a row.
 
+use std::borrow::Cow;
+
 /// One column of a row group or of a batch.
 #[derive(Debug, Default)]
 pub(crate) struct Column<T> {
@@ -36,10 +38,19 @@ impl<T> Column<T> {
         self.def.push(0);
     }
 
-    /// What each level has: a value where its definition level is `full`.
-    pub(crate) fn levels(&self, full: i16) -> impl Iterator<Item = Option<&T>> {
-        let mut values = self.values.iter();
-        self.def.iter().map(move |def| if *def == full { values.next() } else { None })
+    /// The rows that have a value, in a column with one level for each row.
+    pub(crate) fn present(&self) -> impl Iterator<Item = usize> {
+        self.def.iter().enumerate().filter(|(_, def)| **def == 1).map(|(row, _)| row)
+    }
+
+    /// One entry for each row of such a column: the next of `values` where it has a value, else `absent`.
+    pub(crate) fn spread<'a, U: Copy>(&self, values: &'a [U], absent: U) -> Cow<'a, [U]> {
+        if values.len() == self.def.len() {
+            return Cow::Borrowed(values);
+        }
+        let mut all = vec![absent; self.def.len()];
+        self.present().zip(values).for_each(|(row, value)| all[row] = *value);
+        Cow::Owned(all)
     }
 
     /// Forgets everything, keeping the memory.
@@ -48,4 +59,18 @@ impl<T> Column<T> {
         self.def.clear();
         self.rep.clear();
     }
+}
+
+/// Converts every value, or says which is the first that cannot be converted.
+#[inline]
+pub(crate) fn try_map<'a, T, U: Copy>(
+    values: &'a [T],
+    mut convert: impl FnMut(&'a T) -> Option<U>,
+) -> Result<Vec<U>, usize> {
+    let Some(first) = values.first() else { return Ok(Vec::new()) };
+    let mut all = vec![convert(first).ok_or(0usize)?; values.len()];
+    for (at, (place, value)) in all.iter_mut().zip(values).enumerate() {
+        *place = convert(value).ok_or(at)?;
+    }
+    Ok(all)
 }

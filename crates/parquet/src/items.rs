@@ -1,12 +1,10 @@
 //! The items of some rows, which become micro-operations.
 
+use crate::columns::try_map;
 use crate::read::Group;
 use crate::schema::what;
-use crate::words::Words;
 use parquet::data_type::ByteArray;
 use perjury_history::{HistoryBuilder, KeyId, RecordMeta, ValueId};
-use std::cell::Cell;
-use std::slice::Iter;
 
 // What a level has, one bit a field.
 const KEY: u8 = 1;
@@ -15,40 +13,54 @@ const OFFSET: u8 = 1 << 2;
 const VALUE: u8 = 1 << 3;
 const VALUE_TEXT: u8 = 1 << 4;
 const META: u8 = 1 << 5;
+const FIELDS: u8 = ITEM - 1;
 /// A row without items has one level, at which none is there.
 const ITEM: u8 = 1 << 6;
 const ENDS_ROW: u8 = 1 << 7;
 
-/// The fields that an item may have, by what it is.
-const FIELDS: [u8; 7] = {
-    let (key, value) = (KEY | KEY_TEXT, VALUE | VALUE_TEXT);
-    [key | value, key | value | OFFSET, 0, 0, key, value | OFFSET | META, key | OFFSET | VALUE]
-};
+const ANY_KEY: u8 = KEY | KEY_TEXT;
+const ANY_VALUE: u8 = VALUE | VALUE_TEXT;
 
 /// What is wrong with an item.
 type Flaw = &'static str;
 
-/// The name of a key, and its number once an item had it.
-pub(crate) struct Name {
-    text: Option<Box<str>>,
-    id: Cell<Option<KeyId>>,
+/// Why an item that is `what` cannot have these fields, if it cannot.
+const fn misfit(what: i32, has: u8) -> Option<Flaw> {
+    let allowed = match what {
+        what::SEND => ANY_KEY | ANY_VALUE,
+        what::SENT => ANY_KEY | ANY_VALUE | OFFSET,
+        what::POLL | what::POLLED => 0,
+        what::KEY => ANY_KEY,
+        what::RECORD => ANY_VALUE | OFFSET | META,
+        what::AGAIN => ANY_KEY | OFFSET | VALUE,
+        _ => return Some("an item is none of 0 to 6, which are known"),
+    };
+    if has & !allowed != 0 {
+        Some("an item has a field that does not belong to it")
+    } else if allowed & KEY != 0 && (has & ANY_KEY).count_ones() != 1 {
+        Some("an item needs one of key and key_text")
+    } else if allowed & VALUE != 0 && (has & ANY_VALUE).count_ones() != 1 {
+        Some("an item needs one of value and value_text")
+    } else if what == what::AGAIN && has & OFFSET == 0 {
+        Some("an item that repeats records needs their offset")
+    } else {
+        None
+    }
 }
 
-impl Name {
-    pub(crate) fn new(text: &[u8]) -> Self {
-        Name { text: std::str::from_utf8(text).ok().map(Box::from), id: Cell::new(None) }
-    }
-
-    #[inline]
-    fn id(&self, builder: &mut HistoryBuilder) -> Result<KeyId, Flaw> {
-        if let Some(id) = self.id.get() {
-            return Ok(id);
+/// The same as a table: by what an item is, one bit for each set of fields that fits it.
+const FITS: [u64; 7] = {
+    let (mut fits, mut what) = ([0; 7], 0i32);
+    while what <= what::AGAIN {
+        let mut has = 0;
+        while has <= FIELDS {
+            fits[what as usize] |= (misfit(what, has).is_none() as u64) << has;
+            has += 1;
         }
-        let id = builder.str_key(self.text.as_deref().ok_or("a text is not UTF-8")?);
-        self.id.set(Some(id));
-        Ok(id)
+        what += 1;
     }
-}
+    fits
+};
 
 /// Where the micro-operations of a row stand.
 #[derive(PartialEq, Eq)]
@@ -58,166 +70,190 @@ enum Place {
     InGroup,
 }
 
-/// The items that are not appended yet. Each takes values from the columns of its own fields alone.
-pub(crate) struct Items<'a> {
-    levels: std::vec::IntoIter<u8>,
-    what: Iter<'a, i32>,
-    key: Iter<'a, i64>,
-    key_text: Iter<'a, i32>,
-    names: &'a Words<Name>,
-    offset: Iter<'a, i64>,
-    value: Iter<'a, i64>,
-    value_text: Iter<'a, ByteArray>,
-    meta: Iter<'a, ByteArray>,
+/// Appends the micro-operations of the rows that were read last, and takes what repeated records cost from what is `left` to spend.
+///
+/// # Errors
+/// The row, counted from 0, the item in it, counted from 1, and what is wrong.
+pub(crate) fn append(
+    group: &Group,
+    builder: &mut HistoryBuilder,
+    left: &mut u64,
+) -> Result<(), (u64, u64, Flaw)> {
+    let levels = levels(group);
+    let appended = Fields::of(group, &levels, builder)
+        .and_then(|fields| fields.append(&levels, builder, left));
+    appended.map_err(|(at, flaw)| {
+        let rows = levels[..at].split(|has| has & ENDS_ROW != 0);
+        let item = rows.clone().next_back().map_or(0, <[u8]>::len) + 1;
+        (rows.count() as u64 - 1, item as u64, flaw)
+    })
 }
 
-impl<'a> Items<'a> {
-    /// Those of the rows that were read last.
-    pub(crate) fn of(group: &'a Group) -> Self {
-        let what = group.what.rows();
-        let mut levels = vec![0; what.rep.len()];
-        for (of_field, when, bit) in [
-            (&group.key.rows().def[..], 2, KEY),
-            (&group.key_text.rows().def, 2, KEY_TEXT),
-            (&group.offset.rows().def, 2, OFFSET),
-            (&group.value.rows().def, 2, VALUE),
-            (&group.value_text.rows().def, 2, VALUE_TEXT),
-            (&group.meta.rows().def, 2, META),
-            (&what.def, 1, ITEM),
-            (what.rep.get(1..).unwrap_or_default(), 0, ENDS_ROW),
-        ] {
-            for (has, level) in levels.iter_mut().zip(of_field) {
-                *has |= u8::from(*level == when) * bit;
-            }
-        }
-        Items {
-            levels: levels.into_iter(),
-            what: what.values.iter(),
-            key: group.key.rows().values.iter(),
-            key_text: group.key_text.rows().values.iter(),
-            names: &group.key_text,
-            offset: group.offset.rows().values.iter(),
-            value: group.value.rows().values.iter(),
-            value_text: group.value_text.rows().values.iter(),
-            meta: group.meta.rows().values.iter(),
+/// What each level has.
+fn levels(group: &Group) -> Vec<u8> {
+    let what = group.what.rows();
+    let mut levels = vec![0; what.rep.len()];
+    for (of_field, when, bit) in [
+        (&group.key.rows().def[..], 2, KEY),
+        (&group.key_text.rows().def, 2, KEY_TEXT),
+        (&group.offset.rows().def, 2, OFFSET),
+        (&group.value.rows().def, 2, VALUE),
+        (&group.value_text.rows().def, 2, VALUE_TEXT),
+        (&group.meta.rows().def, 2, META),
+        (&what.def, 1, ITEM),
+        (what.rep.get(1..).unwrap_or_default(), 0, ENDS_ROW),
+    ] {
+        for (has, level) in levels.iter_mut().zip(of_field) {
+            *has |= u8::from(*level == when) * bit;
         }
     }
+    levels.last_mut().into_iter().for_each(|has| *has |= ENDS_ROW);
+    levels
+}
 
-    /// Appends the items of the next row to a history, and takes what repeated records cost from what may yet be spent. An error
-    /// says at which item, counted from 1.
-    #[inline]
-    pub(crate) fn row(
-        &mut self,
+/// The fields of the items that have them, in order. Keys and values are numbered column by column, before any item is looked at.
+struct Fields<'a> {
+    what: &'a [i32],
+    keys: Vec<KeyId>,
+    values: Vec<ValueId>,
+    offsets: &'a [i64],
+    metas: &'a [ByteArray],
+}
+
+impl<'a> Fields<'a> {
+    /// Those of the rows that were read last. An error names a level.
+    fn of(
+        group: &'a Group,
+        levels: &[u8],
+        builder: &mut HistoryBuilder,
+    ) -> Result<Self, (usize, Flaw)> {
+        let (ints, texts) = (&group.key.rows().values, &group.key_text.rows().values);
+        let keys = merged(levels, (KEY, ints), (KEY_TEXT, texts), |key| match key {
+            Spelled::Int(key) => Some(builder.int_key(key)),
+            Spelled::Text(n) => group.key_text.meaning(*n)?.id(|text| builder.str_key(text)),
+        })?;
+        let (ints, texts) = (&group.value.rows().values, &group.value_text.rows().values);
+        let values = merged(levels, (VALUE, ints), (VALUE_TEXT, texts), |value| match value {
+            Spelled::Int(value) => Some(builder.int_value(value)),
+            Spelled::Text(text) => Some(builder.str_value(text.as_utf8().ok()?)),
+        })?;
+        let (offsets, metas) = (&group.offset.rows().values, &group.meta.rows().values);
+        Ok(Fields { what: &group.what.rows().values, keys, values, offsets, metas })
+    }
+
+    /// Appends the items. An error names a level.
+    #[inline(never)]
+    fn append(
+        &self,
+        levels: &[u8],
         builder: &mut HistoryBuilder,
         left: &mut u64,
-    ) -> Result<(), (u64, Flaw)> {
-        let (mut place, mut at) = (Place::Between, 0);
-        while let Some(has) = self.levels.next() {
-            at += 1;
+    ) -> Result<(), (usize, Flaw)> {
+        let (mut whats, mut keys) = (self.what.iter(), self.keys.iter());
+        let (mut values, mut offsets) = (self.values.iter(), self.offsets.iter());
+        let (mut metas, mut place) = (self.metas.iter(), Place::Between);
+        // The decoder returns as many values as levels say that there are.
+        let mut key = || keys.next().copied().unwrap_or(KeyId(0));
+        let mut value = || values.next().copied().unwrap_or(ValueId(0));
+        for (at, has) in levels.iter().copied().enumerate() {
             if has & !ENDS_ROW != 0 {
-                self.append(has, &mut place, builder, left).map_err(|flaw| (at, flaw))?;
+                let what = whats.next().copied().filter(|_| has & ITEM != 0).unwrap_or(-1);
+                let fits = FITS.get(what.cast_unsigned() as usize).unwrap_or(&0);
+                if fits >> (has & FIELDS) & 1 == 0 {
+                    return Err((at, misfit(what, has & FIELDS).unwrap_or_default()));
+                }
+                let mut offset = || if has & OFFSET == 0 { None } else { offsets.next().copied() };
+                if what < what::KEY && place != Place::Between {
+                    builder.end_poll();
+                    place = Place::Between;
+                }
+                match what {
+                    what::SEND => builder.mop_send_open(key(), value()),
+                    what::SENT => builder.mop_send_done(key(), value(), offset()),
+                    what::POLL => builder.mop_poll_open(),
+                    what::POLLED => {
+                        builder.begin_poll();
+                        place = Place::InPoll;
+                    }
+                    what::RECORD if place == Place::InGroup => {
+                        let meta = if has & META == 0 { None } else { metas.next() };
+                        record(builder, offset(), value(), meta).map_err(|flaw| (at, flaw))?;
+                    }
+                    what::RECORD => return Err((at, "a record is outside a key")),
+                    _ if place == Place::Between => return Err((at, "a key is outside a poll")),
+                    what::KEY => {
+                        builder.begin_group(key());
+                        place = Place::InGroup;
+                    }
+                    _ => {
+                        let (key, known) = (key(), offset().zip(usize::try_from(value().0).ok()));
+                        let again =
+                            |(first, len)| builder.begin_group_again(key, first, len, *left);
+                        *left -= known.and_then(again).ok_or((at, UNKNOWN_RECORDS))?;
+                        place = Place::InGroup;
+                    }
+                }
             }
             if has & ENDS_ROW != 0 {
-                break;
+                if std::mem::replace(&mut place, Place::Between) != Place::Between {
+                    builder.end_poll();
+                }
+                builder.end_mops();
             }
-        }
-        if place != Place::Between {
-            builder.end_poll();
         }
         Ok(())
-    }
-
-    /// Appends the next item, which has these fields, to the row under way.
-    #[inline]
-    fn append(
-        &mut self,
-        has: u8,
-        place: &mut Place,
-        builder: &mut HistoryBuilder,
-        left: &mut u64,
-    ) -> Result<(), Flaw> {
-        let what = self.what.next().copied().unwrap_or(-1);
-        let fields = usize::try_from(what).ok().and_then(|what| FIELDS.get(what));
-        if has & !(ENDS_ROW | fields.ok_or("an item is none of 0 to 6, which are known")?) != ITEM {
-            return Err("an item has a field that does not belong to it");
-        }
-        if *place != Place::Between && what < what::KEY {
-            builder.end_poll();
-            *place = Place::Between;
-        }
-        match (what, &place) {
-            (what::SEND, _) => {
-                let (key, value) = (self.key(has, builder)?, self.value(has, builder)?);
-                builder.mop_send_open(key, value);
-            }
-            (what::SENT, _) => {
-                let (key, value) = (self.key(has, builder)?, self.value(has, builder)?);
-                builder.mop_send_done(key, value, take(&mut self.offset, has & OFFSET).copied());
-            }
-            (what::POLL, _) => builder.mop_poll_open(),
-            (what::POLLED, _) => {
-                builder.begin_poll();
-                *place = Place::InPoll;
-            }
-            (what::KEY, Place::InPoll | Place::InGroup) => {
-                let key = self.key(has, builder)?;
-                builder.begin_group(key);
-                *place = Place::InGroup;
-            }
-            (what::AGAIN, Place::InPoll | Place::InGroup) => {
-                let key = self.key(has, builder)?;
-                let len =
-                    take(&mut self.value, has & VALUE).and_then(|len| usize::try_from(*len).ok());
-                let known = take(&mut self.offset, has & OFFSET).zip(len);
-                let cost =
-                    known.and_then(|(at, len)| builder.begin_group_again(key, *at, len, *left));
-                *left -= cost.ok_or(
-                    "it repeats records that no earlier item has, or more than its file size allows",
-                )?;
-                *place = Place::InGroup;
-            }
-            (what::RECORD, Place::InGroup) => {
-                let value = self.value(has, builder)?;
-                let meta = take(&mut self.meta, has & META).map(parse_meta).transpose()?;
-                builder.record(take(&mut self.offset, has & OFFSET).copied(), value, meta.as_ref());
-            }
-            (what::RECORD, _) => return Err("a record is outside a key"),
-            _ => return Err("a key is outside a poll"),
-        }
-        Ok(())
-    }
-
-    #[inline(always)]
-    fn key(&mut self, has: u8, builder: &mut HistoryBuilder) -> Result<KeyId, Flaw> {
-        let name = take(&mut self.key_text, has & KEY_TEXT).and_then(|n| self.names.meaning(*n));
-        match (take(&mut self.key, has & KEY), name) {
-            (Some(int), None) => Ok(builder.int_key(*int)),
-            (None, Some(name)) => name.id(builder),
-            _ => Err("an item needs one of key and key_text"),
-        }
-    }
-
-    #[inline(always)]
-    fn value(&mut self, has: u8, builder: &mut HistoryBuilder) -> Result<ValueId, Flaw> {
-        match (take(&mut self.value, has & VALUE), take(&mut self.value_text, has & VALUE_TEXT)) {
-            (Some(int), None) => Ok(builder.int_value(*int)),
-            (None, Some(text)) => Ok(builder.str_value(utf8(text)?)),
-            _ => Err("an item needs one of value and value_text"),
-        }
     }
 }
 
-/// The next value of a column, if the item has the field.
+const UNKNOWN_RECORDS: Flaw =
+    "it repeats records that no earlier item has, or more than its file size allows";
+
+/// A key or a value as a file has it.
+enum Spelled<T> {
+    Int(i64),
+    Text(T),
+}
+
+/// The numbers of the keys or values in a column of integers and one of texts, in the order of their items. `number` fails on text that
+/// is not UTF-8.
 #[inline]
-fn take<'a, T>(values: &mut Iter<'a, T>, field: u8) -> Option<&'a T> {
-    if field == 0 { None } else { values.next() }
+fn merged<'a, T, Id: Copy>(
+    levels: &[u8],
+    (int, ints): (u8, &[i64]),
+    (text, texts): (u8, &'a [T]),
+    mut number: impl FnMut(Spelled<&'a T>) -> Option<Id>,
+) -> Result<Vec<Id>, (usize, Flaw)> {
+    // Most histories have only one of the two.
+    let alike = match (ints, texts) {
+        (_, []) => try_map(ints, |int| number(Spelled::Int(*int))).ok(),
+        ([], _) => try_map(texts, |text| number(Spelled::Text(text))).ok(),
+        _ => None,
+    };
+    if let Some(all) = alike {
+        return Ok(all);
+    }
+    let (mut ints, mut texts) = (ints.iter(), texts.iter());
+    let spelled = levels.iter().enumerate().filter_map(|(at, has)| match has & (int | text) {
+        0 => None,
+        has if has == int => Some((at, Spelled::Int(*ints.next()?))),
+        _ => Some((at, Spelled::Text(texts.next()?))),
+    });
+    spelled.map(|(at, one)| number(one).ok_or((at, "a text is not UTF-8"))).collect()
 }
 
-fn utf8(text: &ByteArray) -> Result<&str, Flaw> {
-    std::str::from_utf8(text.data()).map_err(|_| "a text is not UTF-8")
-}
-
-fn parse_meta(text: &ByteArray) -> Result<RecordMeta, Flaw> {
-    serde_json::from_str(utf8(text)?)
-        .map_err(|_| "meta is not a JSON object with ts, key, epoch or corrupt")
+#[inline(never)]
+fn record(
+    builder: &mut HistoryBuilder,
+    offset: Option<i64>,
+    value: ValueId,
+    meta: Option<&ByteArray>,
+) -> Result<(), Flaw> {
+    let Some(meta) = meta else {
+        builder.record(offset, value, None);
+        return Ok(());
+    };
+    let meta: RecordMeta = serde_json::from_slice(meta.data())
+        .map_err(|_| "meta is not a JSON object with ts, key, epoch or corrupt")?;
+    builder.record(offset, value, Some(&meta));
+    Ok(())
 }

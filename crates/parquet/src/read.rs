@@ -1,9 +1,9 @@
 //! Reading a history in batches of rows.
 
-use crate::columns::Column;
-use crate::items::{Items, Name};
+use crate::columns::{Column, try_map};
+use crate::items;
 use crate::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
-use crate::words::Words;
+use crate::words::{Name, Words};
 use crate::{AGAIN_PER_ITEM, room};
 use parquet::basic::{Compression, Encoding};
 use parquet::column::reader::{ColumnReaderImpl, get_typed_column_reader};
@@ -11,8 +11,8 @@ use parquet::data_type::{ByteArrayType, DataType, Int32Type, Int64Type};
 use parquet::errors::ParquetError;
 use parquet::file::reader::{ChunkReader, FileReader, RowGroupReader, SerializedFileReader};
 use perjury_history::{
-    Extra, ExtraCache, F, History, HistoryBuilder, Kind, OpError, PROCESS_MAX, Payload, Process,
-    ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
+    Extra, ExtraCache, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, NO_TIME,
+    OpError, Payload, Process, ProcessCode, ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
 };
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
@@ -236,11 +236,11 @@ pub(crate) struct Group {
     time: Field<Int64Type>,
     process: Field<Int64Type>,
     kind: Words<Option<Kind>>,
-    f: Words<Option<F>>,
+    f: Words<Name<FunctionId>>,
     extra: Field<ByteArrayType>,
     pub(crate) what: Field<Int32Type>,
     pub(crate) key: Field<Int64Type>,
-    pub(crate) key_text: Words<Name>,
+    pub(crate) key_text: Words<Name<KeyId>>,
     pub(crate) offset: Field<Int64Type>,
     pub(crate) value: Field<Int64Type>,
     pub(crate) value_text: Field<ByteArrayType>,
@@ -254,7 +254,7 @@ impl Group {
             time: Field::open(group, are_void, column::TIME)?,
             process: Field::open(group, are_void, column::PROCESS)?,
             kind: Words::open(group, are_void, column::TYPE, kind_of)?,
-            f: Words::open(group, are_void, column::F, f_of)?,
+            f: Words::open(group, are_void, column::F, Name::new)?,
             extra: Field::open(group, are_void, column::EXTRA)?,
             what: Field::open(group, are_void, column::WHAT)?,
             key: Field::open(group, are_void, column::KEY)?,
@@ -304,64 +304,61 @@ impl State {
         Ok(())
     }
 
+    /// Appends the rows that were read last.
     fn rows(&mut self, group: &Group, options: &ReadOptions) -> Result<(), Bad> {
-        let mut time = group.time.rows.levels(1);
-        let mut process = group.process.rows.levels(1);
-        let mut extra = group.extra.rows.levels(1);
-        let mut items = Items::of(group);
-        for (kind, f) in group.kind.rows().values.iter().zip(&group.f.rows().values) {
-            let row = self.builder.len() as u64 + 1;
-            let too_many = || {
-                let kind = ReadErrorKind::TooMany { limit: options.events_max };
-                Bad { row, item: 1, kind }
-            };
-            if row > options.events_max {
-                return Err(too_many());
-            }
-            let bad = |message: String| flaw(row, 1, message);
-            let time = time.next().flatten().copied();
-            let process = process.next().flatten().map(|code| process_of(*code));
-            let process = process.transpose().map_err(bad)?;
-            let kind = group.kind.meaning(*kind).copied().flatten();
-            let kind = kind.ok_or_else(|| bad("type is not known".into()))?;
-            let f = group.f.meaning(*f).and_then(Option::as_ref);
-            let f = f.ok_or_else(|| bad("f is not text".into()))?;
-            items
-                .row(&mut self.builder, &mut self.again_left)
-                .map_err(|(item, message)| flaw(row, item, message))?;
-            let extra = match extra.next().flatten() {
-                None => None,
-                Some(text) => self
-                    .extras
-                    .get([text.data()].into_iter(), &mut self.builder, || parse_extra(text.data()))
-                    .map_err(|kind| Bad { row, item: 1, kind })?,
-            };
-            self.builder.finish_row_shared(time, process, kind, f, extra);
-            if self.builder.is_full() {
-                return Err(too_many());
-            }
+        let State { builder, extras: cache, again_left } = self;
+        let first = builder.len() as u64 + 1;
+        let limit = options.events_max;
+        let too_many = |row| Bad { row, item: 1, kind: ReadErrorKind::TooMany { limit } };
+        if first + group.kind.rows().values.len() as u64 - 1 > limit {
+            return Err(too_many(limit + 1));
         }
-        Ok(())
+        let bad = |message: &'static str| move |row: usize| flaw(first + row as u64, 1, message);
+        let processes = try_map(&group.process.rows.values, |code| process_of(*code));
+        let processes = processes.map_err(|at| {
+            let row = group.process.rows.present().nth(at).unwrap_or(at);
+            let message = format!("{} is not a process", group.process.rows.values[at]);
+            flaw(first + row as u64, 1, message)
+        })?;
+        let kinds = try_map(&group.kind.rows().values, |n| *group.kind.meaning(*n)?);
+        let kinds = kinds.map_err(bad("type is not known"))?;
+        let functions = try_map(&group.f.rows().values, |n| {
+            group.f.meaning(*n)?.id(|text| builder.function(&F::parse(text)))
+        });
+        let functions = functions.map_err(bad("f is not text"))?;
+        items::append(group, builder, again_left)
+            .map_err(|(row, item, message)| flaw(first + row, item, message))?;
+        let mut extras = Vec::new();
+        for (row, text) in group.extra.rows.present().zip(&group.extra.rows.values) {
+            let extra = cache.get([text.data()].into_iter(), builder, || parse_extra(text.data()));
+            let extra = extra.map_err(|kind| Bad { row: first + row as u64, item: 1, kind })?;
+            extras.extend(extra.map(|extra| (row, extra)));
+        }
+        builder.finish_rows(Heads {
+            times: &group.time.rows.spread(&group.time.rows.values, NO_TIME),
+            processes: &group.process.rows.spread(&processes, ProcessCode::NONE),
+            kinds: &kinds,
+            functions: &functions,
+            extras: &extras,
+        });
+        if builder.is_full() { Err(too_many(builder.len() as u64)) } else { Ok(()) }
     }
 }
 
-fn process_of(code: i64) -> Result<Process, String> {
-    match (code, u32::try_from(code)) {
-        (NEMESIS, _) => Ok(Process::Nemesis),
-        (CLUSTER, _) => Ok(Process::Cluster),
-        (_, Ok(n)) if n <= PROCESS_MAX => Ok(Process::Client(n)),
-        _ => Err(format!("{code} is not a process")),
-    }
+#[inline]
+fn process_of(code: i64) -> Option<ProcessCode> {
+    ProcessCode::new(match u32::try_from(code) {
+        Ok(n) => Process::Client(n),
+        Err(_) if code == NEMESIS => Process::Nemesis,
+        Err(_) if code == CLUSTER => Process::Cluster,
+        Err(_) => return None,
+    })
 }
 
 fn kind_of(word: &[u8]) -> Option<Kind> {
     [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info]
         .into_iter()
         .find(|k| k.as_str().as_bytes() == word)
-}
-
-fn f_of(word: &[u8]) -> Option<F> {
-    std::str::from_utf8(word).ok().map(F::parse)
 }
 
 /// What few rows have, as it stands in the file.

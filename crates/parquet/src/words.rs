@@ -14,6 +14,7 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::reader::RowGroupReader;
 use parquet::schema::types::{ColumnDescriptor, Type};
 use rustc_hash::FxHashMap;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -62,8 +63,33 @@ impl<T> Words<T> {
     }
 
     /// What the text of this number means.
+    #[inline]
     pub(crate) fn meaning(&self, number: i32) -> Option<&T> {
         self.meanings.get(usize::try_from(number).ok()?)
+    }
+}
+
+/// The name of a key or a function, and its number in the history once a row had it.
+pub(crate) struct Name<T> {
+    text: Option<Box<str>>,
+    id: Cell<Option<T>>,
+}
+
+impl<T: Copy> Name<T> {
+    pub(crate) fn new(text: &[u8]) -> Self {
+        Name { text: std::str::from_utf8(text).ok().map(Box::from), id: Cell::new(None) }
+    }
+
+    /// Its number, which `number` gives the first time; `None` if it is not UTF-8.
+    #[inline]
+    pub(crate) fn id(&self, number: impl FnOnce(&str) -> T) -> Option<T> {
+        self.id.get().or_else(|| self.first_id(number))
+    }
+
+    #[cold]
+    fn first_id(&self, number: impl FnOnce(&str) -> T) -> Option<T> {
+        self.id.set(self.text.as_deref().map(number));
+        self.id.get()
     }
 }
 

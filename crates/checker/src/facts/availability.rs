@@ -4,7 +4,6 @@ use crate::facts::faults::{Fault, FaultTimeline};
 use crate::facts::index::writes_count;
 use crate::report::{Availability, FaultReport};
 use perjury_history::{History, KeyId, Kind, MopRef};
-use rustc_hash::FxHashMap;
 
 const NS_PER_MS: i64 = 1_000_000;
 
@@ -25,6 +24,7 @@ struct Sends {
 
 impl Sends {
     /// Takes one row of the history, once however many records it has.
+    #[inline]
     fn note(&mut self, row: u32, kind: Kind, time: Option<i64>) {
         if self.row.replace(row) == Some(row) {
             return;
@@ -126,28 +126,22 @@ fn sends(history: &History, i: usize) -> bool {
 pub(crate) fn measure(history: &History, around: &FaultTimeline) -> Availability {
     let keys: Vec<Option<KeyId>> =
         around.faults.iter().map(|f| key_of(history, f.key.as_deref())).collect();
-    let mut by_key: FxHashMap<KeyId, Sends> =
-        keys.iter().flatten().map(|k| (*k, Sends::default())).collect();
+    let mut by_key: Vec<Option<Box<Sends>>> = (0..history.keys_len()).map(|_| None).collect();
+    keys.iter().flatten().for_each(|key| by_key[key.index()] = Some(Box::default()));
     let mut all = Sends::default();
     for i in history.client_rows(writes_count, |_| true) {
         let Ok(row) = u32::try_from(i) else { break };
-        if !sends(history, i) {
-            continue;
-        }
         let (kind, time) = (history.kind(i), history.time(i));
-        all.note(row, kind, time);
-        if by_key.is_empty() {
-            continue;
-        }
         for mop in history.mops(i) {
             let MopRef::Send { key, .. } = mop else { continue };
-            if let Some(sends) = by_key.get_mut(&key) {
+            all.note(row, kind, time);
+            if let Some(sends) = &mut by_key[key.index()] {
                 sends.note(row, kind, time);
             }
         }
     }
     let faults = around.faults.iter().zip(&keys).map(|(fault, key)| {
-        let sends = key.and_then(|k| by_key.get(&k)).unwrap_or(&all);
+        let sends = key.and_then(|k| by_key[k.index()].as_deref()).unwrap_or(&all);
         felt(history, around, fault, sends)
     });
     let faults = faults.collect();

@@ -6,6 +6,7 @@ use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use perjury_history::{F, History, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// How many keys are listed.
 const KEYS_MAX: usize = 256;
@@ -14,12 +15,13 @@ const POINTS_MAX: usize = 256;
 
 /// Counts what needs no index: outcomes, records and errors.
 pub(crate) fn rows(history: &History) -> Counts {
+    let open: Vec<usize> = history.open_rows().filter(|i| history.process(*i).is_some()).collect();
     let outcomes = |is_meant: &dyn Fn(&F) -> bool| {
         let rows = |kind: Kind| history.client_rows(is_meant, move |one| one == kind);
-        let is_open = |i: &usize| history.pair(*i).is_none() && history.process(*i).is_some();
+        let open = open.iter().filter(|i| is_meant(history.f(**i)));
         let [ok, fail, info] =
             [Kind::Ok, Kind::Fail, Kind::Info].map(|kind| rows(kind).count() as u64);
-        Outcomes { ok, fail, info: info + rows(Kind::Invoke).filter(is_open).count() as u64 }
+        Outcomes { ok, fail, info: info + open.count() as u64 }
     };
     let errors = |kinds: &[Kind]| {
         // Rows share their errors.
@@ -163,19 +165,22 @@ pub(crate) struct OkOps {
 /// Disjoint, ascending spans of time, asked about times that mostly ascend.
 struct Bands<'a> {
     bands: &'a [(i64, i64)],
-    /// The first that does not end before the time that was asked about last.
-    at: usize,
+    /// The times for which the last answer holds.
+    known: Range<i64>,
+    answer: bool,
 }
 
 impl Bands<'_> {
     #[inline]
     fn hold(&mut self, time: i64) -> bool {
-        let is_over = |(_, end): &(i64, i64)| *end < time;
-        let (before, rest) = self.bands.split_at(self.at);
-        if rest.first().is_some_and(is_over) || !before.last().is_none_or(is_over) {
-            self.at = self.bands.partition_point(is_over);
+        if !self.known.contains(&time) {
+            let next = self.bands.get(self.bands.partition_point(|(_, end)| *end < time));
+            (self.answer, self.known) = match next {
+                Some((start, end)) if *start <= time => (true, time..*end),
+                _ => (false, time..next.map_or(i64::MAX, |(start, _)| *start)),
+            };
         }
-        self.bands.get(self.at).is_some_and(|(start, _)| *start <= time)
+        self.answer
     }
 }
 
@@ -183,7 +188,8 @@ impl OkOps {
     /// Counts them; `bands` are disjoint and ascending.
     pub(crate) fn count(history: &History, bands: &[(i64, i64)]) -> Self {
         let mut ok = OkOps::default();
-        let (mut now, mut soon) = (Bands { bands, at: 0 }, Bands { bands, at: 0 });
+        let new = || Bands { bands, known: 0..0, answer: false };
+        let (mut now, mut soon) = (new(), new());
         let mut count = |i: usize| {
             let (mut sends, mut read) = (false, false);
             for mop in history.mops(i) {

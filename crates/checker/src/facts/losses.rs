@@ -28,7 +28,13 @@ pub(crate) struct Lost {
 
 /// The highest index that ok reads of a key reached, and the value there.
 pub(crate) fn bound(key: &KeyIndex) -> Option<(u32, Slot)> {
-    let read = key.slots().filter(|s| key.first_read(*s).is_some());
+    let is_read = |slot: &Slot| key.first_read(*slot).is_some();
+    if key.is_plain() {
+        let mut places = (0..u32::try_from(key.len()).ok()?).rev();
+        return places
+            .find_map(|place| Some(key.picked_at(place)).filter(is_read).map(|s| (place, s)));
+    }
+    let read = key.slots().filter(is_read);
     read.filter_map(|s| Some((key.first_and_last(s)?.0, s))).max()
 }
 
@@ -350,7 +356,12 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
             whole: OnceCell::new(),
             highest: &highest,
         };
-        let missing = key.slots().filter_map(|slot| Some((id, slot, *reached, end.lacks(slot)?)));
+        // What was read, and is not beyond the end, is not missing: that is nearly everything.
+        let beyond = key.index_from(*reached);
+        let is_there =
+            |slot: &Slot| key.was_polled(*slot) && key.index(*slot).is_some_and(|at| at < beyond);
+        let suspects = key.slots().filter(|slot| !is_there(slot));
+        let missing = suspects.filter_map(|slot| Some((id, slot, *reached, end.lacks(slot)?)));
         all.extend(missing.filter(|(id, slot, ..)| !lost.contains(&(*id, *slot))));
     }
     all

@@ -1,11 +1,11 @@
 //! Building a history row by row.
 
+use super::heads::{FunctionId, Heads, ProcessCode};
 use super::pairs::Pairing;
 use super::records::{Group, Logs, Offsets, Records, Stretch};
-use super::rows::{Block, OTHERS, class};
+use super::rows::OTHERS;
 use super::{
-    Extra, History, KEY_MASK, MopRow, NO_PAIR, NONE, POLL_DONE, POLL_OPEN, PROCESS_CLUSTER,
-    PROCESS_MAX, PROCESS_NEMESIS, PROCESS_NONE, SEND_DONE, SEND_OPEN,
+    Extra, History, KEY_MASK, MopRow, NONE, POLL_DONE, POLL_OPEN, PROCESS_MAX, SEND_DONE, SEND_OPEN,
 };
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, RecordMeta, Scalar};
 use crate::header::{Header, PROCESSES, TORN};
@@ -14,22 +14,23 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 /// Builds a [`History`] row by row, either from whole [`Event`]s or, without an allocation a row, micro-operation by
-/// micro-operation: `mop_*` calls first, then [`HistoryBuilder::finish_row`].
+/// micro-operation: `mop_*` calls first, then [`HistoryBuilder::finish_row`]. Readers of columns end each row with
+/// [`HistoryBuilder::end_mops`] instead, and finish many at once with [`HistoryBuilder::finish_rows`].
 #[derive(Debug, Default)]
 pub struct HistoryBuilder {
-    history: History,
-    pairing: Pairing,
+    pub(super) history: History,
+    pub(super) pairing: Pairing,
     /// Clients that have names instead of numbers.
     names: FxHashMap<Box<str>, u32>,
-    f_ids: FxHashMap<F, u8>,
+    pub(super) functions: FxHashMap<F, FunctionId>,
     /// The same for the functions of most rows, by their classes.
-    class_ids: [Option<u8>; OTHERS + 1],
+    pub(super) common_functions: [Option<FunctionId>; OTHERS + 1],
     /// For each extra whether its error says that a record was not written.
-    refusals: Vec<bool>,
+    pub(super) refusals: Vec<bool>,
     logs: Logs,
     polled: Polled,
     mark: Mark,
-    full: bool,
+    pub(super) full: bool,
 }
 
 /// What the polls of the row under way returned so far.
@@ -41,7 +42,7 @@ struct Polled {
     values: Vec<i64>,
     /// What records carried beside, by their positions.
     metas: Vec<(u32, RecordMeta)>,
-    /// Where the log has the records of the only group, as long as no others follow them.
+    /// Records of the log that come before those of the first group.
     again: Option<Group>,
 }
 
@@ -60,6 +61,7 @@ impl Polled {
 struct Mark {
     mops: usize,
     sends: usize,
+    groups: usize,
     keys: usize,
     values: usize,
 }
@@ -225,23 +227,17 @@ impl HistoryBuilder {
     #[inline]
     pub fn begin_group(&mut self, key: KeyId) {
         self.full |= key.0 > KEY_MASK;
-        if self.polled.again.is_some() {
-            self.keep_polled();
-        }
         self.polled.groups.push((key, self.polled.values.len()));
     }
 
     /// Appends a record to the group under way; without one it does nothing.
     pub fn record(&mut self, offset: Option<i64>, value: ValueId, meta: Option<&RecordMeta>) {
         if self.polled.groups.is_empty() {
-            return;
-        }
-        if let Some(group) = self.polled.again.take() {
-            let known = group.records(&self.history.stretches);
-            self.polled.offsets.extend((0..group.len()).map(|i| known.offsets.get(i)));
-            self.polled.values.extend(known.values);
-            let metas = known.metas.iter().map(|(at, meta)| (at - known.base, meta.clone()));
-            self.polled.metas.extend(metas);
+            if self.history.groups.len() == self.mark.groups {
+                return;
+            }
+            self.polled.again = self.history.groups.pop();
+            self.polled.groups.extend(self.polled.again.map(|known| (known.key(), 0)));
         }
         if let Some(meta) = meta.filter(|m| !m.is_empty()) {
             let at = self.small(self.polled.values.len());
@@ -269,13 +265,11 @@ impl HistoryBuilder {
         len: usize,
         most: u64,
     ) -> Option<u64> {
-        // A row may repeat far more than it says, so that no more than one group of it is held.
         self.keep_polled();
         let known = self.logs.known(&self.history.stretches, key, first, len)?;
         let cost = known.cost(&self.history.stretches);
         (cost <= most).then(|| {
-            self.polled.groups.push((key, 0));
-            self.polled.again = Some(known);
+            self.history.groups.push(known);
             cost
         })
     }
@@ -300,17 +294,14 @@ impl HistoryBuilder {
     /// Keeps what the polls of the row under way returned.
     #[inline(always)]
     fn keep_polled(&mut self) {
-        if let Some(known) = self.polled.again.take() {
-            self.history.groups.push(known);
-            self.polled.groups.clear();
-        } else if !self.polled.groups.is_empty() {
+        if !self.polled.groups.is_empty() {
             self.keep_records();
         }
     }
 
     #[inline(never)]
     fn keep_records(&mut self) {
-        let Polled { groups, offsets, values, metas, .. } = &self.polled;
+        let Polled { groups, offsets, values, metas, again } = &mut self.polled;
         let ends = groups.iter().skip(1).map(|(_, first)| *first).chain([values.len()]);
         let mut metas = metas.as_slice();
         for ((key, first), end) in groups.iter().zip(ends) {
@@ -323,7 +314,11 @@ impl HistoryBuilder {
             };
             metas = &metas[of_group..];
             let key = KeyId(key.0 & KEY_MASK);
-            self.history.groups.push(self.logs.keep(&mut self.history.stretches, key, records));
+            let stretches = &mut self.history.stretches;
+            self.history.groups.push(match again.take() {
+                Some(known) => self.logs.keep_after(stretches, known, records),
+                None => self.logs.keep(stretches, key, records),
+            });
         }
         self.polled.clear();
     }
@@ -334,6 +329,7 @@ impl HistoryBuilder {
         let (h, mark) = (&mut self.history, &self.mark);
         h.mops.truncate(mark.mops);
         h.sends.truncate(mark.sends);
+        h.groups.truncate(mark.groups);
         h.keys.truncate(mark.keys);
         h.value_table.truncate(mark.values);
         self.polled.clear();
@@ -366,62 +362,37 @@ impl HistoryBuilder {
         f: &F,
         extra: Option<ExtraId>,
     ) -> usize {
+        self.end_mops();
+        let process = process.map_or(Some(ProcessCode::NONE), ProcessCode::new);
+        self.full |= process.is_none();
+        let f = self.function(f);
+        self.finish_rows(Heads {
+            times: &[time.unwrap_or(NONE)],
+            processes: &[process.unwrap_or(ProcessCode::NONE)],
+            kinds: &[kind],
+            functions: &[f],
+            extras: extra.map(|extra| (0, extra)).as_slice(),
+        });
+        self.len() - 1
+    }
+
+    /// Ends the micro-operations of one row. It is not a row of the history before [`finish_rows`](Self::finish_rows).
+    #[inline]
+    pub fn end_mops(&mut self) {
         self.keep_polled();
-        let time = time.filter(|time| *time != NONE);
-        let index = self.history.kinds.len();
-        let at = self.small(index);
-        let kind = if kind == Kind::Info && self.is_refused(f, extra) { Kind::Fail } else { kind };
-        let (f, class) = match self.class_ids[class(f)] {
-            Some(id) => (id, class(f)),
-            None => self.f_id(f),
-        };
-        let code = match process {
-            None => PROCESS_NONE,
-            Some(Process::Nemesis) => PROCESS_NEMESIS,
-            Some(Process::Cluster) => PROCESS_CLUSTER,
-            Some(Process::Client(n)) => n,
-        };
-        self.full |= matches!(process, Some(Process::Client(n)) if n > PROCESS_MAX);
-        let h = &mut self.history;
-        let pair = match process {
-            Some(Process::Client(process)) => self.pairing.of_client(h, process, at, kind, f),
-            None => self.pairing.of_nobody(h, at, kind, f, extra),
-            Some(_) => NO_PAIR,
-        };
-        h.invocations += u64::from((kind == Kind::Invoke) & process.is_none_or(Process::is_client));
-        h.is_untimed |= time.is_none() || time < h.latest;
-        h.latest = h.latest.max(time);
-        h.times.push(time.unwrap_or(NONE));
-        h.processes.push(code);
-        h.kinds.push(kind);
-        h.fs.push(f);
-        // Without a branch, which nobody could predict: a row without an invocation names itself for a moment.
-        h.pairs.push(pair);
-        h.pairs[(pair as usize).min(index)] = at;
-        h.pairs[index] = pair;
-        if index.is_multiple_of(64) {
-            h.blocks.push(Block::after(u32::try_from(h.extra_ids.len()).unwrap_or(u32::MAX)));
-        }
-        let block = &mut h.blocks[index / 64];
-        block.mark(index, code, kind, class);
-        if let Some(ExtraId(id)) = extra {
-            h.extra_ids.push(id);
-            block.extras |= 1 << (index % 64);
-        }
-        h.mop_ends.push(h.mops.len());
+        self.history.mop_ends.push(self.history.mops.len());
+    }
+
+    /// Remembers what [`abandon_row`](Self::abandon_row) goes back to.
+    pub(super) fn begin_row(&mut self) {
+        let h = &self.history;
         self.mark = Mark {
             mops: h.mops.len(),
             sends: h.sends.len(),
+            groups: h.groups.len(),
             keys: h.keys.len(),
             values: h.value_table.len(),
         };
-        index
-    }
-
-    /// Whether the row under way sent one record, and its error says that this was not written.
-    fn is_refused(&self, f: &F, extra: Option<ExtraId>) -> bool {
-        let is_single = *f == F::Send && self.history.mops.len() == self.mark.mops + 1;
-        is_single && extra.is_some_and(|ExtraId(id)| self.refusals[id as usize])
     }
 
     /// Makes room for so many more rows.
@@ -517,24 +488,6 @@ impl HistoryBuilder {
     /// The history so far, for analyses while it grows.
     pub fn so_far(&self) -> &History {
         &self.history
-    }
-
-    /// The number of a function, and its class.
-    #[inline(never)]
-    fn f_id(&mut self, f: &F) -> (u8, usize) {
-        if let Some(id) = self.f_ids.get(f) {
-            return (*id, class(f));
-        }
-        let Ok(id) = u8::try_from(self.history.f_table.len()) else {
-            // The 256th function and all after it share one name: no workload comes near it.
-            return (u8::MAX, OTHERS);
-        };
-        let f = if id == u8::MAX { F::Other("other".into()) } else { f.clone() };
-        self.class_ids[class(&f)] = Some(id).filter(|_| class(&f) != OTHERS);
-        self.history.f_table.push(f.clone());
-        let class = class(&f);
-        self.f_ids.insert(f, id);
-        (id, class)
     }
 
     #[inline]

@@ -6,12 +6,14 @@
 
 mod builder;
 mod copy;
+mod heads;
 mod pairs;
 mod records;
 mod rows;
 mod shards;
 
 pub use builder::{ExtraId, HistoryBuilder, Row};
+pub use heads::{FunctionId, Heads, NO_TIME, ProcessCode};
 pub(crate) use pairs::is_answer;
 pub use records::Place;
 pub use shards::Shard;

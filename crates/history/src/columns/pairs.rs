@@ -1,10 +1,10 @@
 //! Completions find their invocations while a history is built.
 
-use super::builder::ExtraId;
-use super::{History, NO_PAIR};
-use crate::event::{Kind, Payload};
+use super::{History, NO_PAIR, PROCESS_MAX, PROCESS_NONE};
+use crate::event::Kind;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
+use std::mem::take;
 
 /// The rows of one client.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +18,15 @@ pub(super) struct Client {
     f: u8,
     /// Whether its last row is of unknown outcome.
     is_retired: bool,
+}
+
+impl Client {
+    /// A client whose only row is this one.
+    #[inline]
+    fn at(process: u32, row: u32, kind: Kind, f: u8) -> Self {
+        let open = if kind == Kind::Invoke { row } else { NO_PAIR };
+        Client { process, first: row, last: row, open, f, is_retired: kind == Kind::Info }
+    }
 }
 
 /// What is open beside one invocation of each client.
@@ -38,111 +47,122 @@ const NO_PLACE: u32 = u32::MAX;
 const PLACES_PER_CLIENT_MAX: usize = 16;
 
 impl Pairing {
-    /// Takes in the next row, which is of this client, and gives the invocation that it answers, or [`NO_PAIR`].
+    /// Pairs the completions from row `first` on with their invocations.
+    pub(super) fn pair(&mut self, h: &mut History, first: usize) {
+        // Taken out, so that the loop can write to them while it reads the rest.
+        let (mut pairs, mut clients) = (take(&mut h.pairs), take(&mut h.clients));
+        let heads = h.processes[first..].iter().zip(&h.kinds[first..]).zip(&h.fs[first..]);
+        let mut is_irregular = false;
+        for (at, ((process, kind), f)) in (first..).zip(heads) {
+            let Ok(row) = u32::try_from(at) else { break };
+            let pair = if *process <= PROCESS_MAX {
+                let now = Client::at(*process, row, *kind, *f);
+                self.of_client(h, &mut clients, now, &mut is_irregular)
+            } else if *process == PROCESS_NONE {
+                self.of_nobody(h, row)
+            } else {
+                NO_PAIR
+            };
+            // Without a branch, which nobody could predict: a row without an invocation names itself for a moment.
+            pairs[(pair as usize).min(at)] = row;
+            pairs[at] = pair;
+        }
+        (h.pairs, h.clients) = (pairs, clients);
+        h.is_irregular |= is_irregular;
+    }
+
+    /// Takes in the next row, which leaves its client as `now`. Returns the invocation that it answers, or [`NO_PAIR`].
     ///
     /// While it drains a queue a client may dequeue, with or without saying so before: the drain stays open until it is answered
     /// itself, as in Jepsen's tests of RabbitMQ and Disque.
     #[inline]
-    pub(super) fn of_client(
+    fn of_client(
         &mut self,
-        h: &mut History,
-        process: u32,
-        row: u32,
-        kind: Kind,
-        f: u8,
+        h: &History,
+        clients: &mut Vec<Client>,
+        now: Client,
+        is_irregular: &mut bool,
     ) -> u32 {
-        let new = Client { process, first: row, last: row, open: NO_PAIR, f, is_retired: false };
-        let place = match self.places.get(process as usize) {
+        let place = match self.places.get(now.process as usize) {
             Some(place) if *place != NO_PLACE => *place,
-            _ => self.place(&mut h.clients, new),
+            _ => self.place(clients, now.process, now.last),
         };
-        let client = &mut h.clients[place as usize];
-        let (before, invokes) = (*client, kind == Kind::Invoke);
-        let open = if invokes { row } else { NO_PAIR };
-        *client = Client { first: before.first, open, is_retired: kind == Kind::Info, ..new };
+        let client = &mut clients[place as usize];
+        let (before, invokes) = (*client, now.open != NO_PAIR);
+        *client = Client { process: before.process, first: before.first, ..now };
         let is_regular = (invokes == (before.open == NO_PAIR))
-            & (invokes | (before.f == f))
+            & (invokes | (before.f == now.f))
             & !before.is_retired;
-        h.is_irregular |= !is_regular;
         if is_regular & self.drains.is_empty() {
             return before.open;
         }
-        self.of_irregular(h, place as usize, before, invokes)
+        *is_irregular |= !is_regular;
+        self.of_irregular(h, client, (before.open, before.f), invokes)
     }
 
     /// The position of a client that the array does not have: one that is new, or far.
     #[inline(never)]
-    fn place(&mut self, clients: &mut Vec<Client>, new: Client) -> u32 {
-        if let Some(place) = self.far_places.get(&new.process) {
+    fn place(&mut self, clients: &mut Vec<Client>, process: u32, row: u32) -> u32 {
+        if let Some(place) = self.far_places.get(&process) {
             return *place;
         }
         // There are no more clients than rows.
         let place = u32::try_from(clients.len()).unwrap_or(NO_PLACE - 1);
-        clients.push(new);
-        let at = new.process as usize;
+        clients.push(Client::at(process, row, Kind::Ok, 0));
+        let at = process as usize;
         if at < (clients.len() + 256) * PLACES_PER_CLIENT_MAX {
             self.places.resize(self.places.len().max(at + 1), NO_PLACE);
             self.places[at] = place;
         } else {
-            self.far_places.insert(new.process, place);
+            self.far_places.insert(process, place);
         }
         place
     }
 
-    /// The invocation that a row answers whose client does more than one thing at a time.
+    /// The invocation that a row answers whose client does more than one thing at a time. Before it, the client had invoked the
+    /// function `asked` at the row `open`.
     #[cold]
     fn of_irregular(
         &mut self,
-        h: &mut History,
-        place: usize,
-        before: Client,
+        h: &History,
+        client: &mut Client,
+        (open, asked): (u32, u8),
         invokes: bool,
     ) -> u32 {
-        let client = &mut h.clients[place];
-        let (process, f) = (client.process, client.f);
-        if before.open == NO_PAIR {
+        if open == NO_PAIR {
             return NO_PAIR;
         }
         let was_draining =
-            h.f_table[usize::from(before.f)].as_str().trim_start_matches(':') == "drain";
+            h.f_table[usize::from(asked)].as_str().trim_start_matches(':') == "drain";
         if invokes {
-            self.drains.extend(was_draining.then_some((process, before.open)));
+            self.drains.extend(was_draining.then_some((client.process, open)));
             return NO_PAIR;
         }
-        if was_draining && before.f != f {
-            (client.open, client.f) = (before.open, before.f);
+        if was_draining && asked != client.f {
+            (client.open, client.f) = (open, asked);
             return NO_PAIR;
         }
-        if let Some(drain) = self.drains.remove(&process) {
+        if let Some(drain) = self.drains.remove(&client.process) {
             (client.open, client.f) = (drain, h.fs[drain as usize]);
         }
-        before.open
+        open
     }
 
     /// The same for a row that names no process.
-    pub(super) fn of_nobody(
-        &mut self,
-        h: &History,
-        row: u32,
-        kind: Kind,
-        f: u8,
-        extra: Option<ExtraId>,
-    ) -> u32 {
-        if kind == Kind::Invoke {
+    #[inline(never)]
+    fn of_nobody(&mut self, h: &History, row: u32) -> u32 {
+        if h.kind(row as usize) == Kind::Invoke {
             self.unnamed.push(row);
             return NO_PAIR;
         }
-        self.invoked(h, f, extra).unwrap_or(NO_PAIR)
+        self.invoked(h, row).unwrap_or(NO_PAIR)
     }
 
     /// The invocation of a completion that names no process: the only open one, else the only one that it can answer.
-    fn invoked(&mut self, h: &History, f: u8, extra: Option<ExtraId>) -> Option<u32> {
+    fn invoked(&mut self, h: &History, completion: u32) -> Option<u32> {
         const OPEN_MAX: usize = 256;
-        let answered = match extra.map(|ExtraId(id)| &h.extras[id as usize].payload) {
-            Some(Payload::Json(value)) => value,
-            _ => &Value::Null,
-        };
-        let asked = |row: u32| h.json(row as usize).unwrap_or(&Value::Null);
+        let value = |row: u32| h.json(row as usize).unwrap_or(&Value::Null);
+        let (f, answered) = (h.fs[completion as usize], value(completion));
         let n = if self.unnamed.len() == 1 {
             0
         } else {
@@ -150,7 +170,7 @@ impl Pairing {
             let skipped = self.unnamed.len().saturating_sub(OPEN_MAX);
             let mut fits = open
                 .enumerate()
-                .filter(|(_, row)| h.fs[**row as usize] == f && is_answer(asked(**row), answered));
+                .filter(|(_, row)| h.fs[**row as usize] == f && is_answer(value(**row), answered));
             let (n, _) = fits.next()?;
             if fits.next().is_some() {
                 return None;

@@ -302,6 +302,32 @@ impl Logs {
         Group { head: key.0 | flag, stretch, at: small(at), len: small(records.values.len()) }
     }
 
+    /// Keeps the records that a poll returned after those that it found in the log, and says where all of them are.
+    pub(super) fn keep_after(
+        &mut self,
+        stretches: &mut Vec<Stretch>,
+        known: Group,
+        new: Records<'_>,
+    ) -> Group {
+        let (key, stretch) = (known.key(), known.stretch(stretches));
+        let (offsets, last) = (new.offsets.short(), stretch.last());
+        // Most often the poll has reached the end of what is known, and continues there.
+        let continues = known.head & CONSECUTIVE != 0
+            && (known.at + known.len) as usize == stretch.values.len()
+            && self.by_key.get(key.index()).and_then(|log| log.last()) == Some(&known.stretch)
+            && last.checked_add(1).map(Offsets::From) == Some(offsets)
+            && (1..new.values.len()).all(|i| new.offsets.get(i - 1) < new.offsets.get(i));
+        if continues {
+            stretches[known.stretch as usize].extend(Records { offsets, ..new });
+            self.full |= u32::try_from(known.at as usize + known.len() + new.values.len()).is_err();
+            return Group { len: small(known.len() + new.values.len()), ..known };
+        }
+        let mut all = Stretch::default();
+        all.extend(known.records(stretches));
+        all.extend(new);
+        self.keep(stretches, key, all.records(0, all.values.len()))
+    }
+
     /// Finds ascending records in the log of their key, or appends them to it; `None` if the log has others there.
     fn place(
         &mut self,

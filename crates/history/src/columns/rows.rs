@@ -3,7 +3,7 @@
 //! What a row is cannot be foreseen, and a processor that guesses wrongly loses more time than most analyses spend on a row. So rows
 //! are chosen 64 at a time, by arithmetic.
 
-use super::{History, PROCESS_CLUSTER, PROCESS_NEMESIS};
+use super::{FunctionId, History, NO_PAIR, PROCESS_CLUSTER, PROCESS_NEMESIS};
 use crate::event::{F, Kind, Process};
 use std::ops::RangeInclusive;
 
@@ -42,11 +42,26 @@ impl Block {
         Block { extras_before, ..Block::default() }
     }
 
+    /// Enters rows, one for each of these processes, from row `first` on. Returns how many of them are invocations of clients.
     #[inline]
-    pub(super) fn mark(&mut self, row: usize, process: u32, kind: Kind, class: usize) {
-        self.kinds[kind as usize] |= 1 << (row % 64);
-        self.fs[class] |= 1 << (row % 64);
-        self.notes |= u64::from(matches!(process, PROCESS_CLUSTER | PROCESS_NEMESIS)) << (row % 64);
+    pub(super) fn mark(
+        &mut self,
+        first: usize,
+        processes: &[u32],
+        kinds: &[Kind],
+        functions: &[FunctionId],
+    ) -> u64 {
+        let invocations = |block: &Block| block.kinds[Kind::Invoke as usize] & !block.notes;
+        let (before, mut bit) = (invocations(self), 1 << (first % 64));
+        for ((process, kind), f) in processes.iter().zip(kinds).zip(functions) {
+            self.kinds[*kind as usize] |= bit;
+            self.fs[usize::from(f.class)] |= bit;
+            if matches!(*process, PROCESS_CLUSTER | PROCESS_NEMESIS) {
+                self.notes |= bit;
+            }
+            bit <<= 1;
+        }
+        (invocations(self) ^ before).count_ones().into()
     }
 }
 
@@ -130,6 +145,31 @@ impl History {
         let (of_functions, kinds) = (self.of_functions(fs), KINDS.map(kinds));
         self.chosen(move |first, block| {
             of_functions(first, block) & union(block.kinds, kinds) & !block.notes
+        })
+    }
+
+    /// Chooses the invocations of clients that never completed.
+    #[inline]
+    fn open(&self, first: usize, block: &Block) -> u64 {
+        let pairs = &self.pairs[first..self.pairs.len().min(first + 64)];
+        if !pairs.contains(&NO_PAIR) {
+            return 0;
+        }
+        let invoked = ones(block.kinds[Kind::Invoke as usize] & !block.notes);
+        invoked.filter(|at| pairs[*at] == NO_PAIR).fold(0, |open, at| open | 1 << at)
+    }
+
+    /// The invocations of clients that never completed, in order.
+    pub fn open_rows(&self) -> impl Iterator<Item = usize> {
+        self.chosen(|first, block| self.open(first, block))
+    }
+
+    /// The last row of each operation of a client with such a function, in order: its completion, or else its invocation.
+    pub fn last_rows(&self, fs: impl Fn(&F) -> bool) -> impl Iterator<Item = usize> {
+        let of_functions = self.of_functions(fs);
+        self.chosen(move |first, block| {
+            let completions = union(block.kinds, KINDS.map(Kind::is_completion)) & !block.notes;
+            of_functions(first, block) & (completions | self.open(first, block))
         })
     }
 

@@ -38,19 +38,17 @@ fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
     let mut keys: Vec<KeyIndex> = mine.ids().map(|_| KeyIndex::default()).collect();
     // Up to where each stretch of a log was read by ok operations: doing so again changes nothing.
     let mut known = vec![0; history.stretches_len()];
-    let open = history.client_rows(writes_count, |kind| kind == Kind::Invoke);
-    let open = open.filter(|i| history.pair(*i).is_none());
-    for i in merged(history.client_rows(has_data, Kind::is_completion), open) {
+    for i in history.last_rows(has_data) {
         let Ok(row) = u32::try_from(i) else { break };
         let kind = history.kind(i);
         let open = kind == Kind::Invoke;
         let (reads, writes) = (reads_count(history.f(i)), writes_count(history.f(i)));
-        let partly = is_partly_answered(history, i);
-        let invoked = history.pair(i).and_then(|at| u32::try_from(at).ok());
+        let partly = writes && is_partly_answered(history, i);
         for mop in history.mops(i) {
             match mop {
                 MopRef::Send { key, value, offset, done } => {
                     let Some(at) = mine.place(key).filter(|_| writes) else { continue };
+                    let invoked = history.pair(i).and_then(|at| u32::try_from(at).ok());
                     if open || (partly && !done) {
                         keys[at].send_open(invoked.unwrap_or(row), value);
                     } else {
@@ -75,17 +73,6 @@ fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
         }
     }
     keys
-}
-
-/// Two ascending sequences as one.
-fn merged(
-    many: impl Iterator<Item = usize>,
-    few: impl Iterator<Item = usize>,
-) -> impl Iterator<Item = usize> {
-    let (mut many, mut few) = (many.peekable(), few.peekable());
-    std::iter::from_fn(move || {
-        few.next_if(|one| many.peek().is_none_or(|other| one < other)).or_else(|| many.next())
-    })
 }
 
 /// The keys that assignments and subscriptions name, ascending, by the number of their extra.

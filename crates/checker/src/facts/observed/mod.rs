@@ -22,7 +22,7 @@ const REMOVALS: [&str; 7] = [
     "alter-offsets",
     "reset-offsets",
 ];
-const REBALANCE_LOGS: [&str; 2] = ["rebalance_log", "rebalance-log"];
+pub(crate) const REBALANCE_LOGS: [&str; 2] = ["rebalance_log", "rebalance-log"];
 
 /// The entries of the operation's rebalance log, if it has one.
 pub(crate) fn rebalance_log(history: &History, row: usize) -> Option<&Vec<Value>> {

@@ -122,13 +122,13 @@ impl KeyState {
         history: &History,
         table: &KeyIndex,
         group: RecordsRef<'_>,
-        (row, i): (u32, usize),
+        row: u32,
     ) -> Option<i64> {
         let Some((first, last)) = run(table, group) else {
-            return self.records(history, table, group, (row, i));
+            return self.records(history, table, group, row);
         };
         if self.polls.row == row {
-            self.read(history, table, first, i, false);
+            self.read(history, table, first, false);
         } else {
             (self.polls.row, self.polls.first) = (row, first);
         }
@@ -143,7 +143,7 @@ impl KeyState {
         history: &History,
         table: &KeyIndex,
         group: RecordsRef<'_>,
-        (row, i): (u32, usize),
+        row: u32,
     ) -> Option<i64> {
         if self.polls.row != row && !group.is_empty() {
             self.polls = Run { row, ..Run::EMPTY };
@@ -151,15 +151,15 @@ impl KeyState {
         let mut in_group = false;
         for (offset, value) in group.iter() {
             let Some(slot) = table.slot_of_record(offset, value) else { continue };
-            self.read(history, table, (slot, offset), i, in_group);
+            self.read(history, table, (slot, offset), in_group);
             in_group = true;
         }
         group.highest()
     }
 
-    /// One polled record of the operation at row `i`; `in_group` if the record before it came with the same answer.
+    /// One polled record of the operation in progress; `in_group` if the record before it came with the same answer.
     #[inline(always)]
-    fn read(&mut self, history: &History, table: &KeyIndex, at: At, i: usize, in_group: bool) {
+    fn read(&mut self, history: &History, table: &KeyIndex, at: At, in_group: bool) {
         if self.polls.first.0.0 == NONE {
             self.polls.first = at;
             self.polls.last = at;
@@ -169,17 +169,18 @@ impl KeyState {
         if let (Some(a), Some(b)) = (table.index(from.0), table.index(at.0))
             && a + 1 == b
         {
-            if is_apart(from, at) && moved(history, i, self.id) == Moved::Not {
+            if is_apart(from, at) && moved(history, self.polls.row as usize, self.id) == Moved::Not
+            {
                 self.bridge(table, at);
             }
             return;
         }
-        self.jump(history, table, (from, at), i, in_group);
+        self.jump(history, table, (from, at), in_group);
     }
 
     #[cold]
-    fn jump(&mut self, history: &History, table: &KeyIndex, pair: (At, At), i: usize, near: bool) {
-        match moved(history, i, self.id) {
+    fn jump(&mut self, history: &History, table: &KeyIndex, pair: (At, At), near: bool) {
+        match moved(history, self.polls.row as usize, self.id) {
             Moved::Not => {}
             Moved::Given if !self.keep.as_reference => {}
             _ => return,
@@ -210,6 +211,13 @@ impl KeyState {
         }
     }
 
+    /// Whether the operation in progress certainly continues right behind the process's last ok poll.
+    #[inline]
+    pub(super) fn follows(&self, table: &KeyIndex, stand: &Stand) -> bool {
+        let offsets = stand.last.1.zip(self.polls.first.1);
+        table.is_plain() && offsets.is_some_and(|(from, to)| from.checked_add(1) == Some(to))
+    }
+
     /// Compares the first record of the operation in progress with the last one of the process's last ok poll.
     /// `moved` says what its group did meanwhile, and whether that may be more than the history says.
     pub(super) fn continue_polls(
@@ -220,11 +228,6 @@ impl KeyState {
     ) {
         let (from, to) = (stand.last, self.polls.first);
         if to.0.0 == NONE {
-            return;
-        }
-        if table.is_plain()
-            && from.1.zip(to.1).is_some_and(|(from, to)| from.checked_add(1) == Some(to))
-        {
             return;
         }
         let delta = delta(table, from.0, to.0);

@@ -12,6 +12,7 @@
 
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
 
 /// The lag of one process for one key at one poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +46,8 @@ impl Lag {
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     steps: Vec<(i64, i64)>,
+    /// An offset and a time: all higher offsets were reached at that time or later. It spares most searches.
+    floor: Cell<Option<(i64, i64)>>,
 }
 
 impl Reach {
@@ -57,16 +60,27 @@ impl Reach {
         }
     }
 
-    /// The first time at which the log was known to reach `offset`.
-    fn reached(&self, offset: i64) -> Option<i64> {
+    /// How many steps come before the first for which `is_late` holds.
+    fn before(&self, is_late: impl Fn(&(i64, i64)) -> bool) -> usize {
         // Most consumers are near the end of the log.
         let (mut from, mut width) = (self.steps.len(), 1);
-        while from > 0 && self.steps[from - 1].0 >= offset {
+        while from > 0 && is_late(&self.steps[from - 1]) {
             from = from.saturating_sub(width);
             width *= 2;
         }
-        let at = from + self.steps[from..].partition_point(|(o, _)| *o < offset);
-        self.steps.get(at).map(|(_, time)| *time)
+        from + self.steps[from..].partition_point(|step| !is_late(step))
+    }
+
+    /// The first time at which the log was known to reach `offset`.
+    fn reached(&self, offset: i64) -> Option<i64> {
+        self.steps.get(self.before(|(reached, _)| *reached >= offset)).map(|(_, time)| *time)
+    }
+
+    /// Makes the first step after this time the floor.
+    fn set_floor(&self, time: i64) {
+        let at = self.before(|(_, at)| *at > time);
+        let below = at.checked_sub(1).map_or(i64::MIN, |before| self.steps[before].0);
+        self.floor.set(self.steps.get(at).map(|(_, time)| (below, *time)));
     }
 }
 
@@ -104,19 +118,34 @@ pub(super) struct Longest(pub(super) Option<Lag>);
 
 impl Longest {
     /// A process knows a key further, or does not follow it any more: the lag that it felt at its last poll is a case.
-    pub(super) fn end(
+    #[inline]
+    pub(super) fn end(&mut self, old: Followed, polls: Polls, reach: &Reach, whose: (u32, KeyId)) {
+        let is_short = |(offset, time): (i64, i64)| {
+            old.offset >= offset && polls.last.saturating_sub(time) < self.least()
+        };
+        if polls.count > old.since && !reach.floor.get().is_some_and(is_short) {
+            self.measure(old, polls, reach, whose);
+        }
+    }
+
+    /// How long a lag must be to matter.
+    #[inline]
+    fn least(&self) -> i64 {
+        self.0.map_or(1, |lag| lag.ns)
+    }
+
+    #[inline(never)]
+    fn measure(
         &mut self,
         old: Followed,
         polls: Polls,
         reach: &Reach,
         (process, key): (u32, KeyId),
     ) {
-        let least = self.0.map_or(1, |lag| lag.ns);
+        let least = self.least();
         let since = |time: i64| polls.last.saturating_sub(time);
-        // Nobody lags for longer than the log is there.
-        let is_short = || reach.steps.first().is_none_or(|(_, time)| since(*time) < least);
-        if polls.count <= old.since || is_short() {
-            return;
+        if reach.floor.get().is_none_or(|(_, time)| since(time) >= least) {
+            reach.set_floor(polls.last.saturating_sub(least / 2));
         }
         let ns = reach.reached(old.offset.saturating_add(1)).map_or(0, since);
         if ns >= least {

@@ -6,7 +6,8 @@ use super::lag::{Followed, Longest, Polls};
 use super::{Keep, Walk};
 use crate::facts::index::{Index, NONE, has_data, reads_count, writes_count};
 use crate::facts::observed::{
-    extension, is_rebalance, is_seek, moves, rebalance_log, seeks, sought, unsettles,
+    REBALANCE_LOGS, extension, is_rebalance, is_seek, moves, rebalance_log, seeks, sought,
+    unsettles,
 };
 use crate::par;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
@@ -46,6 +47,10 @@ struct Shard<'a, 'h> {
     /// The tables of clients that have ended, for those that begin: a long run has millions, and few at a time.
     spare: Vec<Client>,
     lag: Longest,
+    /// Whether any operation has a rebalance log.
+    has_rebalance_logs: bool,
+    /// Whether a poll that ended with an error moved its consumer, by the number of its extra: rows share their errors.
+    unsettling: FxHashMap<u32, bool>,
     /// Keys of this shard that the operation in progress polled, and those that it sent to.
     polled: Vec<u32>,
     sent: Vec<u32>,
@@ -62,20 +67,25 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
         clients: FxHashMap::default(),
         spare: Vec::new(),
         lag: Longest::default(),
+        has_rebalance_logs: REBALANCE_LOGS.iter().any(|name| index.history.has_field(name)),
+        unsettling: FxHashMap::default(),
         polled: Vec::new(),
         sent: Vec::new(),
     };
     let mut ends: Vec<_> =
         index.history.lifetimes().map(|(process, rows)| (*rows.end(), process)).collect();
     ends.sort_unstable_by_key(|(row, _)| *row);
-    let mut ends = ends.into_iter().peekable();
+    let mut ends = ends.as_slice();
     for i in index.history.client_rows(|_| true, Kind::is_completion) {
-        while let Some((_, process)) = ends.next_if(|(last, _)| *last < i) {
-            state.retire(process);
+        while let [(last, process), rest @ ..] = ends
+            && *last < i
+        {
+            state.retire(*process);
+            ends = rest;
         }
         state.row(small(i), i);
     }
-    ends.for_each(|(_, process)| state.retire(process));
+    ends.iter().for_each(|(_, process)| state.retire(*process));
     state.finish()
 }
 
@@ -90,21 +100,39 @@ impl Shard<'_, '_> {
             F::Send | F::Poll | F::Txn => {
                 self.operation(row, i);
                 self.process(row, i, kind);
+                if kind == Kind::Ok {
+                    return;
+                }
             }
             F::Assign | F::Subscribe if kind != Kind::Fail => self.assigned(i),
             f if is_seek(f) => self.moved(i, |key| sought(self.history, i, key).is_some()),
             _ => {}
         }
         let f = self.history.f(i);
-        if !has_data(f) && (is_rebalance(f) || rebalance_log(self.history, i).is_some()) {
+        if !has_data(f) && (is_rebalance(f) || self.is_rebalanced(i)) {
             self.rebalanced(i);
         }
-        if (kind != Kind::Ok || !has_data(f)) && unsettles(f, self.history.error(i)) {
+        if self.unsettles(i) {
             self.moved(i, |_| true);
         }
         // Whoever gives up a transaction goes back to what its group had committed.
         if kind == Kind::Fail && *self.history.f(i) == F::Txn {
             self.moved_to(i, extension(self.history, i, "offsets"));
+        }
+    }
+
+    #[inline]
+    fn is_rebalanced(&self, i: usize) -> bool {
+        self.has_rebalance_logs && rebalance_log(self.history, i).is_some()
+    }
+
+    /// Whether the process of row `i` may continue elsewhere after it, in all its topic-partitions.
+    fn unsettles(&mut self, i: usize) -> bool {
+        let f = self.history.f(i);
+        let find = || unsettles(f, self.history.error(i));
+        match self.history.extra_id(i).filter(|_| reads_count(f)) {
+            Some(extra) => *self.unsettling.entry(extra).or_insert_with(find),
+            None => find(),
         }
     }
 
@@ -143,7 +171,7 @@ impl Shard<'_, '_> {
                         if state.polls.row != row && !group.is_empty() {
                             self.polled.push(small(local));
                         }
-                        let highest = state.group(history, table, group, (row, i));
+                        let highest = state.group(history, table, group, row);
                         state.show(row, highest, time);
                     }
                 }
@@ -155,10 +183,10 @@ impl Shard<'_, '_> {
     /// Compares the operation with the earlier ones of its process, and moves the process on.
     #[inline(never)]
     fn process(&mut self, row: u32, i: usize, kind: Kind) {
+        let is_rebalanced = self.is_rebalanced(i);
         if let Some(Process::Client(process)) = self.history.process(i) {
             let client =
                 self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
-            let is_rebalanced = rebalance_log(self.history, i).is_some();
             for local in &self.polled {
                 let state = &mut self.keys[*local as usize];
                 let table = self.index.key(state.id);
@@ -166,7 +194,7 @@ impl Shard<'_, '_> {
                     if is_rebalanced { moved(self.history, i, state.id) } else { Moved::Not };
                 let past = client.keys.entry(*local).or_default();
                 let stand = past.polled;
-                if let Some(stand) = stand {
+                if let Some(stand) = stand.filter(|stand| !state.follows(table, stand)) {
                     let is_silent = state.keep.silent_groups && !(client.alone || client.tells);
                     state.continue_polls(table, stand, (moved, is_silent));
                 }
