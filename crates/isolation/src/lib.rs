@@ -1,9 +1,8 @@
-//! Which isolation levels does a history of transactions over read-write registers refute?
+//! Checks histories of transactions over read-write registers against isolation levels.
 //!
-//! A history says what each transaction read and wrote, and when it ran; it does not say in which order the values of a
-//! register followed each other. A level holds if some order of all commits explains every read, and is refuted if none
-//! does. [`check`] decides that for nine levels and proves each refutation by the cycles of dependencies that no order
-//! avoids.
+//! A history records what each transaction read and wrote, and when it ran, but not the version order of each register. A level
+//! holds if some commit order explains every read, and is refuted if none does. [`check`] decides this for nine levels, and
+//! proves each refutation with dependency cycles that no order avoids.
 //!
 //! | | sessions ignored | order of sessions | real time |
 //! |---|---|---|---|
@@ -11,9 +10,9 @@
 //! | snapshot isolation | every transaction reads one snapshot, and no two overlap that write one key | | |
 //! | serializable | one transaction after the other explains every read | | strict serializable |
 //!
-//! Transactions whose outcome is unknown may have committed or not. A value that several transactions wrote proves no
-//! dependency by itself: one of them must be the one that was read. Levels are those of Adya ("Weak Consistency", 1999), with
-//! sessions and real time as in Daudjee and Salem (2004, 2006).
+//! Transactions whose outcome is unknown may have committed or not. A value that several transactions wrote proves no dependency
+//! by itself: one of them must be the one that was read. The levels follow Adya ("Weak Consistency", 1999), with sessions and
+//! real time as in Daudjee and Salem (2004, 2006).
 //!
 //! ```
 //! use perjury_isolation::{Isolation, Level, Sessions, Transaction, check};
@@ -50,7 +49,7 @@ use std::cell::Cell;
 /// What a transaction did. Keys and values are numbers that the caller chooses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Transaction {
-    /// The client. Of one client's transactions each begins after the one before has returned.
+    /// The client. Each of a client's transactions begins after the previous one has returned.
     pub process: Option<u32>,
     /// When it was invoked. Times are compared with each other only.
     pub invoke: Option<u64>,
@@ -59,27 +58,27 @@ pub struct Transaction {
     /// Whether it definitely committed. Otherwise its outcome is unknown, and its reads do not count. Aborted
     /// transactions must be left out.
     pub committed: bool,
-    /// Key and value of every first read of a key that it had not written before.
+    /// The external reads as key and value: the first read of each key that it had not yet written.
     pub reads: Vec<(u32, u32)>,
-    /// Key and value of its last write to every key that it wrote.
+    /// The final writes as key and value: the last write to each key.
     pub writes: Vec<(u32, u32)>,
 }
 
 /// What transactions see of each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Isolation {
-    /// What was read was committed, and no two transactions read from each other, directly or through others.
+    /// Only committed values are read, and no two transactions read from each other, directly or through others.
     ReadCommitted,
-    /// Every transaction reads one snapshot, and two that overlap write no common key.
+    /// Every transaction reads from one snapshot, and concurrent transactions never write the same key.
     Snapshot,
     /// As if one transaction ran after the other.
     Serializable,
 }
 
-/// What else the order must respect.
+/// Additional constraints on the order of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Sessions {
-    /// Nothing.
+    /// No constraints.
     Ignored,
     /// Each client sees its transactions in order.
     Ordered,
@@ -87,12 +86,12 @@ pub enum Sessions {
     RealTime,
 }
 
-/// A level of isolation.
+/// An isolation level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Level {
     /// What transactions see of each other.
     pub isolation: Isolation,
-    /// What else the order must respect.
+    /// Additional constraints on their order.
     pub sessions: Sessions,
 }
 
@@ -117,36 +116,36 @@ impl Level {
         ]
     };
 
-    /// Whether whatever satisfies this level satisfies the other as well.
+    /// Whether every history that satisfies this level also satisfies the other.
     pub fn implies(self, other: Level) -> bool {
         self.isolation >= other.isolation && self.sessions >= other.sessions
     }
 }
 
-/// A level that cannot hold, and why.
+/// A refuted level with its proof.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refutation {
     /// The level. No weaker one is refuted.
     pub level: Level,
-    /// The transactions of which the proof speaks, by their place in what was checked, ascending.
+    /// The transactions in the proof, as ascending indices into the input.
     pub transactions: Vec<usize>,
-    /// Why.
+    /// The proof.
     pub proof: Proof,
 }
 
-/// What a history says of all levels.
+/// The verdicts of a history for all levels.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Verdicts {
     /// The weakest levels that are refuted.
     pub refutations: Vec<Refutation>,
     /// Levels that hold; so do all weaker ones.
     holds: Vec<Level>,
-    /// Reads of values that nobody can have written: transaction, key and value. They were left out of all else.
+    /// Reads of values that no transaction can have written, as transaction, key and value. All other checks ignore them.
     pub unexplained: Vec<(usize, u32, u32)>,
 }
 
 impl Verdicts {
-    /// Whether the history refutes a level; `None` where the budget ended before that was decided.
+    /// Whether the history refutes a level; `None` if the budget ran out first.
     pub fn refutes(&self, level: Level) -> Option<bool> {
         if self.refutations.iter().any(|r| level.implies(r.level)) {
             return Some(true);
@@ -155,19 +154,18 @@ impl Verdicts {
     }
 }
 
-/// Whether real time says which of several writers of a value was not read.
+/// Whether real time can rule out some of the possible writers of a value.
 fn is_narrow(level: Level) -> bool {
     level.sessions == Sessions::RealTime && level.isolation != Isolation::ReadCommitted
 }
 
-/// How much work may go into levels that nobody asked for: so many times what the one that was asked for took, and so much more.
+/// The work allowed for levels that were not requested: a multiple of the work for the requested level, plus a constant.
 const BEYOND: (u64, u64) = (2, 10_000_000);
 
-/// Decides the level that is `wanted`, then all others that add little cost. `initial` is the value of every key that
-/// nobody wrote.
+/// Decides the `wanted` level, then all others that add little cost. `initial` is the value of every key before its first write.
 ///
-/// `spend` receives the work done since its last call, counted in dependencies visited, and returns whether to continue; what
-/// was not decided by then stays open. The same history with the same budget gets the same answer.
+/// `spend` receives the work done since its last call, counted in dependencies visited, and returns whether to continue; levels
+/// that are not decided by then stay undecided. The result is deterministic for a given history and budget.
 pub fn check(
     transactions: &[Transaction],
     initial: u32,

@@ -1,5 +1,5 @@
-//! A topological order that is kept while edges come and go (Pearce and Kelly, "A dynamic topological sort algorithm for
-//! directed acyclic graphs", 2006).
+//! A topological order that is maintained as edges are added and removed (Pearce and Kelly, "A dynamic topological sort
+//! algorithm for directed acyclic graphs", 2006).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -90,7 +90,7 @@ impl Order {
         std::mem::take(&mut self.work)
     }
 
-    /// Takes labelled edges back until only the first `keep` are left.
+    /// Removes labelled edges until only the first `keep` are left.
     pub(crate) fn truncate(&mut self, keep: usize) {
         while self.added.len() > keep {
             let Some((from, to)) = self.added.pop() else { return };
@@ -182,7 +182,7 @@ impl Order {
         found
     }
 
-    /// Gives the places of both sets to them again, all of `before` first.
+    /// Reassigns the positions of both sets, with all of `before` first.
     fn reorder(&mut self, mut before: Vec<u32>, mut after: Vec<u32>) {
         before.sort_unstable_by_key(|v| self.place[*v as usize]);
         after.sort_unstable_by_key(|v| self.place[*v as usize]);

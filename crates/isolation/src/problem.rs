@@ -5,10 +5,10 @@ use rustc_hash::FxHashMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-/// Who wrote the value that a key has before any transaction.
+/// The writer of every key's initial value.
 pub(crate) const INITIAL: u32 = u32::MAX;
 
-/// A read with everybody who may have written its value.
+/// A read with all possible writers of its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Read {
     pub(crate) txn: u32,
@@ -27,7 +27,7 @@ pub(crate) struct Write {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Txn {
-    /// Its number in what the caller gave.
+    /// Its index in the caller's input.
     pub(crate) id: u32,
     pub(crate) process: Option<u32>,
     pub(crate) invoke: Option<u64>,
@@ -39,16 +39,15 @@ pub(crate) struct Txn {
     pub(crate) reads: Range<u32>,
 }
 
-/// What is to be ordered.
+/// The transactions to be ordered.
 ///
-/// A part of a history that can be ordered can be ordered as well: take the whole order and leave the rest out. So a part
-/// that cannot proves that the whole cannot. This holds as long as a read stays only together with everybody who may have
-/// written its value.
+/// If a history can be ordered, so can any part of it: take the whole order and drop the rest. So a part that cannot be
+/// ordered refutes the whole. This holds as long as a read is kept only together with all its possible writers.
 #[derive(Debug, Clone)]
 pub(crate) struct Problem {
     pub(crate) txns: Vec<Txn>,
     pub(crate) reads: Vec<Read>,
-    /// The keys by their numbers: what the caller calls them.
+    /// The caller's key for each internal key number.
     pub(crate) keys: Vec<u32>,
 }
 
@@ -57,7 +56,7 @@ fn small(n: usize) -> u32 {
 }
 
 impl Problem {
-    /// Gives the problem, and the reads of values that nobody can have written: transaction, key, value.
+    /// Returns the problem, and the reads of values that no transaction can have written: transaction, key, value.
     pub(crate) fn new(given: &[Transaction], initial: u32) -> (Problem, Vec<(usize, u32, u32)>) {
         let mut writers: FxHashMap<(u32, u32), Vec<u32>> = FxHashMap::default();
         for (t, txn) in (0u32..).zip(given) {

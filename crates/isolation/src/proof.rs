@@ -1,8 +1,8 @@
 //! Why a level is refuted, in dependencies that a reader can follow.
 //!
-//! Works on the few transactions that [`crate::shrink`] leaves. Known dependencies come first. Of two writers of a key one
-//! comes first: where one order closes a cycle, the other one follows. When both do, that is the proof; when neither does,
-//! both are followed.
+//! Works on the few transactions that [`crate::shrink`] leaves. Known dependencies come first. Two writers of a key have
+//! two possible orders: if one closes a cycle, the other must hold. If both do, that is the proof; if neither does, both
+//! cases are explored.
 
 use crate::problem::{INITIAL, Problem};
 use crate::solve::{Nodes, sessions};
@@ -11,26 +11,26 @@ use crate::{Isolation, Level, Refutation, Sessions};
 /// Why one transaction comes before another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Kind {
-    /// It wrote what the other read.
+    /// The first wrote a value that the second read.
     WriteRead,
-    /// It wrote a value that the other overwrote.
+    /// The first wrote a value that the second overwrote.
     WriteWrite,
-    /// It read a value that the other overwrote.
+    /// The first read a value that the second overwrote.
     ReadWrite,
-    /// The same client did it earlier.
+    /// The same client ran the first before the second.
     Session,
-    /// It had returned when the other was invoked.
+    /// The first returned before the second was invoked.
     RealTime,
 }
 
-/// One transaction comes before another.
+/// A dependency: one transaction must come before another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Dependency {
-    /// The first transaction, by its place in what was checked.
+    /// The first transaction, as an index into the input.
     pub from: usize,
-    /// The second.
+    /// The second transaction.
     pub to: usize,
-    /// Why.
+    /// The kind of dependency.
     pub kind: Kind,
     /// The key, the value that the first wrote or read, and the value that the second wrote or read. `None` for sessions
     /// and real time.
@@ -39,18 +39,18 @@ pub struct Dependency {
     pub because: Vec<Dependency>,
 }
 
-/// What a refutation rests on.
+/// The proof of a refutation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proof {
     /// Each transaction must come before the next, and the last before the first.
     Cycle(Vec<Dependency>),
-    /// One of these must be so, and each leads to a contradiction.
+    /// One of these cases must hold, and each leads to a contradiction.
     Cases(Vec<(Case, Proof)>),
-    /// There are too many cases to tell: a search through all of them found no order.
+    /// There are too many cases to list: an exhaustive search found no order.
     Search,
 }
 
-/// What may be so.
+/// One assumption in a proof by cases.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Case {
     /// A dependency.
@@ -59,7 +59,7 @@ pub enum Case {
     Initial(usize, u32),
 }
 
-/// How many cases are told.
+/// The most cases that a proof lists.
 const CASES_MAX: usize = 16;
 
 /// Proves that a level is refuted by a part that has no order.
@@ -214,7 +214,7 @@ impl ProofWriter<'_> {
                 }
                 match (self.against(&arcs, &a), self.against(&arcs, &b)) {
                     (Some(not_a), Some(not_b)) => {
-                        // Told as the cycle through what was read and overwritten.
+                        // Reported as the cycle through the read and its overwrite.
                         b.because = not_a;
                         let cycle = std::iter::once(self.dependency(&b)).chain(not_b).collect();
                         return Some(Proof::Cycle(cycle));
@@ -286,13 +286,13 @@ impl ProofWriter<'_> {
         self.way(arcs, from, to).is_some()
     }
 
-    /// The shortest way from the end of an arc back to its start, if there is one: then it cannot hold.
+    /// The shortest path from the end of an arc back to its start, if there is one: then it cannot hold.
     fn against(&self, arcs: &[Arc], arc: &Arc) -> Option<Vec<Dependency>> {
         let (from, to) = self.ends(arc);
         self.way(arcs, to, from)
     }
 
-    /// The shortest way from one moment to another.
+    /// The shortest path from one moment to another.
     fn way(&self, arcs: &[Arc], start: u32, goal: u32) -> Option<Vec<Dependency>> {
         let mut came: Vec<Option<(u32, Option<usize>)>> = vec![None; 2 * self.part.txns.len()];
         came[start as usize] = Some((start, None));

@@ -1,4 +1,4 @@
-//! What real time says of values that several transactions wrote, and of where to look for an order first.
+//! Uses real time to narrow down the writers of a value, and to choose which orders to try first.
 
 use crate::problem::{INITIAL, Problem, Write};
 use crate::solve::{Answer, solve};
@@ -87,8 +87,8 @@ pub(crate) fn narrow(problem: &Problem) -> Option<Problem> {
 /// How much work one try of [`holds_near`] may take, for each transaction.
 const TRY_WORK: u64 = 5_000;
 
-/// Looks for an order near to real time, for a level that does not ask for one: stores mostly take such an order, and among all
-/// others a search loses its way. Gives a level that holds and implies this one.
+/// Looks for an order close to real time, even though the level does not require it: most stores produce such an order, and an
+/// unguided search rarely finds one. Returns a level that holds and implies this one.
 pub(crate) fn holds_near(
     problem: &Problem,
     level: Level,
@@ -120,8 +120,8 @@ pub(crate) fn holds_near(
     None
 }
 
-/// The same problem in which what only reads may be of any age, and transactions return later, by the time in which so many others
-/// return.
+/// The same problem, but read-only transactions may be arbitrarily stale, and each transaction returns later by the time that
+/// `delay` others take to return.
 fn loosened(problem: &Problem, delay: u64) -> Problem {
     let returns = || problem.txns.iter().filter_map(|txn| txn.ret);
     let span = returns().max().zip(returns().min()).map_or(0, |(last, first)| last - first);

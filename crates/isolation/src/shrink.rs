@@ -1,4 +1,4 @@
-//! Cuts what cannot be ordered down to the transactions and reads that are needed for that.
+//! Shrinks a problem that has no order to the transactions and reads that cause this.
 
 use crate::Level;
 use crate::problem::Problem;
@@ -7,7 +7,7 @@ use std::ops::Range;
 
 /// The part of `problem` with only these transactions and reads that still has no order; `suspects` have none.
 ///
-/// No transaction can be left out of it, and no read, unless the budget ended: then it is larger than it need be.
+/// No transaction or read can be removed from it, unless the budget ran out: then it may not be minimal.
 pub(crate) fn shrink(
     problem: &Problem,
     level: Level,

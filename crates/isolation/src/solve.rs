@@ -5,11 +5,11 @@
 //! - a read sees the last commit to its key before its snapshot,
 //! - under snapshot isolation no two transactions that write one key overlap.
 //!
-//! What is known (a writer commits before its value is read, sessions, real time) is a graph without cycles. Its
-//! topological order that is nearest to real time is tried first. Where it contradicts a read, the choice behind it becomes
-//! a clause over variables "*a* committed before *b*'s snapshot", and a solver of Boolean satisfiability decides again; it
-//! is told of every cycle as soon as one closes. So only choices that matter are ever written down. That orders of
-//! writers are decided this way is the idea of Cobra (OSDI 2020), PolySI (VLDB 2023) and Viper (EuroSys 2023).
+//! What is known (a writer commits before its value is read, sessions, real time) is a graph without cycles. Its topological
+//! order that is nearest to real time is tried first. Where it contradicts a read, the choice behind it becomes a clause
+//! over variables "*a* committed before *b*'s snapshot", and a SAT solver runs again; it learns of every cycle as soon as
+//! one closes. So only choices that matter are ever encoded. This way of deciding write orders comes from Cobra (OSDI 2020),
+//! PolySI (VLDB 2023) and Viper (EuroSys 2023).
 
 use crate::order::{Edge, FIXED, Order};
 use crate::problem::{INITIAL, Problem};
@@ -20,24 +20,24 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::rc::Rc;
 
-/// No more clauses and variables than this are written down: they would take gigabytes.
+/// The limit on clauses and variables: more would take gigabytes.
 const CLAUSES_MAX: usize = 5_000_000;
 
-/// What came of it.
+/// The result of the search.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
     /// An order explains every read.
     Holds,
-    /// None does. These transactions alone have none, ascending.
+    /// No order does. These transactions, ascending, already have none on their own.
     Refuted(Vec<u32>),
-    /// The budget ended.
+    /// The budget ran out.
     Exhausted,
 }
 
 /// The nodes of the graph.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Nodes {
-    /// Snapshot and commit apart.
+    /// Whether snapshot and commit are separate nodes.
     apart: bool,
     txns: u32,
 }
@@ -56,7 +56,7 @@ impl Nodes {
         if self.apart { 2 * txn + 1 } else { txn }
     }
 
-    /// How many nodes are transactions'; those behind them are moments of real time.
+    /// How many nodes belong to transactions; the remaining ones are instants of real time.
     fn count(self) -> u32 {
         if self.apart { 2 * self.txns } else { self.txns }
     }
@@ -99,7 +99,7 @@ pub(crate) fn known(problem: &Problem, level: Level) -> (Vec<(u32, u32)>, Vec<u6
             edges.extend(pairs.map(|(a, b)| (nodes.commit(a), nodes.snapshot(b))));
         }
         Sessions::RealTime => {
-            // Of what has no invocation the order of each process is all that is known.
+            // Without invocations, only the order within each process is known.
             if problem.txns.iter().any(|txn| txn.invoke.is_none()) {
                 let pairs = sessions(problem).into_iter();
                 edges.extend(pairs.map(|(a, b)| (nodes.commit(a), nodes.snapshot(b))));
@@ -167,7 +167,7 @@ struct Ordering<'b> {
     done: usize,
     /// `done` and the number of edges at the beginning of each level.
     levels: Vec<(usize, usize)>,
-    /// The transactions of which a cycle or a clause spoke.
+    /// The transactions that occur in a cycle or a clause.
     touched: Vec<bool>,
     spend: &'b mut dyn FnMut(u64) -> bool,
     exhausted: Rc<Cell<bool>>,
@@ -194,7 +194,7 @@ impl Ordering<'_> {
         Some(self.lemma(cycle))
     }
 
-    /// Spends so much, and what searches in the order have cost.
+    /// Spends `work`, plus the cost of searches in the order.
     fn pay(&mut self, work: u64) {
         let work = work + self.order.take_work();
         if !self.exhausted.get() && !(self.spend)(work) {
@@ -276,8 +276,8 @@ struct Search<'p, 'b> {
     clauses: usize,
 }
 
-/// Decides whether some order explains every read. `spend` is told how much work was done, in edges looked at, and says
-/// whether to continue.
+/// Decides whether some order explains every read. `spend` receives the work done, in edges visited, and returns whether to
+/// continue.
 pub(crate) fn solve(problem: &Problem, level: Level, spend: &mut dyn FnMut(u64) -> bool) -> Answer {
     let nodes = Nodes::new(problem, level.isolation);
     let (edges, hint) = known(problem, level);
@@ -339,7 +339,7 @@ impl Search<'_, '_> {
                 return Answer::Holds;
             }
             for clause in clauses {
-                // What is impossible is said at once. The solver would find it too, but undo all of its decisions each time.
+                // Add impossible cases up front. The solver would find them too, but would undo all its decisions each time.
                 let lemmas: Vec<_> =
                     clause.iter().filter_map(|l| self.ordering.refute(*l)).collect();
                 lemmas.into_iter().chain([clause]).for_each(|clause| self.add(clause));
@@ -351,7 +351,7 @@ impl Search<'_, '_> {
         Answer::Exhausted
     }
 
-    /// The transactions of which any contradiction spoke, with all possible writers of what they read.
+    /// The transactions that occur in any contradiction, with all possible writers of what they read.
     fn suspects(&mut self) -> Vec<u32> {
         let mut suspects = self.ordering.touched.clone();
         for (read, choice) in self.problem.reads.iter().zip(&self.choices) {
@@ -406,7 +406,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Writes down what is open from the beginning: who committed, and who wrote a value that several may have written.
+    /// Encodes the initial unknowns: which transactions committed, and which of several possible writers wrote a value.
     fn begin(&mut self) {
         let problem = self.problem;
         for txn in &problem.txns {

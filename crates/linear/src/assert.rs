@@ -1,4 +1,4 @@
-//! Tests that fail with a picture.
+//! An assertion for tests that draws a picture when it fails.
 
 use crate::check::{OperationOf, Verdict, check};
 use crate::counterexample::Counterexample;
@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 /// The environment variable that names the folder for pictures.
 const FOLDER: &str = "LINEARIZABILITY_PICTURES";
 
-/// Passes when operations are linearizable by a model. Otherwise panics with the reason, and with the name of an HTML page that
-/// shows it. Also panics when the budget of [`check`](crate::check()) runs out.
+/// Asserts that the operations are linearizable with respect to a model. Otherwise panics with the reason and the path of an
+/// HTML page that shows the violation. Also panics when the budget of [`check`](crate::check()) runs out.
 ///
-/// Pictures are written to the folder that the environment variable `LINEARIZABILITY_PICTURES` names, such as one that a CI job
-/// keeps, or else to the system's folder for temporary files.
+/// Pictures go to the directory in the environment variable `LINEARIZABILITY_PICTURES`, for example one that a CI job keeps.
+/// The default is the system's temporary directory.
 ///
 /// ```
 /// # use perjury_linear::{Recorder, assert_linearizable, models::{Counter, CounterInput}};
@@ -27,10 +27,10 @@ macro_rules! assert_linearizable {
     };
 }
 
-/// What [`assert_linearizable!`](crate::assert_linearizable!) calls.
+/// The implementation of [`assert_linearizable!`](crate::assert_linearizable!).
 ///
 /// # Panics
-/// Unless the operations are known to be linearizable.
+/// If the operations are not linearizable, or the verdict is unknown.
 #[doc(hidden)]
 #[track_caller]
 pub fn assert_linearizable<M: Model>(model: &M, operations: &[OperationOf<M>]) {

@@ -1,15 +1,14 @@
-//! How much an undecided question may cost.
+//! Limits on the time and memory that a check may use.
 //!
-//! The checker reads no clock: whoever calls it decides what a step is worth. A searching algorithm calls
-//! [`Budget::step`] for every unit of work, in the middle of its loops, with the bytes that it has taken or given back
-//! since the last call.
+//! The checker reads no clock: the caller decides what a step costs. A search calls [`Budget::step`] from its inner
+//! loops for every unit of work, with the bytes that it has allocated or freed since the last call.
 
-/// What ran out.
+/// The resource that ran out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Exhausted {
-    /// The time that was given.
+    /// The time limit was reached.
     Time,
-    /// The memory that was given.
+    /// The memory limit was reached.
     Memory,
 }
 
@@ -23,13 +22,13 @@ impl Exhausted {
     }
 }
 
-/// Time and memory that a caller grants. A closure `FnMut(i64) -> Result<(), Exhausted>` is one too.
+/// The time and memory that a check may use. Any closure `FnMut(i64) -> Result<(), Exhausted>` is a budget.
 pub trait Budget {
-    /// One unit of work that changed the memory in use by `bytes_delta`. In searches that is one configuration, less
-    /// than a few microseconds; the near-linear monitors, which cannot run away, call it once a pass.
+    /// Accounts for one unit of work that changed memory use by `bytes_delta`. A search calls it once per
+    /// configuration, which takes a few microseconds at most; the near-linear monitors call it once per pass.
     ///
     /// # Errors
-    /// What ran out. The algorithm stops and its answer is *unknown*.
+    /// The resource that ran out. The algorithm stops and its verdict is *unknown*.
     fn step(&mut self, bytes_delta: i64) -> Result<(), Exhausted>;
 }
 
@@ -39,7 +38,7 @@ impl<F: FnMut(i64) -> Result<(), Exhausted>> Budget for F {
     }
 }
 
-/// No limit. Only for questions that are known to be small.
+/// A budget without limits. Use it only for histories that are known to be small.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unlimited;
 

@@ -1,4 +1,4 @@
-//! From recorded operations to a verdict.
+//! Checks recorded operations and returns a verdict.
 
 use crate::budget::{Budget, Limits};
 use crate::counterexample::Counterexample;
@@ -7,20 +7,19 @@ use crate::op::Op;
 use crate::outcome::{Answer, Unknown};
 use rustc_hash::FxHashMap;
 
-/// What a client asked of an object, and what it answered.
+/// One operation of a client on an object: its input, its output and their times.
 ///
-/// Times are numbers in any unit, such as nanoseconds, that grow with time and are by one clock for all clients. An operation
-/// happened before another only if it returned at an earlier time than that at which the other was invoked: intervals that
-/// touch overlap.
+/// Times can have any unit, such as nanoseconds, but must come from one monotonic clock for all clients. An operation happens
+/// before another only if it returned strictly before the other was invoked: intervals that touch overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation<I, O> {
     /// The client that invoked it.
     pub client: u32,
-    /// What was asked.
+    /// The request.
     pub input: I,
     /// When it was invoked.
     pub invoked: u64,
-    /// When it returned, and the answer. `None`: nobody knows whether it took effect, or whether it still will.
+    /// When it returned, and its output. `None` if the outcome is unknown: it may have taken effect, or may do so later.
     pub returned: Option<(u64, O)>,
 }
 
@@ -31,28 +30,28 @@ pub type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum Verdict {
-    /// They are: for each part of the object (see [`Model::part`]) the operations, as positions in what was given, in an order
-    /// that explains every answer. Operations of unknown outcome that need not have taken effect are missing.
+    /// The operations are linearizable. Holds one linearization for each part of the object (see [`Model::part`]), as indices
+    /// into the input. Operations of unknown outcome are omitted unless they must have taken effect.
     Linearizable(Vec<Vec<usize>>),
-    /// They are not, and this shows it.
+    /// The operations are not linearizable, as the counterexample shows.
     NotLinearizable(Box<Counterexample>),
-    /// Nobody knows: the budget ran out, or the operations contradict themselves.
+    /// Undecided: the budget ran out, or the operations are malformed.
     Unknown(Unknown),
 }
 
-/// Units of work and bytes that [`check`] grants: some tens of seconds at worst.
+/// The budget of [`check`] in steps and bytes: some tens of seconds at worst.
 const STEPS: u64 = 10_000_000;
 const BYTES: u64 = 2 << 30;
 
-/// Decides whether operations, in any order, are linearizable. The same operations always get the same verdict.
+/// Checks whether the operations are linearizable. They may be listed in any order. The verdict is deterministic.
 ///
-/// Most are decided in milliseconds. The worst case grows exponentially with the number of operations open at once, so there is
-/// a fixed budget of work; see [`check_within`] for another one.
+/// Most histories take milliseconds. The worst case is exponential in the number of concurrent operations, so the work is
+/// limited by a fixed budget; use [`check_within`] to set your own.
 pub fn check<M: Model>(model: &M, operations: &[OperationOf<M>]) -> Verdict {
     check_within(model, operations, &mut Limits::new(STEPS, BYTES))
 }
 
-/// Decides like [`check`], within a budget.
+/// Like [`check`], with the given budget.
 pub fn check_within<M: Model>(
     model: &M,
     operations: &[OperationOf<M>],
@@ -86,7 +85,7 @@ pub fn check_within<M: Model>(
     open.map_or(Verdict::Linearizable(orders), Verdict::Unknown)
 }
 
-/// An operation with its events as places on the line. One that only reads and whose answer nobody knows says nothing.
+/// Converts an operation to event numbers. A read of unknown outcome carries no information.
 fn op<M: Model>(
     model: &M,
     operations: &[OperationOf<M>],
@@ -121,11 +120,11 @@ fn parts<M: Model>(model: &M, operations: &[OperationOf<M>]) -> Vec<Vec<usize>> 
     parts
 }
 
-/// All events in order, each with a place of its own. Of those at one time invocations come first.
+/// All events in order, each with a unique position. At equal times, invocations come first.
 pub(crate) struct Line {
-    /// By place: the operation.
+    /// The operation at each position.
     events: Vec<usize>,
-    /// By operation: the places of its invocation and of its return.
+    /// The positions of each operation's invocation and return.
     places: Vec<(u64, Option<u64>)>,
 }
 
@@ -148,7 +147,7 @@ impl Line {
         Line { events: events.into_iter().map(|event| event.2).collect(), places }
     }
 
-    /// The operation, as a position in what was given, that has this event.
+    /// The input index of the operation that this event belongs to.
     pub(crate) fn operation(&self, event: u64) -> usize {
         usize::try_from(event).ok().and_then(|at| self.events.get(at)).copied().unwrap_or_default()
     }

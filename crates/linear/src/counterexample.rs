@@ -1,4 +1,4 @@
-//! Why operations are not linearizable, for people.
+//! A readable explanation of why operations are not linearizable.
 
 use crate::check::{Line, OperationOf};
 use crate::model::{CallOf, Model};
@@ -12,16 +12,17 @@ const PREFIX_MAX: usize = 12;
 /// The longest state that is shown, in characters.
 const STATE_MAX: usize = 120;
 
-/// The shortest beginning of a history that is not linearizable, and what shows it.
+/// The shortest prefix of a history that is not linearizable, with the operations that prove it.
 ///
-/// Its text is for a terminal, [`Counterexample::html`] is a picture. Both name operations by the number of their last event.
+/// Print it for a terminal, or call [`Counterexample::html`] for a picture. Both refer to operations by the number of their
+/// last event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Counterexample {
-    /// The operation that cannot be placed, as a position in what was given.
+    /// The operation that cannot be linearized, as an index into the input.
     pub operation: usize,
     /// The operations that contradict it.
     pub others: Vec<usize>,
-    /// An order that explains every answer before the operation's return, as far as there is one.
+    /// A linearization of the history up to that operation's return, as far as one exists.
     pub prefix: Vec<usize>,
     /// The reason in a sentence.
     pub sentence: String,
@@ -31,10 +32,10 @@ pub struct Counterexample {
     pub(crate) steps: Vec<(usize, String)>,
 }
 
-/// An operation for people.
+/// An operation prepared for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Shown {
-    /// Its position in what was given.
+    /// Its index in the input.
     pub(crate) at: usize,
     pub(crate) client: u32,
     /// Its events.
@@ -43,7 +44,7 @@ pub(crate) struct Shown {
     pub(crate) part: Part,
 }
 
-/// What an operation has to do with the violation.
+/// The role of an operation in the violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Part {
     Culprit,
@@ -98,8 +99,8 @@ impl Counterexample {
         Counterexample { operation, others, prefix, sentence, shown, steps }
     }
 
-    /// A picture as one HTML page that needs nothing else: the operations of each client as bars over time, the operation that
-    /// cannot be placed, and the longest prefix that can be put into an order.
+    /// Renders a self-contained HTML page. It shows each client's operations as bars over time, the operation that cannot be
+    /// linearized, and the longest linearizable prefix.
     pub fn html(&self) -> String {
         picture::html(self)
     }

@@ -27,11 +27,12 @@
 //! assert_linearizable!(Map::new(), recorder.operations());
 //! ```
 //!
-//! Asynchronous code, and operations that can time out, use [`Client::invoke`] and [`Pending::complete`]: what never completes
-//! is of unknown outcome. Records from elsewhere, such as logs with timestamps, are lists of [`Operation`]s for [`check`](check()).
+//! For asynchronous code and operations that can time out, use [`Client::invoke`] and [`Pending::complete`]: an operation that
+//! never completes has an unknown outcome. To check a history from elsewhere, such as a log with timestamps, pass a list of
+//! [`Operation`]s to [`check`](check()).
 //!
 //! # How it is decided
-//! Each part of an object is decided alone. Where structure allows it there is no search:
+//! Each part of an object is checked separately. Common objects need no search:
 //!
 //! | module | decides | cost |
 //! |---|---|---|
@@ -41,9 +42,8 @@
 //! | [`log`] | append logs whose answers carry offsets, also while they grow ([`log::LogStream`]) | near-linear |
 //! | [`search`] | everything else | exponential in the operations open at once at worst, within a [`budget`] |
 //!
-//! These modules are the lower level, which takes numbered values and events. An answer comes with a certificate: an order that
-//! explains every answer, or the operation that cannot be placed and how far the history can be explained. The same operations
-//! always get the same answer; nothing here reads a clock.
+//! These modules are the low-level API, which takes numbered values and events. Each answer has a certificate: a linearization, or
+//! the operation that cannot be linearized and the longest prefix that can. Results are deterministic; nothing here reads a clock.
 #![warn(clippy::disallowed_methods)]
 
 /// The example in the README runs as a test.

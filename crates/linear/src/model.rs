@@ -1,4 +1,4 @@
-//! What a concurrent object should do, told by a sequential one.
+//! The sequential specification of a concurrent object.
 
 use crate::budget::Budget;
 use crate::op::Op;
@@ -7,7 +7,7 @@ use crate::search::{self, Automaton, Role};
 use std::fmt::Debug;
 use std::hash::{BuildHasher, Hash};
 
-/// A sequential object: what the concurrent one does when operations come one after the other.
+/// A sequential specification: how the object behaves when operations run one at a time.
 ///
 /// ```
 /// use perjury_linear::{Model, Operation, Verdict, check};
@@ -40,32 +40,32 @@ use std::hash::{BuildHasher, Hash};
 pub trait Model {
     /// The object's state. States are compared and remembered, so use ordered collections such as `BTreeMap`.
     type State: Clone + Eq + Hash + Debug;
-    /// What is asked of the object.
+    /// The input of an operation.
     type Input: Clone + Eq + Hash + Debug;
-    /// What it answers.
+    /// The output of an operation.
     type Output: Clone + Eq + Hash + Debug;
 
-    /// The state at first.
+    /// The initial state.
     fn initial(&self) -> Self::State;
 
-    /// Does what is asked, and answers. The same state and input must always lead to the same state and answer; an object
-    /// that may choose is an [`Automaton`].
+    /// Applies an input to the state and returns the output. Must be deterministic; for a nondeterministic object, implement
+    /// [`Automaton`].
     fn apply(&self, state: &mut Self::State, input: &Self::Input) -> Self::Output;
 
-    /// What an input does to any state. [`Role::Update`] is always right; to know the others makes decisions faster, above
-    /// all which inputs only read.
+    /// How an input affects the state. [`Role::Update`] is always correct; the other roles speed up the check, especially for
+    /// inputs that only read.
     fn role(&self, _input: &Self::Input) -> Role {
         Role::Update
     }
 
-    /// The independent part of the object that an input concerns, for instance [`part`] of a map's key. Parts are decided one
-    /// by one, which is much faster. Inputs of different parts must not influence each other; two parts that happen to have
-    /// the same number are only decided together. `None` for one input: the object has no parts.
+    /// The independent part of the object that an input accesses, for example [`part`] of a map's key. Parts are checked
+    /// separately, which is much faster. Inputs of different parts must not affect each other. Two parts with the same number
+    /// are simply checked together. If any input returns `None`, the object is not split.
     fn part(&self, _input: &Self::Input) -> Option<u64> {
         None
     }
 
-    /// An input with its answer for people; without one, nobody knows whether it took effect.
+    /// Formats an operation for display. `output` is `None` if the outcome is unknown.
     fn show(&self, input: &Self::Input, output: Option<&Self::Output>) -> String {
         match output {
             Some(output) => format!("{input:?} → {output:?}"),
@@ -73,12 +73,13 @@ pub trait Model {
         }
     }
 
-    /// A state for people.
+    /// Formats a state for display.
     fn show_state(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }
 
-    /// Decides the operations on one part. The search decides every model; a model may know a faster way.
+    /// Checks the operations on one part. The default is the general search, which works for every model; override it with a
+    /// faster algorithm if there is one.
     fn decide(&self, ops: &[Op<CallOf<Self>>], budget: &mut dyn Budget) -> Answer
     where
         Self: Sized,
@@ -87,19 +88,19 @@ pub trait Model {
     }
 }
 
-/// An input, and the output if one came.
+/// An input, and its output if the operation returned.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Call<I, O> {
-    /// What was asked.
+    /// The input.
     pub input: I,
-    /// What was answered; `None` when the outcome is unknown.
+    /// The output; `None` when the outcome is unknown.
     pub output: Option<O>,
 }
 
 /// A [`Call`] of a model.
 pub type CallOf<M> = Call<<M as Model>::Input, <M as Model>::Output>;
 
-/// A number for the part of an object that a key names, for [`Model::part`].
+/// Hashes a key to a part number for [`Model::part`].
 pub fn part(key: &impl Hash) -> u64 {
     rustc_hash::FxBuildHasher.hash_one(key)
 }
@@ -113,7 +114,7 @@ pub(crate) fn by_search<M: Model>(
     search::decide(&Run(model), ops, true, budget)
 }
 
-/// A model as the search knows it: an answer is possible where the model gives the same.
+/// Adapts a model to the search: an output is possible if the model returns the same.
 struct Run<'m, M>(&'m M);
 
 impl<M: Model> Automaton for Run<'_, M> {

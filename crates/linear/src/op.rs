@@ -1,26 +1,25 @@
-//! The operation model of linearizability: an interval, what was asked, what was answered.
+//! Low-level operations: an interval of events, with a request and its result.
 
 use rustc_hash::FxHashSet;
 
-/// The place of an operation that never returns on the line of events.
+/// The return event of an operation that never returns.
 pub(crate) const NEVER: u64 = u64::MAX;
 
 /// One operation on one object.
 ///
-/// Events are numbers that grow with time: positions in a history, or nanoseconds by one clock, below 2^63. An operation
-/// happens before another only if it returned at an earlier number than that at which the other was invoked; intervals that
-/// touch overlap. `call` holds what was asked together with what was answered. Operations that failed are left out before
-/// they become an `Op`, since they did not happen.
+/// Events are numbers below 2^63 that increase with time: positions in a history, or nanoseconds from one clock. An operation happens
+/// before another only if it returned strictly before the other was invoked; intervals that touch overlap. `call` holds the request
+/// together with its result. Failed operations did not happen, so they never become an `Op`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Op<C> {
-    /// The client, where the history names it.
+    /// The client, if the history records it.
     pub process: Option<u32>,
     /// The event at which it was invoked.
     pub invoke: u64,
     /// The event at which it returned, not before its invocation. `None`: its outcome is unknown, so it may take effect at any later time, or
     /// never.
     pub ret: Option<u64>,
-    /// What was asked and what was answered.
+    /// The request and its result.
     pub call: C,
 }
 
@@ -30,13 +29,13 @@ impl<C> Op<C> {
         self.ret.unwrap_or(NEVER)
     }
 
-    /// Which operation this is, without what it did.
+    /// A reference that identifies this operation.
     pub fn id(&self) -> OpRef {
         OpRef { invoke: self.invoke, ret: self.ret }
     }
 }
 
-/// An operation named by its events.
+/// Identifies an operation by its events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OpRef {
     /// The event at which it was invoked.
@@ -46,7 +45,7 @@ pub struct OpRef {
 }
 
 impl OpRef {
-    /// The event by which reports name it: its completion, or its invocation when it has none.
+    /// The event number that reports use for it: its completion, or its invocation if it has none.
     pub fn shown(self) -> u64 {
         self.ret.unwrap_or(self.invoke)
     }
@@ -67,9 +66,9 @@ pub(crate) fn returns<C>(ops: &[Op<C>], aborted: &[(u32, OpRef)]) -> Vec<u64> {
     returns
 }
 
-/// What is known before event `before` of writes that fail: those that had failed by then. The others are open there, so
-/// that they become operations of unknown outcome, which `write` makes of the value. Where another write has the same value,
-/// the one that fails is left out: what decides without search needs unique values, which `written` gives.
+/// The failed writes as of event `before`. Those that fail later are still open at that point, so `write` turns their values into
+/// operations of unknown outcome. A failing write is dropped if another write has the same value (see `written`), because the monitors need
+/// unique values.
 pub(crate) fn aborted_before<C>(
     aborted: &[(u32, OpRef)],
     before: u64,
@@ -94,9 +93,9 @@ pub(crate) fn aborted_before<C>(
 
 /// The first event (a return) whose prefix is broken.
 ///
-/// `guess` is where to look first, best an event soon after it; `returns` are the events of all returns in ascending
-/// order; `holds(before)` tells whether the events before `before` are linearizable, which is not so for all of them.
-/// Linearizability is prefix-closed, so the answer is found by steps of growing length from the guess, then by halving.
+/// `guess` is where to look first, ideally an event soon after it. `returns` are the events of all returns in ascending order.
+/// `holds(before)` returns whether the events before `before` are linearizable; it must be false for the whole history. Linearizability is
+/// prefix-closed, so this gallops from the guess and then bisects.
 pub(crate) fn first_broken(guess: u64, returns: &[u64], mut holds: impl FnMut(u64) -> bool) -> u64 {
     let Some(last) = returns.len().checked_sub(1) else { return guess };
     let mut at = returns.partition_point(|r| *r < guess).min(last);

@@ -1,4 +1,4 @@
-//! What a decision consists of: the answer and its certificate.
+//! The result of a low-level check: the answer and its certificate.
 
 use crate::budget::Exhausted;
 use crate::op::{Op, OpRef};
@@ -21,13 +21,13 @@ pub enum Method {
 pub enum Decision {
     /// There is a linearization.
     Linearizable,
-    /// Nobody knows, and the reason is given.
+    /// Undecided, for a stated reason.
     Unknown,
-    /// There is none.
+    /// There is no linearization.
     NotLinearizable,
 }
 
-/// Why a question stayed open.
+/// Why a check is undecided.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unknown {
     /// A stable code: `budget-time`, `budget-memory`, `too-many-open`, `values-not-unique`, `batch-holes`,
@@ -35,7 +35,7 @@ pub struct Unknown {
     pub reason: &'static str,
     /// The event that was reached: everything before it is linearizable.
     pub reached: u64,
-    /// A sentence for people.
+    /// The reason as a sentence.
     pub sentence: String,
 }
 
@@ -59,14 +59,14 @@ impl Unknown {
     }
 }
 
-/// One of the longest linearizations of the events before the broken one, and why it ends there.
+/// One of the longest linearizations of the events before the violation, and why it cannot be extended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
     /// The last operations of this linearization, in order.
     pub tail: Vec<OpRef>,
-    /// The object after them.
+    /// The object's state after them.
     pub state: String,
-    /// Why the operation that must come now cannot.
+    /// Why the operation that must come next does not fit.
     pub why: String,
 }
 
@@ -84,15 +84,15 @@ pub struct Violation {
     /// A linearization of the events before `prefix_end`: invocations in order. Operations that are open at that instant
     /// may be part of it or not.
     pub prefix: Vec<u64>,
-    /// Up to a few ways in which the longest linearizations end.
+    /// The ends of a few of the longest linearizations.
     pub attempts: Vec<Attempt>,
     /// The proof in a sentence.
     pub sentence: String,
 }
 
 impl Violation {
-    /// A rule that was broken without a search. The operation that cannot be placed is the one that returned at
-    /// `prefix_end`, or else the first of those that contradict each other.
+    /// A violation found without search. The operation that cannot be placed is the one that returned at `prefix_end`,
+    /// or else the first of the conflicting operations.
     pub(crate) fn found<C>(
         ops: &[Op<C>],
         contradicting: impl IntoIterator<Item = OpRef>,
@@ -116,8 +116,8 @@ impl Violation {
 pub enum Answer {
     /// Linearizable.
     Linearizable {
-        /// Invocations in an order that explains every answer; operations that never took effect are missing.
-        /// `None` when no certificate was asked for, or the method proves without building one.
+        /// A linearization, as invocation events; operations that never took effect are omitted. `None` if no
+        /// certificate was requested, or if the method does not build one.
         order: Option<Vec<u64>>,
     },
     /// Not linearizable.

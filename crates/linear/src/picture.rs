@@ -1,4 +1,4 @@
-//! A counterexample as one HTML page: bars over time, and the order that explains the beginning.
+//! Renders a counterexample as one HTML page: operations as bars over time, and the linearization of the prefix.
 
 use crate::counterexample::{Counterexample, Part, Shown};
 use std::fmt::Write;
@@ -140,7 +140,7 @@ impl Layout {
     }
 }
 
-/// What is in a bar.
+/// The text in a bar.
 fn label(shown: &Shown) -> String {
     format!("{}: {}", shown.id.shown(), shown.text)
 }

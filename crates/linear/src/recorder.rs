@@ -1,4 +1,4 @@
-//! Records what threads or tasks ask of an object under test.
+//! Records the operations of threads or tasks on an object under test.
 
 use crate::check::Operation;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Records operations on an object that several clients use at once.
 ///
-/// It costs two increments of a shared counter an operation, and each client writes to a list of its own. Order is that of the
-/// counter: if an operation returned before another was invoked, in whatever threads, the record says so.
+/// Each operation costs two increments of a shared counter, and each client writes to its own list. The counter defines the
+/// order: if an operation returned before another was invoked, on any threads, the history shows it.
 #[derive(Debug)]
 pub struct Recorder<I, O> {
     shared: Arc<Shared<I, O>>,
@@ -23,7 +23,7 @@ struct Shared<I, O> {
 type List<I, O> = Mutex<Vec<Option<Operation<I, O>>>>;
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A thread that panicked elsewhere left its operation open, which is what it is.
+    // A thread that panicked left its operation open, which is accurate: its outcome is unknown.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -41,14 +41,14 @@ impl<I, O> Default for Recorder<I, O> {
 }
 
 impl<I, O> Clone for Recorder<I, O> {
-    /// Another handle to the same record.
+    /// Another handle to the same history.
     fn clone(&self) -> Self {
         Recorder { shared: Arc::clone(&self.shared) }
     }
 }
 
 impl<I, O> Recorder<I, O> {
-    /// An empty record.
+    /// A recorder with an empty history.
     pub fn new() -> Self {
         let shared = Shared { events: AtomicU64::new(0), clients: Mutex::default() };
         Recorder { shared: Arc::new(shared) }
@@ -63,14 +63,15 @@ impl<I, O> Recorder<I, O> {
         Client { number, list, shared: Arc::clone(&self.shared) }
     }
 
-    /// Everything recorded so far. What has not completed is of unknown outcome: it may have taken effect, or still do so.
+    /// All operations recorded so far. Those that have not completed have an unknown outcome: they may have taken effect, or
+    /// may do so later.
     pub fn operations(&self) -> Vec<Operation<I, O>>
     where
         I: Clone,
         O: Clone,
     {
         let clients = lock(&self.shared.clients);
-        // All at one moment: an answer must not be there without the operation that it shows.
+        // Take all locks at once: a snapshot must not hold a result without the operation whose effect it shows.
         let lists: Vec<_> = clients.iter().map(|list| lock(list)).collect();
         lists.iter().flat_map(|list| list.iter().flatten().cloned()).collect()
     }
@@ -109,7 +110,7 @@ impl<I, O> Client<I, O> {
         Pending { client: self, at: list.len() - 1 }
     }
 
-    /// Records an operation from beginning to end, and gives its answer. If it panics, its outcome is unknown.
+    /// Runs and records an operation, and returns its output. If it panics, its outcome is unknown.
     pub fn call(&self, input: I, operation: impl FnOnce() -> O) -> O
     where
         O: Clone,
@@ -121,7 +122,7 @@ impl<I, O> Client<I, O> {
     }
 }
 
-/// An operation in progress. One that is dropped, as after a timeout, stays of unknown outcome.
+/// An operation in progress. If it is dropped, for example after a timeout, its outcome stays unknown.
 #[derive(Debug)]
 pub struct Pending<'c, I, O> {
     client: &'c Client<I, O>,
@@ -129,7 +130,7 @@ pub struct Pending<'c, I, O> {
 }
 
 impl<I, O> Pending<'_, I, O> {
-    /// Records the answer. Call it as soon as the operation has returned.
+    /// Records the output. Call it as soon as the operation has returned.
     pub fn complete(self, output: O) {
         let event = self.client.shared.event();
         if let Some(Some(operation)) = lock(&self.client.list).get_mut(self.at) {

@@ -2,7 +2,7 @@
 
 use crate::op::OpRef;
 
-/// What an operation said about the log's length at some moment of its interval.
+/// What an operation's result implies about the log's length at some instant during the operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Claim {
     /// Its own append took this offset, so the log was exactly that long before.
@@ -22,10 +22,10 @@ impl Claim {
     }
 }
 
-/// The broken rule with the numbers that show it.
+/// The violated rule, with the offsets and values involved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogRule {
-    /// A value was read that nobody was asked to append.
+    /// A value was read that no client appended.
     Phantom {
         /// Where it was read.
         offset: u64,
@@ -48,7 +48,7 @@ pub enum LogRule {
         /// The value seen before.
         other: i64,
     },
-    /// One value stood at two offsets.
+    /// One value appeared at two offsets.
     TwoOffsets {
         /// The value's code.
         value: i64,
@@ -57,14 +57,14 @@ pub enum LogRule {
         /// The offset seen before.
         other: u64,
     },
-    /// An operation that began after the log was known to be longer says that it was shorter.
+    /// An operation reports a shorter log than was already known when it was invoked.
     Stale {
-        /// What it says.
+        /// The operation's claim.
         claim: Claim,
         /// The length that an earlier return had proven.
         shown: u64,
     },
-    /// A length that falls inside a batch, which is appended as a whole.
+    /// A reported length falls inside a batch, although batches are appended atomically.
     TornBatch {
         /// The length.
         end: u64,
@@ -73,7 +73,7 @@ pub enum LogRule {
         /// How many records the batch has.
         len: u64,
     },
-    /// Records that some append of unknown outcome must have made, but too few of them were invoked in time.
+    /// Some offsets must have been filled by appends of unknown outcome, but too few of those were invoked in time.
     Unfilled {
         /// The offset without an append.
         offset: u64,
@@ -86,10 +86,10 @@ pub enum LogRule {
     Deleted {
         /// The offset that was read.
         offset: u64,
-        /// The length of the deleted part that an earlier return had proven.
+        /// The length of the deleted prefix, as proven by an earlier return.
         gone: u64,
     },
-    /// The batch form found a contradiction that the streaming form could not name.
+    /// The batch check found a contradiction that the streaming check could not attribute to a rule.
     Unexplained,
 }
 
@@ -130,7 +130,7 @@ impl LogFault {
         LogFault { rule: LogRule::Unexplained, op, others: Vec::new(), event }
     }
 
-    /// The proof in a sentence. `name` shows a value's code.
+    /// The proof as a sentence. `name` formats a value code.
     pub fn sentence(&self, name: &dyn Fn(i64) -> String) -> String {
         let op = self.op;
         match self.rule {

@@ -1,4 +1,4 @@
-//! Offsets that no answer attributes, matched to appends whose offset is not known.
+//! Matches offsets with no known value to appends with no known offset.
 //!
 //! A hole at offset `o` can be filled by an append invoked before the hole was crossed (`invoke ≤ D'(o)`) and, when the
 //! append was acknowledged without an offset, only if nothing proves the log shorter than that after its return
@@ -26,7 +26,7 @@ pub(super) struct Slot {
 /// An append whose offset is not known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Job {
-    /// Its return, or [`NEVER`]: only one that returned must stand somewhere.
+    /// Its return, or [`NEVER`]. Only an append that returned needs an offset.
     pub(super) ret: u64,
     /// Its invocation.
     pub(super) invoke: u64,
@@ -72,7 +72,7 @@ impl Tail {
     }
 }
 
-/// Matches `jobs` to `slots` (ascending by offset), and what is left and must stand somewhere to the tail.
+/// Matches `jobs` to `slots` (ascending by offset). Remaining jobs that need an offset go to the tail.
 pub(super) fn fill(slots: &[Slot], tail: &Tail, mut jobs: Vec<Job>, holes: Holes) -> Fill {
     if holes == Holes::Burned {
         jobs.retain(Job::is_due);

@@ -1,21 +1,21 @@
-//! The append log whose server assigns offsets: one topic-partition, decided without search.
+//! Checks an append-only log whose server assigns offsets, such as one topic-partition, without search.
 //!
 //! # The model
-//! The state is a sequence. `append(v)` answers the offset at which it put `v`; a batch takes consecutive offsets at one
-//! moment. `fetch` answers values with their offsets. A *strict* `empty(o)` claims that the log was not longer than
-//! `o`, a strict `end` claims that its length was exactly the answer; weak ones claim no upper bound, as for a consumer
-//! that polls behind the high watermark. `gone(o)` claims that offset `o` was already deleted.
+//! The state is a sequence. `append(v)` returns the offset of `v`; a batch takes consecutive offsets atomically. `fetch`
+//! returns values with their offsets. A *strict* `empty(o)` claims that the log was not longer than `o`, and a strict
+//! `end` claims the exact length. Weak ones claim no upper bound, as for a consumer that polls behind the high
+//! watermark. `gone(o)` claims that offset `o` was already deleted.
 //!
 //! # Why no search is needed
-//! The answers carry offsets, and the log's order is the offset order. Let *a(o)* be the moment at which offset `o` was
-//! filled: *a(0) < a(1) < …*. Every answer bounds only such moments, from above by its return or from below by its
+//! Results carry offsets, and the log's order is the offset order. Let *a(o)* be the moment at which offset `o` was
+//! filled: *a(0) < a(1) < …*. Every result bounds only such moments, from above by its return or from below by its
 //! invocation, and the history is linearizable exactly when no lower bound at `i` is later than an upper bound at some
 //! `j ≥ i`. Offsets that nobody claims (*holes*) are matched to appends of unknown outcome by earliest deadline.
-//! [`decide`] takes the batch form, [`LogStream`] the streaming form, which
-//! also finds the first return that makes a violation inevitable.
+//! [`decide`] checks a whole log (the batch form), [`LogStream`] checks a growing one (the streaming form) and also
+//! finds the first return that makes a violation inevitable.
 //!
 //! # Preconditions
-//! The values appended to one log are unique; otherwise the answer is unknown (`values-not-unique`).
+//! The values appended to one log must be unique; otherwise the answer is unknown (`values-not-unique`).
 
 mod explain;
 mod fill;
@@ -30,7 +30,7 @@ use crate::op::{NEVER, Op, first_broken};
 use crate::outcome::{Answer, Unknown, Violation};
 use windows::Judgement;
 
-/// An offset and the value seen there. In an append only the value counts.
+/// An offset and the value seen there. For an append, only the value is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cell {
     /// The offset.
@@ -39,10 +39,10 @@ pub struct Cell {
     pub value: i64,
 }
 
-/// One operation on a log, with its answer. Cells are ranges of [`Log::cells`].
+/// One operation on a log, with its result. Its cells are a range of [`Log::cells`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogCall {
-    /// `len` values, appended together at consecutive offsets; the first offset if the answer carried it.
+    /// An append of `len` values at consecutive offsets, with the first offset if the acknowledgement had one.
     Append {
         /// The first cell.
         first: u32,
@@ -51,25 +51,25 @@ pub enum LogCall {
         /// The offset of the first value.
         offset: Option<u64>,
     },
-    /// Values read at their offsets at one moment.
+    /// An atomic read of values with their offsets.
     Fetch {
         /// The first cell.
         first: u32,
         /// How many cells.
         len: u32,
     },
-    /// Nothing was there at or after `offset`.
+    /// A read that found nothing at or after `offset`.
     Empty {
         /// The offset.
         offset: u64,
-        /// Whether the log was then really not longer.
+        /// Whether this guarantees that the log was no longer than `offset`.
         strict: bool,
     },
-    /// The log's length.
+    /// A query of the log's length.
     End {
         /// The length.
         end: u64,
-        /// Whether it was then exactly that long; a weak answer only shows that it was at least that long.
+        /// Whether the length is exact; a weak result is only a lower bound.
         strict: bool,
     },
     /// The offset was already deleted by retention.
@@ -90,12 +90,12 @@ pub struct Aborted {
     pub fail: u64,
 }
 
-/// What an offset without a known value is.
+/// How to interpret an offset with no known value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Holes {
     /// A record of some append of unknown outcome. Right when every offset holds a client's record.
     Filled,
-    /// Possibly nothing: transaction markers and compaction burn offsets.
+    /// Possibly no record: transaction markers and compaction leave gaps in the offsets.
     #[default]
     Burned,
 }
@@ -109,7 +109,7 @@ pub struct Log {
     pub cells: Vec<Cell>,
     /// The values of failed appends.
     pub aborted: Vec<Aborted>,
-    /// What holes are.
+    /// How to interpret offsets with no known value.
     pub holes: Holes,
 }
 
@@ -124,7 +124,7 @@ impl Log {
         }
     }
 
-    /// Appends an append of `values`.
+    /// Adds an operation that appends `values`.
     pub fn push_append(
         &mut self,
         (process, invoke, ret): (Option<u32>, u64, Option<u64>),
@@ -137,7 +137,7 @@ impl Log {
         self.ops.push(Op { process, invoke, ret, call: LogCall::Append { first, len, offset } });
     }
 
-    /// Appends a fetch that returned `cells`.
+    /// Adds a fetch that returned `cells`.
     pub fn push_fetch(
         &mut self,
         (process, invoke, ret): (Option<u32>, u64, u64),
@@ -154,7 +154,8 @@ impl Log {
         u32::try_from(self.cells.len()).expect("fewer than 2^32 cells")
     }
 
-    /// What had happened before event `before`: later invocations are gone, later returns have not come yet.
+    /// The prefix of the history before event `before`: later invocations are dropped, and operations that return later
+    /// are still open.
     fn before(&self, before: u64) -> Log {
         let mut prefix = Log { holes: self.holes, ..Log::default() };
         for op in self.ops.iter().filter(|o| o.invoke < before) {
@@ -186,7 +187,7 @@ impl Log {
     }
 }
 
-/// Decides one log. `name` shows a value's code to people.
+/// Checks whether the operations on one log are linearizable. `name` formats a value code for messages.
 ///
 /// Cost: a pass over operations and cells, sorting only for the certificate and after a violation.
 pub fn decide(

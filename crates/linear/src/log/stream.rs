@@ -1,4 +1,4 @@
-//! The streaming form: constant work an event, a violation as soon as a return makes it inevitable.
+//! The streaming check: constant work per event. It reports a violation as soon as a return makes it inevitable.
 //!
 //! *proven* is the greatest length that any returned operation has shown. An operation remembers it when it is invoked;
 //! when it returns, it must not claim that the log was shorter.
@@ -58,8 +58,8 @@ impl Frontier {
 
 /// A log that is checked while it grows, for monitors that run alongside it.
 ///
-/// Events must come in their order, of equal ones invocations first. The first violation ends the judgement: what the stream says
-/// after that has no meaning. Memory grows with the number of values.
+/// Report events in order, with invocations first at equal times. After the first violation, further results are meaningless.
+/// Memory grows with the number of values.
 ///
 /// ```
 /// use perjury_linear::log::{Holes, LogStream};
@@ -97,7 +97,7 @@ impl LogStream {
         LogStream { holes, ..LogStream::default() }
     }
 
-    /// An append of `values` is invoked. The values must not have been appended before.
+    /// Records the invocation of an append of `values`. The values must not have been appended before.
     pub fn append(&mut self, invoke: u64, values: impl IntoIterator<Item = i64>) -> Writer {
         #[expect(
             clippy::cast_possible_truncation,
@@ -129,12 +129,12 @@ impl LogStream {
         Writer(at)
     }
 
-    /// A read is invoked.
+    /// Records the invocation of a read.
     pub fn read(&self, invoke: u64) -> Reader {
         Reader { invoke, low: self.shown.length, gone: self.gone.length }
     }
 
-    /// An append is acknowledged, with its offset if the answer carried one.
+    /// Records the acknowledgement of an append, with its offset if it had one.
     ///
     /// # Errors
     /// The violation that became inevitable.
@@ -146,10 +146,10 @@ impl LogStream {
         self.bind(writer.0, offset, value, 0, id)
     }
 
-    /// An append failed: its values must never be read.
+    /// Records that an append failed: its values must never be read.
     ///
     /// # Errors
-    /// One of them was already read.
+    /// If one of the values was already read.
     pub fn failed(&mut self, writer: Writer, event: u64) -> Step {
         let append = &mut self.appends[writer.0 as usize];
         append.failed = true;
@@ -160,7 +160,7 @@ impl LogStream {
         Err(Box::new(LogFault { rule, op, others: vec![append.id], event }))
     }
 
-    /// A fetch returns records.
+    /// Records that a fetch returned records.
     ///
     /// # Errors
     /// The violation that became inevitable.
@@ -194,7 +194,7 @@ impl LogStream {
         Ok(())
     }
 
-    /// A strict fetch returns nothing. (A weak one says nothing and need not be recorded.)
+    /// Records that a strict fetch returned nothing. (A weak one carries no information and need not be recorded.)
     ///
     /// # Errors
     /// The violation that became inevitable.
@@ -204,7 +204,7 @@ impl LogStream {
         self.claim(Claim::Empty(offset), reader.low, op, op)
     }
 
-    /// The log's length is answered.
+    /// Records that a query returned the log's length.
     ///
     /// # Errors
     /// The violation that became inevitable.
@@ -225,7 +225,7 @@ impl LogStream {
         Ok(())
     }
 
-    /// A fetch finds that `offset` was deleted.
+    /// Records that a fetch found `offset` deleted.
     ///
     /// # Errors
     /// None at present: a deletion contradicts only reads that are invoked later.
@@ -236,8 +236,8 @@ impl LogStream {
         Ok(())
     }
 
-    /// Settles what only the end of a history shows: offsets that no known append filled, and acknowledged appends
-    /// without a place.
+    /// Runs the checks that need the complete history: offsets that no known append filled, and acknowledged appends without an
+    /// offset left for them.
     ///
     /// # Errors
     /// The violation, with the event at which it shows.
@@ -433,7 +433,7 @@ impl LogStream {
         usize::try_from(back).map_or(0, |b| self.values.get(first + b).copied().unwrap_or_default())
     }
 
-    /// The operation that showed where an append stands.
+    /// The operation that revealed an append's offset.
     fn shower(&self, at: u32) -> OpRef {
         let append = &self.appends[at as usize];
         append.seen_by.unwrap_or(append.id)
@@ -460,7 +460,7 @@ enum Token {
     Reader(Reader),
 }
 
-/// Feeds a whole log through the stream and gives the first violation.
+/// Feeds a whole log through the stream and returns the first violation.
 pub(super) fn first_fault(log: &Log) -> Option<LogFault> {
     // Of equal events invocations come first.
     let mut events: Vec<(u64, bool, u32)> = Vec::with_capacity(2 * log.ops.len());

@@ -151,7 +151,7 @@ impl Places {
     }
 }
 
-/// Calls `each` with the ends of every range of offsets that an answer speaks of.
+/// Calls `each` with the ends of every range of offsets that a result mentions.
 fn each_claimed(log: &Log, base: &[u64], mut each: impl FnMut(u64)) {
     for (op, base) in log.ops.iter().zip(base) {
         match op.call {
@@ -468,7 +468,7 @@ impl Windows {
 
     /// Invocations in the order of the moments at which the operations took effect.
     ///
-    /// An offset is filled at its lower bound. At one instant offsets order the fillings, and every read stands after the
+    /// An offset is filled at its lower bound. At one instant offsets order the fillings, and every read comes after the
     /// last offset that it shows.
     fn order(&self, log: &Log, base: &[u64]) -> Vec<u64> {
         let mut moments: Vec<(u64, u64, u8, u64, Option<u32>)> = Vec::with_capacity(log.ops.len());
@@ -488,7 +488,7 @@ impl Windows {
                 LogCall::End { end, .. } if end > 0 => after(end - 1, 1),
                 LogCall::Empty { .. } | LogCall::End { .. } => (begin, 0, 0),
                 LogCall::Gone { offset } => {
-                    // Deletions stand at the end of their instant, in the order of offsets.
+                    // Deletions come at the end of their instant, in the order of offsets.
                     let instant = self.gone[self.places.at(offset)].max(begin);
                     (instant, (1 << 63) | offset, 3)
                 }

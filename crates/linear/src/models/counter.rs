@@ -1,18 +1,18 @@
 use crate::model::Model;
 use crate::search::Role;
 
-/// A number that is added to, at first 0. It wraps around as atomic integers do.
+/// A counter, initially 0. It wraps around like an atomic integer.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Counter;
 
-/// What is asked of a [`Counter`].
+/// An operation on a [`Counter`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CounterInput {
-    /// Answers the number.
+    /// Returns the value.
     Read,
-    /// Adds to the number and answers `None`.
+    /// Adds to the value and returns `None`.
     Add(i64),
-    /// Adds to the number and answers the one before.
+    /// Adds to the value and returns the previous one.
     FetchAdd(i64),
 }
 

@@ -8,7 +8,7 @@ use crate::search::Role;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
-/// A map from keys to values, at first empty. Answers are those of `HashMap`. Each key is decided alone.
+/// A map, initially empty. Outputs match those of `HashMap`. Each key is checked separately.
 #[derive(Debug, Clone)]
 pub struct Map<K, V>(PhantomData<(K, V)>);
 
@@ -25,16 +25,16 @@ impl<K, V> Default for Map<K, V> {
     }
 }
 
-/// What is asked of a [`Map`].
+/// An operation on a [`Map`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MapInput<K, V> {
-    /// Answers the key's value.
+    /// Returns the key's value.
     Get(K),
-    /// Sets the key's value and answers the one before.
+    /// Sets the key's value and returns the previous one.
     Insert(K, V),
-    /// Sets the key's value and answers `None`: for stores that do not tell the value before.
+    /// Sets the key's value and returns `None`: for stores that do not report the previous value.
     Put(K, V),
-    /// Removes the key and answers its value.
+    /// Removes the key and returns its value.
     Remove(K),
 }
 
@@ -78,7 +78,7 @@ impl<K: Value + Ord, V: Value> Model for Map<K, V> {
         Some(part(input.key()))
     }
 
-    /// One key is a register: an insertion that tells the value before is a compare-and-set.
+    /// One key is a register: an insertion that returns the previous value is a compare-and-set.
     fn decide(&self, ops: &[Op<CallOf<Self>>], budget: &mut dyn Budget) -> Answer {
         let key = ops.first().map(|op| op.call.input.key());
         let mut codes: Codes<Option<V>> = Codes::new();

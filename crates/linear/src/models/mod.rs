@@ -1,5 +1,4 @@
-//! Ready-made models. Their inputs and answers are those of Rust's collections, so that a test can pass answers on as they
-//! are.
+//! Ready-made models. Their inputs and outputs match those of Rust's collections, so a test can record results unchanged.
 
 mod counter;
 mod map;
@@ -23,7 +22,7 @@ use rustc_hash::FxHashMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// What the values of a model must be able to do.
+/// The traits that a model's values must implement.
 pub trait Value: Clone + Eq + Hash + Debug {}
 
 impl<T: Clone + Eq + Hash + Debug> Value for T {}

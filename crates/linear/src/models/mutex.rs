@@ -1,15 +1,15 @@
 use crate::model::Model;
 
-/// A lock, at first free.
+/// A lock, initially free.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Mutex;
 
-/// What is asked of a [`Mutex`].
+/// An operation on a [`Mutex`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum MutexInput {
-    /// Answers whether the lock was free; it is held now. One that waits answers `true` at last.
+    /// Takes the lock and returns whether it was free. A blocking acquire eventually returns `true`.
     Acquire,
-    /// Answers whether the lock was held; it is free now.
+    /// Frees the lock and returns whether it was held.
     Release,
 }
 

@@ -7,8 +7,8 @@ use crate::queue::Discipline;
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
-/// A queue that gives the greatest value first, as `BinaryHeap` does, at first empty. Put values into `std::cmp::Reverse` for the
-/// least first.
+/// A priority queue, initially empty, that returns the greatest value first, like `BinaryHeap`. Wrap values in
+/// `std::cmp::Reverse` to get the least first.
 #[derive(Debug, Clone)]
 pub struct PriorityQueue<V>(PhantomData<V>);
 
@@ -25,12 +25,12 @@ impl<V> Default for PriorityQueue<V> {
     }
 }
 
-/// What is asked of a [`PriorityQueue`].
+/// An operation on a [`PriorityQueue`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum PriorityQueueInput<V> {
-    /// Adds a value and answers `None`.
+    /// Adds a value and returns `None`.
     Push(V),
-    /// Takes the greatest value; answers `None` when the queue is empty.
+    /// Removes and returns the greatest value, or `None` if the queue is empty.
     Pop,
 }
 

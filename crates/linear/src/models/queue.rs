@@ -7,7 +7,7 @@ use crate::queue::{self, Discipline, QueueCall};
 use std::collections::VecDeque;
 use std::marker::PhantomData;
 
-/// A first-in first-out queue, at first empty.
+/// A first-in first-out queue, initially empty.
 #[derive(Debug, Clone)]
 pub struct Queue<V>(PhantomData<V>);
 
@@ -24,12 +24,12 @@ impl<V> Default for Queue<V> {
     }
 }
 
-/// What is asked of a [`Queue`].
+/// An operation on a [`Queue`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum QueueInput<V> {
-    /// Appends a value and answers `None`.
+    /// Appends a value and returns `None`.
     Enqueue(V),
-    /// Takes the value at the front; answers `None` when the queue is empty.
+    /// Removes and returns the front value, or `None` if the queue is empty.
     Dequeue,
 }
 
@@ -61,7 +61,7 @@ impl<V: Value> Model for Queue<V> {
     }
 }
 
-/// Decides an object that values enter and leave. `entering` gives the value that an input adds; other inputs take one.
+/// Checks a queue-like object. `entering` returns the value that an input adds; all other inputs remove one.
 pub(super) fn decide<V: Value, M: Model<Output = Option<V>>>(
     model: &M,
     discipline: Discipline,

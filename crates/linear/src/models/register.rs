@@ -6,42 +6,42 @@ use crate::outcome::Answer;
 use crate::register::{self, RegisterCall};
 use crate::search::Role;
 
-/// One value that is read, written, and replaced if it is the expected one.
+/// A register with read, write and compare-and-set.
 #[derive(Debug, Clone, Default)]
 pub struct Register<V> {
     initial: V,
 }
 
 impl<V> Register<V> {
-    /// A register that holds `initial` at first.
+    /// A register with the value `initial`.
     pub fn new(initial: V) -> Self {
         Register { initial }
     }
 }
 
-/// What is asked of a [`Register`].
+/// An operation on a [`Register`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum RegisterInput<V> {
-    /// Answers [`RegisterOutput::Value`].
+    /// Returns [`RegisterOutput::Value`].
     Read,
-    /// Answers [`RegisterOutput::Written`].
+    /// Returns [`RegisterOutput::Written`].
     Write(V),
-    /// Replaces the first value by the second if it is there: [`RegisterOutput::Written`], otherwise
+    /// If the register holds the first value, writes the second and returns [`RegisterOutput::Written`]. Otherwise returns
     /// [`RegisterOutput::Kept`].
     CompareAndSet(V, V),
-    /// Does the same and answers the value before as [`RegisterOutput::Value`]: what `compare_exchange` of an atomic returns,
-    /// be it `Ok` or `Err`.
+    /// A compare-and-set that returns the previous value as [`RegisterOutput::Value`], like an atomic's `compare_exchange`
+    /// does in both `Ok` and `Err`.
     CompareExchange(V, V),
 }
 
-/// What a [`Register`] answers.
+/// The output of an operation on a [`Register`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum RegisterOutput<V> {
     /// The value that was read.
     Value(V),
-    /// The new value is there.
+    /// The new value was written.
     Written,
-    /// Another value than the expected one was there, and still is.
+    /// The register did not hold the expected value and is unchanged.
     Kept,
 }
 

@@ -7,7 +7,7 @@ use crate::search::Role;
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
-/// A set, at first empty. Answers are those of `HashSet`. Each value is decided alone and without search, however
+/// A set, initially empty. Outputs match those of `HashSet`. Each value is checked separately and without search, however
 /// often it is inserted and removed.
 #[derive(Debug, Clone)]
 pub struct Set<V>(PhantomData<V>);
@@ -25,14 +25,14 @@ impl<V> Default for Set<V> {
     }
 }
 
-/// What is asked of a [`Set`].
+/// An operation on a [`Set`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum SetInput<V> {
-    /// Adds a value and answers whether it is new.
+    /// Adds a value and returns whether it is new.
     Insert(V),
-    /// Removes a value and answers whether it was there.
+    /// Removes a value and returns whether it was present.
     Remove(V),
-    /// Answers whether a value is there.
+    /// Returns whether a value is present.
     Contains(V),
 }
 

@@ -6,7 +6,7 @@ use crate::outcome::Answer;
 use crate::queue::Discipline;
 use std::marker::PhantomData;
 
-/// A last-in first-out stack, at first empty.
+/// A last-in first-out stack, initially empty.
 #[derive(Debug, Clone)]
 pub struct Stack<V>(PhantomData<V>);
 
@@ -23,12 +23,12 @@ impl<V> Default for Stack<V> {
     }
 }
 
-/// What is asked of a [`Stack`].
+/// An operation on a [`Stack`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum StackInput<V> {
-    /// Puts a value on top and answers `None`.
+    /// Pushes a value and returns `None`.
     Push(V),
-    /// Takes the value on top; answers `None` when the stack is empty.
+    /// Removes and returns the top value, or `None` if the stack is empty.
     Pop,
 }
 

@@ -1,10 +1,9 @@
-//! Last in, first out: which value lies at the bottom.
+//! Checks a stack by finding the value at the bottom.
 //!
-//! A value that can be pushed and popped at one instant disturbs nobody. The others must be inside from the return of their push
-//! to the invocation of their pop. Where such stretches overlap, the stack is never empty, so one value must lie at the bottom all
-//! the while: one that could be pushed before the first of them and popped after the last. Whichever is taken, the rest can stay
-//! as they are on top of it, so it is taken away and the rest is decided in the same way. If there is none, there is no
-//! linearization.
+//! A value that can be pushed and popped at one instant constrains nothing. The others must be on the stack from the return of
+//! their push to the invocation of their pop. Where such intervals overlap, the stack is never empty, so one value must lie at the
+//! bottom throughout: one that could be pushed before the first of them and popped after the last. Any such value will do, so it
+//! is removed and the rest is checked in the same way. If there is none, there is no linearization.
 
 use super::patterns::{Fault, Moment, Rule, Stay};
 use super::tree::{HIDDEN, Row};

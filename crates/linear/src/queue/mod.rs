@@ -1,13 +1,14 @@
-//! Queues, stacks and priority queues whose values are unique, decided without search.
+//! Checks queues, stacks and priority queues with unique values, without search.
 //!
 //! # How it is decided
-//! A value must be inside from the return of its enqueue to the invocation of its dequeue. A dequeue that found nothing needs an
-//! instant at which no value must be inside. Besides, whatever the discipline, no value may be dequeued that was not enqueued, or
-//! before it was, or twice. For the order of values:
+//! A value must be in the queue from the return of its enqueue to the invocation of its dequeue. A dequeue that found nothing
+//! needs an instant at which the queue can be empty. In addition, no value may be dequeued twice, before it was enqueued, or
+//! without being enqueued. The order of values depends on the discipline:
 //!
 //! - *First in, first out*: no `a` was enqueued before `b` but dequeued after it, or never (Bouajjani, Emmi, Enea and Hamza 2015).
-//! - *Last in, first out*: while the stack is never empty, one value can lie at the bottom; so again for the values on it.
-//! - *Greatest first*: each value can be dequeued at an instant at which no greater one must be inside.
+//! - *Last in, first out*: in each period in which the stack is never empty, one value can stay at the bottom; the same holds
+//!   recursively for the values above it.
+//! - *Greatest first*: each value can be dequeued at an instant at which no greater one must be in the queue.
 //!
 //! Each is decided by sorting, in near-linear time, as Lee and Mathur (2025) and Abdulla and others (2025) show to be possible.
 //!
@@ -29,7 +30,7 @@ use crate::search;
 use crate::search::automata::Buffer;
 use patterns::Judgement;
 
-/// One operation on a queue, with its answer. Values are codes, dense from 0.
+/// One operation on a queue, with its result. Values are codes, numbered consecutively from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum QueueCall {
     /// This value was appended.
@@ -38,11 +39,11 @@ pub enum QueueCall {
     Dequeue(u32),
     /// The queue was empty.
     Empty,
-    /// A dequeue whose answer nobody knows.
+    /// A dequeue of unknown outcome.
     Take,
 }
 
-/// Which value leaves next.
+/// The order in which values are dequeued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Discipline {
     /// The one that entered first: a queue.
@@ -61,12 +62,12 @@ pub struct Queue {
     pub ops: Vec<Op<QueueCall>>,
     /// Values whose enqueue failed, with its invocation and its failure.
     pub aborted: Vec<(u32, OpRef)>,
-    /// Which value leaves next.
+    /// The order in which values are dequeued.
     pub discipline: Discipline,
 }
 
 impl Queue {
-    /// Whether no value is enqueued twice, which is what the patterns need.
+    /// Whether no value is enqueued twice. The pattern check requires this.
     pub fn is_unique(&self) -> bool {
         let mut seen = vec![false; patterns::values_len(self)];
         self.ops.iter().all(|op| match op.call {
@@ -75,8 +76,8 @@ impl Queue {
         })
     }
 
-    /// What had happened before event `before`. In a first-in first-out queue an open dequeue may take any value; elsewhere that
-    /// would need a search, so it takes the one that it answers later, or none yet.
+    /// The prefix of the history before event `before`. In a first-in first-out queue an open dequeue may take any value. Other
+    /// disciplines would need a search for that, so there it takes the value that it later returns, or none yet.
     fn before(&self, before: u64) -> Queue {
         let ops = self.ops.iter().filter(|op| op.invoke < before).filter_map(|op| {
             let ret = op.ret.filter(|r| *r < before);
@@ -101,7 +102,7 @@ impl Queue {
     }
 }
 
-/// Decides any queue, without search where patterns can. `name` shows a value's code to people.
+/// Checks any queue, without search where the patterns suffice. `name` formats a value code for messages.
 pub fn decide(
     queue: &Queue,
     certificate: bool,
@@ -117,7 +118,7 @@ pub fn decide(
     (Method::Frontier, search::decide(&model, &queue.ops, certificate, budget))
 }
 
-/// Decides a queue for which [`Queue::is_unique`] holds; `None` when only a search can. `name` shows a value's code.
+/// Checks a queue for which [`Queue::is_unique`] holds; returns `None` if a search is needed. `name` formats a value code.
 ///
 /// Cost: a few sorts.
 pub fn by_patterns(

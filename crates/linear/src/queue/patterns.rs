@@ -1,4 +1,4 @@
-//! The patterns that no queue shows, and how values stay in one.
+//! Bad patterns, which no correct queue shows, and the intervals that values spend in a queue.
 
 use super::{Discipline, Queue, QueueCall, lifo, priority};
 use crate::op::{NEVER, OpRef};
@@ -43,7 +43,7 @@ impl Rule {
     }
 }
 
-/// How people speak of entering and leaving.
+/// The verbs that messages use for adding and removing a value.
 struct Words {
     enter: &'static str,
     entered: &'static str,

@@ -1,7 +1,7 @@
-//! The greatest value first.
+//! Checks a priority queue, which returns the greatest value first.
 //!
-//! A value never stands in the way of a greater one. So values are decided from the greatest to the least: each leaves at the
-//! first instant of its pop at which no greater one must be inside, and that is how long it must be inside itself.
+//! A value never blocks a greater one. So values are placed from the greatest to the least: each leaves at the first instant
+//! of its pop at which no greater one must be in the queue, which determines how long it must be in the queue itself.
 
 use super::patterns::{Fault, Moment, Rule, Stay};
 use crate::op::NEVER;

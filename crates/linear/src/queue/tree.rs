@@ -1,4 +1,4 @@
-//! Numbers in a row, with the first of a range that is small enough in logarithmic time.
+//! A sequence of numbers that finds the first one within a bound in any range, in logarithmic time.
 
 use std::ops::Range;
 

@@ -1,8 +1,8 @@
-//! A register whose written values are unique, decided without search.
+//! Checks a register whose written values are unique, without search.
 //!
 //! # The model
-//! One value, at first a known one. `write(v)`, `read → v`, and `cas(a → b)`, which succeeds only when the register
-//! holds `a`.
+//! The register has a known initial value. Its operations are `write(v)`, `read → v`, and `cas(a → b)`, which succeeds only
+//! when the register holds `a`.
 //!
 //! # How it is decided
 //! All operations of one value form a *cluster*: its write and its reads. Let `f` be the earliest return and `s` the
@@ -13,10 +13,10 @@
 //! the clusters of such a chain form one block with one zone, within which an operation of an earlier group must not
 //! begin after one of a later group has returned.
 //!
-//! Operations of unknown outcome take effect only if somebody saw their value; dropping the others is safe.
+//! Operations of unknown outcome count only if their value was observed; the others can safely be dropped.
 //!
-//! A compare-and-set that failed without telling the value it found is placed into the order of the others where that value is
-//! not the expected one. Only if this leaves one without a place does a search decide.
+//! A failed compare-and-set that does not report the value it found is inserted into the order of the other operations at a
+//! point where the register does not hold the expected value. A search runs only if there is no such point.
 
 mod zones;
 
@@ -28,21 +28,21 @@ use crate::search::automata::CasRegister;
 use rustc_hash::FxHashMap;
 use zones::Judgement;
 
-/// One operation on a register, with its answer. Values are codes, dense from 0.
+/// One operation on a register, with its result. Values are codes, numbered consecutively from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RegisterCall {
-    /// The register held this value.
+    /// A read that returned this value.
     Read(u32),
-    /// The register shall hold this value.
+    /// A write of this value.
     Write(u32),
-    /// The register held the first value and now holds the second.
+    /// A successful compare-and-set from the first value to the second.
     Cas(u32, u32),
     /// A compare-and-set failed: the register did not hold this value.
     Differs(u32),
 }
 
 impl RegisterCall {
-    /// The value that the register shall hold afterwards, if this changes it.
+    /// The value that this operation writes, if any.
     fn written(self) -> Option<u32> {
         match self {
             RegisterCall::Write(v) | RegisterCall::Cas(_, v) => Some(v),
@@ -56,7 +56,7 @@ impl RegisterCall {
 pub struct Register {
     /// The operations in order of invocation. Reads that did not return are left out.
     pub ops: Vec<Op<RegisterCall>>,
-    /// The value at first.
+    /// The initial value.
     pub initial: u32,
     /// Values whose write failed, with its invocation and its failure: reading one is an aborted read.
     pub aborted: Vec<(u32, OpRef)>,
@@ -77,15 +77,14 @@ impl Register {
         })
     }
 
-    /// The same history with all failed compare-and-sets left out. Not linearizable without them, not linearizable
-    /// with them.
+    /// The same history without failed compare-and-sets. If it is not linearizable, neither is the original.
     fn without_failed_cas(&self) -> Register {
         let keep = |op: &&Op<RegisterCall>| !matches!(op.call, RegisterCall::Differs(_));
         Register { ops: self.ops.iter().filter(keep).cloned().collect(), ..self.clone() }
     }
 
-    /// An order of the other operations with the failed compare-and-sets in it, each as early as possible. `None` says nothing:
-    /// there may be room in another order.
+    /// An order of the other operations with the failed compare-and-sets in it, each as early as possible. `None` is
+    /// inconclusive: there may be room in another order.
     fn with_failed_cas(&self, order: &[u64]) -> Option<Vec<u64>> {
         let by_invoke: FxHashMap<u64, _> = self.ops.iter().map(|op| (op.invoke, op)).collect();
         if by_invoke.len() < self.ops.len() {
@@ -138,7 +137,7 @@ impl Register {
         self.ops.iter().filter(keep).cloned().collect()
     }
 
-    /// What had happened before event `before`.
+    /// The prefix of the history before event `before`.
     fn before(&self, before: u64) -> Register {
         let ops = self.ops.iter().filter(|op| op.invoke < before).filter_map(|op| {
             let ret = op.ret.filter(|r| *r < before);
@@ -151,7 +150,7 @@ impl Register {
     }
 }
 
-/// Decides any register, without search where zones can. `name` shows a value's code to people.
+/// Checks any register, without search where zones suffice. `name` formats a value code for messages.
 pub fn decide(
     register: &Register,
     certificate: bool,
@@ -180,7 +179,7 @@ pub fn decide(
     (Method::Frontier, search::decide(&model, &ops, certificate, budget))
 }
 
-/// Decides a register for which [`Register::is_unique`] holds. `name` shows a value's code to people.
+/// Checks a register for which [`Register::is_unique`] holds. `name` formats a value code for messages.
 ///
 /// Cost: two passes over the operations and a sort of zones; the certificate sorts the operations.
 pub fn by_zones(

@@ -6,11 +6,11 @@ use crate::register::RegisterCall;
 use crate::search::{Automaton, Role};
 use std::collections::VecDeque;
 
-/// A register with read, write and compare-and-set. Values are codes; `name` shows them.
+/// A register with read, write and compare-and-set. Values are codes; `name` formats them.
 pub struct CasRegister<'a> {
-    /// The value at first.
+    /// The initial value.
     pub initial: u32,
-    /// Shows a value's code.
+    /// Formats a value code.
     pub name: &'a dyn Fn(u32) -> String,
 }
 
@@ -54,18 +54,18 @@ impl Automaton for CasRegister<'_> {
     }
 }
 
-/// What is asked of one key of a string store.
+/// An operation on one key of a string store.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum KvCall {
-    /// The key held this string.
+    /// A read that returned this string.
     Get(Box<str>),
-    /// The key shall hold this string.
+    /// A write of this string.
     Put(Box<str>),
     /// This string is appended.
     Append(Box<str>),
 }
 
-/// One key of a string store with get, put and append; at first empty.
+/// One key of a string store with get, put and append; initially empty.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Kv;
 
@@ -110,29 +110,29 @@ impl Automaton for Kv {
     }
 }
 
-/// A [`Kv`] that knows which strings were read in a history, which makes its states few.
+/// A [`Kv`] that uses the strings read in a history to reduce the number of states.
 ///
-/// A state that begins no string that was read cannot be observed before the next put, whatever is appended to it. All
-/// such states are one. The others are beginnings of strings that were read.
+/// A state that is not a prefix of any string that was read cannot be observed before the next put, whatever is appended to it.
+/// All such states are merged into one. The others are prefixes of strings that were read.
 #[derive(Debug, Clone, Default)]
 pub struct ReadKv {
     /// The strings that were read, in order.
     read: Vec<Box<str>>,
-    /// What the key holds at first.
+    /// The key's initial value.
     initial: Box<str>,
 }
 
 /// A state of [`ReadKv`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum KvState {
-    /// The first `len` bytes of a string that was read: the first in order that begins so.
+    /// A prefix: the first `len` bytes of the first string, in sorted order, that was read and starts with them.
     Beginning {
         /// Its position among the strings that were read.
         first: u32,
         /// The length in bytes.
         len: u32,
     },
-    /// Something that begins no string that was read.
+    /// A string that is not a prefix of any that was read.
     Other,
 }
 
@@ -149,15 +149,15 @@ impl ReadKv {
         ReadKv { read, initial: Box::default() }
     }
 
-    /// The same for a key that holds this string at first.
+    /// Sets the key's initial value.
     #[must_use]
     pub fn beginning_with(mut self, initial: &str) -> Self {
         self.initial = initial.into();
         self
     }
 
-    /// The state whose string is the first `len` bytes of `head` and then `tail`. The strings that begin with `head`
-    /// stand together from position `from` on.
+    /// The state whose string is the first `len` bytes of `head` and then `tail`. The strings that begin with `head` are adjacent
+    /// from position `from` on.
     fn find(&self, from: u32, len: u32, tail: &str) -> KvState {
         let (from, at) = (from as usize, len as usize);
         let strings = &self.read[from..];
@@ -243,38 +243,37 @@ fn shorten(s: &str) -> String {
     format!("{head:?} … {tail:?} ({} characters)", chars.len())
 }
 
-/// What is asked of a lock.
+/// An operation on a lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum MutexCall {
-    /// The owner has the lock from now on. The number tells acquisitions apart whose time is limited; the token is one that grows
-    /// from owner to owner.
+    /// The owner acquires the lock. The id distinguishes leases; the fencing token must increase from owner to owner.
     Acquire {
-        /// Who has it, where that matters.
+        /// The owner, if owners are checked.
         owner: Option<u32>,
-        /// Its number.
+        /// The id of this acquisition.
         id: u32,
         /// Its fencing token.
         token: Option<i64>,
     },
-    /// The owner gives the lock back.
+    /// The owner releases the lock.
     Release {
-        /// Who had it, where that matters.
+        /// The owner, if owners are checked.
         owner: Option<u32>,
     },
-    /// The time of the acquisition with this number is over.
+    /// The lease with this id expires.
     Expire(u32),
 }
 
-/// A lock, at first free.
+/// A lock, initially free.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Mutex {
-    /// Whether its owner may acquire it again, and has to give it back as often.
+    /// Whether the owner may acquire the lock again, and must then release it as many times.
     pub is_reentrant: bool,
-    /// Whether the time is limited for which one may have it: then an owner may give back what he has no more.
+    /// Whether the lock is a lease that expires. If so, a client may release a lock that it no longer holds.
     pub is_leased: bool,
 }
 
-/// The holder of a lock: the owner, the number of the acquisition, and how often he acquired it.
+/// The holder of a lock: the owner, the id of the acquisition, and the hold count.
 pub type Held = (Option<u32>, u32, u32);
 
 impl Automaton for Mutex {
@@ -333,19 +332,19 @@ impl Automaton for Mutex {
 /// One access of a transaction: a register's number and a value's code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Access {
-    /// The register held this value.
+    /// A read that returned this value.
     Read(u32, u32),
-    /// The register shall hold this value.
+    /// A write of this value.
     Write(u32, u32),
 }
 
-/// Several registers; a transaction reads and writes them in order at one moment.
+/// Several registers, which each transaction reads and writes atomically.
 pub struct MultiRegister<'a> {
-    /// The values at first, by register.
+    /// The initial value of each register.
     pub initial: Vec<u32>,
-    /// Shows a register's number.
+    /// Formats a register's number.
     pub key: &'a dyn Fn(u32) -> String,
-    /// Shows a value's code.
+    /// Formats a value code.
     pub name: &'a dyn Fn(u32) -> String,
 }
 
@@ -397,11 +396,11 @@ impl Automaton for MultiRegister<'_> {
     }
 }
 
-/// A queue, stack or priority queue, at first empty.
+/// A queue, stack or priority queue, initially empty.
 pub struct Buffer<'a> {
-    /// Which value leaves next.
+    /// The order in which values are removed.
     pub discipline: Discipline,
-    /// Shows a value's code.
+    /// Formats a value code.
     pub name: &'a dyn Fn(u32) -> String,
 }
 
@@ -417,7 +416,7 @@ impl Automaton for Buffer<'_> {
         let mut after = state.clone();
         match *call {
             QueueCall::Enqueue(v) => {
-                // Those that leave first stand at the front.
+                // Values that leave first are at the front.
                 let at = match self.discipline {
                     Discipline::Fifo => after.len(),
                     Discipline::Lifo => 0,

@@ -17,7 +17,8 @@ const ATTEMPTS_MAX: usize = 4;
 /// Operations shown of each.
 const TAIL_MAX: usize = 8;
 
-/// What is looked at. A narrow search finds a linearization sooner if there is one, but its *no* says nothing.
+/// How many configurations the search keeps. A narrow search finds a linearization sooner, but cannot prove that there
+/// is none.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Beam {
     /// How many more operations of unknown outcome than necessary a configuration may have used.
@@ -133,7 +134,7 @@ impl<'a, B: Bits> Engine<'a, B> {
             self.certificate.then(|| self.invocations(head))
         };
         let answer = answer.unwrap_or_else(|| Answer::Linearizable { order: order() });
-        // What is given back cannot run out.
+        // Freeing memory cannot exhaust the budget.
         let _ = budget.step(-fixed - self.accounted);
         answer
     }

@@ -1,4 +1,4 @@
-//! The general decision: any model, by a frontier of configurations with a budget.
+//! The general search: checks any model within a budget, using a frontier of configurations.
 //!
 //! # How it is decided
 //! A *configuration* is a state of the model with the set of open operations that have already taken effect (Lowe 2017,
@@ -17,12 +17,12 @@
 //! 5. A configuration that another one can imitate is dropped: it used more operations of unknown outcome, or has a
 //!    write placed or not placed that the other has covered.
 //!
-//! The search runs in stages, from a narrow beam of configurations to all of them. A linearization that a narrow search
-//! finds is one; only the last stage, or one that left nothing out, can say that there is none.
+//! The search runs in stages, from a narrow beam of configurations to all of them. Any linearization that a narrow search finds is
+//! valid; only the last stage, or one that left nothing out, can prove that there is none.
 //!
 //! # Certificate
-//! Each configuration remembers how it came about. On a violation the report shows the operation that returned without
-//! a place and how the longest linearizations before it end.
+//! Each configuration records the steps that led to it. On a violation, the report shows the operation that could not be placed and
+//! how the longest linearizations before it end.
 
 pub mod automata;
 mod bits;
@@ -39,60 +39,59 @@ use engine::{Beam, Engine};
 use std::hash::Hash;
 use table::{Numbered, Object};
 
-/// What an operation does to the state, whatever the state is.
+/// How an operation affects the state, in any state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
     /// It never changes the state.
     Observer,
-    /// It is possible in every state, its answer says nothing, and the state afterwards does not depend on the one
-    /// before.
+    /// It is possible in every state, its result carries no information, and the new state does not depend on the old one.
     Overwrite,
     /// Anything else.
     Update,
 }
 
-/// A sequential object that says which answers are possible in which state. It may leave a choice: a state can allow several answers
-/// to one question. Where it does not, a [`Model`](crate::Model) is simpler.
+/// A sequential specification that defines which results are possible in each state. It may be nondeterministic: a state can allow
+/// several results for one request. For a deterministic object, a [`Model`](crate::Model) is simpler.
 pub trait Automaton {
     /// The object's state.
     type State: Clone + Eq + Hash;
-    /// What is asked, together with the answer, if one came.
+    /// A request together with its result, if it returned.
     type Call: Clone + Eq + Hash;
 
-    /// The state at first.
+    /// The initial state.
     fn initial(&self) -> Self::State;
 
-    /// The state after a call, or `None` when the call cannot be answered like that in this state.
+    /// The state after a call, or `None` if the call's result is impossible in this state.
     fn apply(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
 
-    /// What a call does to any state. [`Role::Update`] is always right; the others make the decision faster.
+    /// How a call affects the state. [`Role::Update`] is always correct; the other roles speed up the check.
     fn role(&self, call: &Self::Call) -> Role;
 
-    /// Whether any answer could show this state or one that follows from it by further updates. An operation of unknown
-    /// outcome whose effect nobody can have seen need not be considered. `true` is always right.
+    /// Whether any result could reveal this state, or one that further updates derive from it. The search skips operations of
+    /// unknown outcome whose effect cannot have been observed. `true` is always correct.
     fn may_be_seen(&self, _state: &Self::State) -> bool {
         true
     }
 
-    /// About how many bytes a state holds.
+    /// The approximate size of a state in bytes.
     fn weight(&self, _state: &Self::State) -> usize {
         std::mem::size_of::<Self::State>()
     }
 
-    /// A state for people.
+    /// Formats a state for display.
     fn show_state(&self, state: &Self::State) -> String;
 
-    /// A state for people, which these calls lead to. For models whose states do not hold all that people want to know.
+    /// Formats the state that these calls lead to. Override it if states omit something that a reader wants to see.
     fn show_state_after(&self, _calls: &[&Self::Call], state: &Self::State) -> String {
         self.show_state(state)
     }
 
-    /// A call with its answer for people, as a verb phrase: "read 3", "wrote 5".
+    /// Formats a call and its result as a verb phrase: "read 3", "wrote 5".
     fn show_call(&self, call: &Self::Call) -> String;
 }
 
-/// Decides whether `ops` can be linearized by `model`. Operations that never returned may take
-/// effect or not; those that only observe should be left out. `base` maps an operation to how people know it.
+/// Checks whether `ops` are linearizable with respect to `model`. Operations that never returned may or may not take effect; omit
+/// those that only observe.
 ///
 /// Cost: exponential in the operations open at once in the worst case, within `budget`; memory does not grow with the
 /// length of the history beyond 16 bytes an operation and the certificate.
@@ -106,7 +105,7 @@ pub fn decide<M: Automaton>(
     decide_numbered(&ids, &|| Box::new(Numbered::new(model, ops)), certificate, budget)
 }
 
-/// Makes an object with nothing known of it.
+/// Creates an object with no states explored yet.
 type Fresh<'a> = dyn Fn() -> Box<dyn Object + 'a> + 'a;
 
 fn decide_numbered(
@@ -129,8 +128,8 @@ fn decide_numbered(
     }
 }
 
-/// Searches narrowly first: where there is a linearization, one is usually found without looking at every
-/// configuration. A narrow search that fails although it left something out says nothing, and a wider one follows.
+/// Searches narrowly first: where there is a linearization, one is usually found without looking at every configuration. A narrow
+/// search that fails after leaving something out is inconclusive, and a wider one follows.
 fn in_stages<B: bits::Bits>(
     ops: &[OpRef],
     events: &[Event],

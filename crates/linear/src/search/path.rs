@@ -1,4 +1,4 @@
-//! How configurations came about: a tree of steps that share their beginnings.
+//! The steps that led to each configuration, as a tree of shared prefixes.
 
 use super::table::small;
 
@@ -22,7 +22,7 @@ struct Node {
     step: Step,
 }
 
-/// The tree. Nodes stand after their parents.
+/// The tree. Nodes are stored after their parents.
 #[derive(Debug, Default)]
 pub(super) struct Paths {
     nodes: Vec<Node>,
@@ -84,7 +84,7 @@ impl Paths {
 
     /// The operations up to a head in the order in which they took effect.
     pub(super) fn order(&self, head: u32) -> Vec<u32> {
-        // From the last step to the first: what was hidden stands before the next overwrite that is met.
+        // From the last step to the first: what was hidden comes before the next overwrite that is met.
         let mut order = Vec::new();
         let mut hidden = Vec::new();
         let mut at = head;

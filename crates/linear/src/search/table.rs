@@ -1,6 +1,6 @@
 //! States and calls as numbers, with what each call does in each state.
 //!
-//! The engine knows numbers alone, so that it is compiled once and not for every model.
+//! The engine works only on numbers, so it is compiled once and not for every model.
 
 use super::{Automaton, Role};
 use crate::op::Op;
@@ -27,9 +27,9 @@ pub(super) trait Object {
     fn may_be_seen(&self, state: u32) -> bool;
     /// See [`Automaton::weight`].
     fn weight(&self, state: u32) -> usize;
-    /// A state for people, with the operations that lead to it where these are known.
+    /// Formats a state, given the operations that led to it if they are known.
     fn show_state(&self, state: u32, order: Option<&[u32]>) -> String;
-    /// An operation's call for people.
+    /// Formats an operation's call.
     fn show_call(&self, op: u32) -> String;
 }
 
