@@ -1,4 +1,4 @@
-//! The configuration from which the contract follows: what clients and cluster were asked to promise.
+//! The client and cluster settings that determine the contract: the guarantees to check.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -55,7 +55,7 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    /// Kafka's name of it.
+    /// Its name in Kafka.
     pub fn as_str(self) -> &'static str {
         match self {
             IsolationLevel::ReadUncommitted => "read_uncommitted",
@@ -178,16 +178,16 @@ pub struct Configuration {
     pub sources: BTreeMap<String, String>,
 }
 
-/// A setting of Kafka that enters the contract, and cannot have this value.
+/// Why a Kafka setting cannot be applied to the contract.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SettingError {
-    /// No promise depends on a setting of this name.
+    /// No guarantee depends on a setting with this name.
     #[error("no promise depends on {name:?}; the contract depends on these settings: {}", Configuration::SETTINGS.join(", "))]
     Unknown {
         /// Its name.
         name: String,
     },
-    /// The setting has no such value.
+    /// The value is not valid for this setting.
     #[error("{name} cannot be {value:?}: {why}")]
     Value {
         /// The setting.
@@ -200,7 +200,7 @@ pub enum SettingError {
 }
 
 impl Configuration {
-    /// The settings of producers, consumers, topics and brokers that promises depend on, by Kafka's names.
+    /// The Kafka names of the producer, consumer, topic and broker settings that guarantees depend on.
     pub const SETTINGS: [&'static str; 22] = [
         "acks",
         "enable.idempotence",
@@ -226,11 +226,11 @@ impl Configuration {
         "message.timestamp.type",
     ];
 
-    /// Takes in a setting by Kafka's name, with where it comes from. Brokers' names of topic settings and librdkafka's names
-    /// of client settings do as well.
+    /// Applies a setting by its Kafka name, and records its source. Also accepts the broker's names for topic settings and
+    /// librdkafka's names for client settings.
     ///
     /// # Errors
-    /// [`SettingError`] when no promise depends on a setting of this name, or when it cannot have this value.
+    /// [`SettingError`] if no guarantee depends on this setting, or if the value is invalid.
     pub fn set(&mut self, name: &str, value: &str, source: &str) -> Result<(), SettingError> {
         let refused = |why| SettingError::Value { name: name.into(), value: value.into(), why };
         let (known, value) = canonical(name, value).map_err(refused)?;
@@ -325,8 +325,8 @@ impl Configuration {
 }
 
 impl Configuration {
-    /// Takes in settings that were described later than those before. Where they differ, the weaker promise counts, since it
-    /// was in force for some time.
+    /// Merges settings that were reported later. Where they differ, the weaker guarantee applies, since it was in force for some
+    /// time.
     pub fn change(&mut self, later: &Configuration) {
         // For ever is longer than any time, and without end larger than any size.
         let shorter = |a: i64, b: i64| if a < 0 || b < 0 { a.max(b) } else { a.min(b) };

@@ -1,8 +1,8 @@
 //! One row of a history: the operation model in its readable form.
 //!
 //! # Groups, transactional ids and ends of logs
-//! Beside sends and polls, clients of Kafka have operations of other functions, whose values are JSON, and operations say
-//! things beside their values, in further fields ([`Event::ext`]) of the completion or else of the invocation:
+//! Besides sends and polls, Kafka clients have other functions, whose values are JSON. Operations also carry additional fields
+//! ([`Event::ext`]), on the completion or else on the invocation:
 //!
 //! | `f` | value | beside |
 //! |---|---|---|
@@ -27,10 +27,9 @@
 //! | `poll`, `txn` | micro-operations | `rebalance_log`: `[{"type": "assigned", "keys": […], "generation": 3}]`, in order |
 //! | `send`, `txn` | micro-operations | `transactional_id`; `commit_at`: when the commit was invoked, in nanoseconds since the start of the run; `offsets`: `{key: offset}` that the transaction commits for `group`; `derived`: `[[input key, input value, output key, output value], …]` |
 //!
-//! A member without a name is its process; static members must be named, since a new process continues as the same member.
-//! A group without a name is one with all others that have none. `lost` is a `revoked` that the group decided without the
-//! member. Offsets that a client commits on its own accord are not recorded, so that it must not do so where groups are
-//! judged.
+//! An unnamed member is identified by its process. Static members must be named, since a new process continues as the same member. All
+//! unnamed groups count as one group. `lost` is a `revoked` that the group decided without the member. Automatic offset commits are not
+//! recorded, so they must be disabled if groups are checked.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -96,14 +95,14 @@ impl std::fmt::Display for Scalar {
     }
 }
 
-/// The process that did it: a logical single-threaded client, the nemesis that injects faults, or the cluster as observed.
+/// The process of an event: a logical single-threaded client, the nemesis that injects faults, or the observed cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
-    /// A client, numbered from 0. A process whose operation ended in info is retired and its number never returns.
+    /// A client, numbered from 0. A process whose operation ended in info is retired and its number is never reused.
     Client(u32),
     /// The process that injects faults. Its events are always info.
     Nemesis,
-    /// What was seen of the cluster itself: formation, leader changes, log lines. Its events are always info.
+    /// Observations of the cluster: formation, leader changes, log lines. Its events are always info.
     Cluster,
 }
 
@@ -166,13 +165,13 @@ pub enum F {
     Poll,
     /// Sends and polls mixed; also any transaction of a general history.
     Txn,
-    /// The consumer is given exactly these topic-partitions.
+    /// Assigns exactly these topic-partitions to the consumer.
     Assign,
     /// The consumer joins a group for the topics of these keys.
     Subscribe,
     /// The client is torn down; completes as info.
     Crash,
-    /// A look at the broker's state of topic-partitions; not analysed.
+    /// Dumps the broker's state of topic-partitions; not analysed.
     DebugTopicPartitions,
     /// Anything else: a fault (`kill`, `pause`, …), a cluster event (`leader`, `formation`, …), or the function of a
     /// general history (`read`, `write`, `cas`, …).
@@ -250,8 +249,8 @@ pub type PolledKey = (Scalar, Vec<Record>);
 /// A micro-operation of a send, poll or txn.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mop {
-    /// `["send", k, v]` as invoked or never reached; `["send", k, [offset, v]]` once answered, where the offset is
-    /// null when the acknowledgement carried none.
+    /// `["send", k, v]` when invoked or never attempted; `["send", k, [offset, v]]` once acknowledged. The offset is null if the
+    /// acknowledgement had none.
     Send {
         /// The topic-partition.
         key: Scalar,
@@ -260,7 +259,7 @@ pub enum Mop {
         /// Outer `None`: not answered. Inner `None`: answered without an offset.
         offset: Option<Option<i64>>,
     },
-    /// `["poll"]` as invoked or never reached; `["poll", {k: [[offset, v], …]}]` once answered.
+    /// `["poll"]` when invoked or never attempted; `["poll", {k: [[offset, v], …]}]` once it has returned.
     Poll(Option<Vec<PolledKey>>),
 }
 
@@ -390,13 +389,13 @@ impl OpError {
             || UNSENT.iter().any(|words| self.message.contains(words))
     }
 
-    /// Whether it speaks of the last attempt alone, where a producer makes several.
+    /// Whether the error describes only the last attempt of a producer that retries.
     #[must_use]
     pub fn is_retried(&self) -> bool {
         RETRIED.contains(&self.name().as_str())
     }
 
-    /// Whether it may be about one of the partitions of a commit alone.
+    /// Whether the error may apply to only one of the partitions of a commit.
     #[must_use]
     pub fn is_of_a_partition(&self) -> bool {
         let name = self.name();
@@ -409,8 +408,8 @@ impl OpError {
         self.name().contains("deserializ")
     }
 
-    /// Whether it leaves open if a transaction was committed. A client that retries a commit after a lost response may find that
-    /// another producer has taken over the transactional id, which ends the transaction as first requested (KIP-98).
+    /// Whether the error leaves it unknown if a transaction committed. A client that retries a commit after a lost response may find that
+    /// another producer has taken over the transactional id, which completes the transaction as first requested (KIP-98).
     #[must_use]
     pub fn leaves_commit_open(&self) -> bool {
         self.leaves_open() || FENCED.contains(&self.name().as_str())
@@ -427,22 +426,22 @@ pub enum Payload {
     Mops(Vec<Mop>),
     /// The keys of an assign, subscribe or debug-topic-partitions.
     Keys(Vec<Scalar>),
-    /// Any other datum: faults, cluster events, operations of general histories.
+    /// Any other value: faults, cluster events, operations of general histories.
     Json(serde_json::Value),
 }
 
 /// One row of a history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// Position in the history, dense from 0.
+    /// The position in the history, numbered consecutively from 0.
     pub index: u64,
-    /// Monotonic nanoseconds since the start of the run. Absent in some foreign histories.
+    /// Monotonic nanoseconds since the start of the run. Absent in some imported histories.
     pub time: Option<i64>,
-    /// The process that did it. Absent in some foreign histories.
+    /// The process. Absent in some imported histories.
     pub process: Option<Process>,
-    /// Asked, or how it ended.
+    /// The event type: invoke, ok, fail or info.
     pub kind: Kind,
-    /// What was asked.
+    /// The function (Jepsen's `:f`).
     pub f: F,
     /// The argument, or the result.
     pub value: Payload,

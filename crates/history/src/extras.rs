@@ -1,4 +1,4 @@
-//! Rows with the same rare things share them.
+//! Shares equal extra fields between rows.
 
 use crate::columns::{Extra, ExtraId, HistoryBuilder};
 use crate::event::{F, Payload};
@@ -52,10 +52,10 @@ impl ExtraCache {
         self.get(parts, builder, || build(text, f, rare))
     }
 
-    /// The extra of these parts of a line, built when they are new. `None` when it holds nothing.
+    /// Returns the extra for these parts of a line, and builds it if they are new. `None` if it is empty.
     ///
     /// # Errors
-    /// Those of `build`.
+    /// Any error of `build`.
     pub fn get<'a, E>(
         &mut self,
         parts: impl Iterator<Item = &'a [u8]>,

@@ -1,15 +1,15 @@
-//! What can be done to a cluster: the kinds of faults, and what each can do.
+//! The kinds of faults and their possible effects on a cluster.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A kind of fault, or of what heals one. Its form in plans and histories is its name.
+/// A kind of fault, or an action that heals one. Plans and histories refer to it by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "&'static str", try_from = "String")]
 pub enum FaultKind {
-    /// Start the process of a node that does not run.
+    /// Starts the process of a stopped node.
     Start,
-    /// SIGTERM, and SIGKILL when it does not end in time.
+    /// SIGTERM, then SIGKILL if the process does not exit in time.
     Stop,
     /// SIGKILL.
     Kill,
@@ -23,29 +23,29 @@ pub enum FaultKind {
     LoseTail,
     /// SIGKILL, and bits of the log files are flipped before the next start.
     BitFlip,
-    /// The victims and the other nodes no longer hear each other; clients reach all.
+    /// The victims and the other nodes cannot reach each other; clients reach all nodes.
     Partition,
-    /// The victims hear neither nodes nor clients, and are not heard.
+    /// The victims are cut off from nodes and clients in both directions.
     Isolate,
-    /// The victims no longer hear the other nodes, but are heard.
+    /// The victims receive nothing from the other nodes, but can still send to them.
     OneWayIn,
-    /// The victims are no longer heard by the other nodes, but hear them.
+    /// The victims cannot send to the other nodes, but still receive from them.
     OneWayOut,
     /// The nodes split into a majority and a minority that holds the victim.
     Halves,
-    /// Every node hears a majority, and no two the same one (Jepsen's majorities-ring).
+    /// Every node reaches a majority, but no two nodes reach the same one (Jepsen's majorities-ring).
     Ring,
-    /// A share of all packets to the victims is lost.
+    /// A fraction of the packets to the victims is dropped.
     Loss,
-    /// Everything between the victims and their clients takes longer.
+    /// Traffic between the victims and their clients is delayed.
     Delay,
-    /// Connections take different times, so that requests of different connections overtake.
+    /// Connections get different delays, so requests on different connections overtake each other.
     Reorder,
-    /// The victims' links carry little.
+    /// The bandwidth of the victims' links is limited.
     Bandwidth,
-    /// Requests of one API are lost with their connection before the victim sees them.
+    /// Requests of one API are dropped, and their connection closed, before they reach the victim.
     DropRequest,
-    /// Responses of one API are lost with their connection.
+    /// Responses of one API are dropped, and their connection closed.
     DropResponse,
     /// Requests of one API are held back.
     HoldRequest,
@@ -55,47 +55,46 @@ pub enum FaultKind {
     DuplicateRequest,
     /// Produce requests are acknowledged and never reach the victim.
     ForgeResponse,
-    /// Fetch responses are cut to nothing, as if the log ended where the client stands.
+    /// Fetch responses are emptied, as if the log ended at the client's position.
     CutFetch,
-    /// The disk of the victims' data is full.
+    /// The victims' data disk is full.
     DiskFull,
-    /// The disk of the victims' data answers slowly.
+    /// The victims' data disk is slow.
     DiskSlow,
-    /// Writes to the disk of the victims' data fail.
+    /// Writes to the victims' data disk fail.
     DiskError,
     /// The victims' wall clock jumps.
     ClockSkew,
-    /// Nothing is done: the fault that must never count as witnessed.
+    /// Does nothing. This fault must never count as witnessed.
     Noop,
     /// SIGKILL of every node at once, whatever the target is.
     KillAll,
     /// Every node is stopped and started, one after the other.
     RollingRestart,
-    /// The leader of the fault's topic-partition and the other nodes no longer hear each other;
-    /// clients reach both sides.
+    /// The leader of the fault's topic-partition and the other nodes cannot reach each other; clients reach both sides.
     IsolateLeader,
 }
 
-/// What a fault needs.
+/// The mechanism that a fault needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultDomain {
     /// Signals.
     Process,
-    /// The files of a node that does not run.
+    /// Access to the files of a stopped node.
     Files,
     /// Links between nodes, and between nodes and clients.
     Network,
-    /// A proxy before the node that knows Kafka's frames.
+    /// A proxy in front of the node that parses Kafka's frames.
     Frames,
-    /// A disk of the node's own.
+    /// A separate disk for the node.
     Disk,
-    /// A clock of the node's own.
+    /// A separate clock for the node.
     Clock,
 }
 
 impl FaultKind {
-    /// All kinds that a cluster can be asked for and that break something.
+    /// All disruptive kinds that can be injected into a cluster.
     pub const BREAKING: [Self; 27] = [
         Self::Stop,
         Self::Kill,
@@ -130,7 +129,7 @@ impl FaultKind {
     const COMPOSED: [Self; 4] =
         [Self::Noop, Self::KillAll, Self::RollingRestart, Self::IsolateLeader];
 
-    /// What a cluster is asked to do for it; nothing for [`Self::Noop`].
+    /// The fault that the cluster actually injects for this kind; `None` for [`Self::Noop`].
     #[must_use]
     pub fn injection(self) -> Option<Self> {
         match self {
@@ -142,7 +141,7 @@ impl FaultKind {
         }
     }
 
-    /// Whether a node that this is done to stops serving, if only for a moment.
+    /// Whether an affected node stops serving, even briefly.
     #[must_use]
     pub fn takes_down(self) -> bool {
         matches!(
@@ -158,11 +157,11 @@ impl FaultKind {
         )
     }
 
-    /// Whether it can take from a node what the node had written, be it on the disk or still in the page cache.
+    /// Whether it can destroy data that a node had written, on disk or still in the page cache.
     ///
-    /// A process that ends or stops leaves both. A full or slow disk refuses or delays new writes and keeps the old ones.
-    /// After a disk error the file system is remounted, and the contents of the page cache are lost. A forged
-    /// response acknowledges what no node ever had; nothing is taken.
+    /// Killing or pausing a process keeps both. A full or slow disk refuses or delays new writes and keeps the old ones.
+    /// After a disk error the file system is remounted, and the page cache is lost. A forged response acknowledges data
+    /// that no node ever had, so it destroys nothing.
     #[must_use]
     pub fn takes_data(self) -> bool {
         match self {
@@ -200,7 +199,7 @@ impl FaultKind {
         }
     }
 
-    /// What it needs.
+    /// The mechanism that it needs.
     #[must_use]
     pub fn domain(self) -> FaultDomain {
         match self {
@@ -323,10 +322,11 @@ const LEAVES_DATA: &str = "\
     nodes one partition partitions pause primaries primary process processes random restart resume ring \
     rolling slow split start stop stress";
 
-/// Whether a fault of this name can take from a node what the node had written ([`FaultKind::takes_data`]).
+/// Whether a fault with this name can destroy data that a node had written ([`FaultKind::takes_data`]).
 ///
-/// Of another tool's fault only the name is known. It leaves data alone if it is about the network or a clock, or if every
-/// word of the name is known to be harmless, as in `broker-kill` or `slow-disk`. Any other one may have taken data.
+/// For another tool's fault only the name is known. It counts as safe for data if it affects the network or a clock, or if
+/// every word of the name is known to be harmless, as in `broker-kill` or `slow-disk`. Any other fault may have destroyed
+/// data.
 #[must_use]
 pub fn may_take_data(name: &str) -> bool {
     if let Ok(kind) = name.parse::<FaultKind>() {

@@ -1,4 +1,4 @@
-//! The steps of a cluster that forms.
+//! The steps of starting a cluster.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -7,9 +7,9 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FormationStep {
-    /// The machine is fit for it.
+    /// The machine meets the requirements.
     Preflight,
-    /// The driver's files, ports and guard are there.
+    /// The driver's files, ports and guard are set up.
     Prepare,
     /// The process exists.
     Start,

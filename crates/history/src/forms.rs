@@ -1,6 +1,6 @@
-//! Cuts a stream of bracketed data (EDN or JSON) into its top-level forms, or into the items of the one vector that
-//! holds them, without holding more than one of them. That vector may be the field `history` of an object, beside results and the
-//! like, or stand in Clojure's code, as in `(def h [{…} …])`.
+//! Splits a stream of bracketed data (EDN or JSON) into its top-level forms, or into the items of one enclosing vector, holding
+//! one at a time in memory. That vector may be the `history` field of an object, next to results and the like, or appear in
+//! Clojure code, as in `(def h [{…} …])`.
 
 use crate::lines::as_text;
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
@@ -45,7 +45,7 @@ enum State {
     Text,
     TextEscape,
     Comment,
-    /// Behind a backslash outside of text: one character stands for itself.
+    /// After a backslash outside a string: a character literal.
     Character,
 }
 

@@ -11,13 +11,13 @@ pub const FORMAT: &str = "1.0";
 /// The header field that lists the names of clients that had names instead of numbers: `{"3": "worker-a"}`.
 pub const PROCESSES: &str = "processes";
 
-/// The field of a header that says of which history this one is what shrinking left.
+/// The header field that identifies the history from which this one was shrunk.
 pub const SHRUNK_FROM: &str = "shrunk_from";
 
 /// The field of a header that tells how many bytes of a torn last line were left out when the history was written again.
 pub(crate) const TORN: &str = "torn";
 
-/// What a history says about itself: the first line of its JSONL form.
+/// The metadata of a history: the first line of its JSONL form.
 ///
 /// Unknown fields are kept in [`Header::other`], so that a newer minor version passes through unharmed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -29,28 +29,28 @@ pub struct Header {
     /// The campaign's or run's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Wall-clock start, RFC 3339. For people only: order comes from `index`, distances from `time`.
+    /// Wall-clock start, RFC 3339. For display only: order comes from `index`, durations from `time`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<String>,
-    /// The seed from which operations and faults follow.
+    /// The seed that determines operations and faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// The workload's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<String>,
-    /// The faults that were asked for. Empty: none, and none are missed.
+    /// The requested faults. If empty, none were requested and none are expected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nemesis: Vec<String>,
-    /// What clients and cluster were configured to promise.
+    /// The client and cluster settings that determine the guarantees.
     #[serde(default)]
     pub config: Configuration,
-    /// The options of `perjury check` with which the history is judged, such as `--ignore=unseen`. Those of a check override them.
+    /// The `perjury check` options for this history, such as `--ignore=unseen`. Options passed to a check override them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub check_options: Vec<String>,
     /// The resolved plan.
     #[serde(default, skip_serializing_if = "serde_json::Value::is_null")]
     pub plan: serde_json::Value,
-    /// The cluster: driver, version, nodes, switched bugs.
+    /// The cluster: driver, version, nodes, enabled bugs.
     #[serde(default, skip_serializing_if = "serde_json::Value::is_null")]
     pub cluster: serde_json::Value,
     /// Versions of everything that took part, name → version.
@@ -59,7 +59,7 @@ pub struct Header {
     /// Which part of a longer history this is; absent in a whole one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
-    /// Which topic-partitions it has the records of; absent where it has all.
+    /// Which shard of a history this is; absent if it has the records of all topic-partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,
     /// Fields that this version does not know.

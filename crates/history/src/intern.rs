@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct KeyId(pub u32);
 
 impl KeyId {
-    /// The position in tables that have one entry a key.
+    /// The index into per-key tables.
     pub fn index(self) -> usize {
         self.0 as usize
     }
@@ -32,7 +32,7 @@ pub struct Interner {
 }
 
 impl Interner {
-    /// The number of this scalar, new if it was not seen before. More than 2³² scalars are a broken invariant.
+    /// Returns the id of this scalar, and assigns one if it is new. There must be no more than 2³² scalars.
     pub fn intern(&mut self, scalar: &Scalar) -> u32 {
         match scalar {
             Scalar::Int(i) => self.intern_int(*i),
@@ -92,7 +92,7 @@ impl Interner {
         }
     }
 
-    /// The scalar of this number. Panics on a number that this table did not give.
+    /// The scalar with this id. Panics on an id from another table.
     pub fn resolve(&self, id: u32) -> &Scalar {
         &self.scalars[id as usize]
     }
@@ -160,7 +160,7 @@ impl ValueTable {
         self.others.truncate(len);
     }
 
-    /// The value of this code. Panics on a code that this table did not give.
+    /// The value with this code. Panics on a code from another table.
     pub fn resolve(&self, id: ValueId) -> Scalar {
         if id.0 >= FIRST_PLAIN {
             return Scalar::Int(id.0);

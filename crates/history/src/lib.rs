@@ -1,18 +1,18 @@
 //! The operation model, well-formedness and history formats of Perjury.
 //!
-//! A *history* is the ordered record of what clients asked of a cluster, what it answered, and what was done to it
+//! A *history* is the ordered record of the clients' requests to a cluster, its responses, and the faults injected
 //! meanwhile. The vocabulary is Jepsen's: an operation is *invoked* by a process and completes as *ok* (it definitely
 //! happened), *fail* (it definitely did not) or *info* (unknown: it may have happened, or may happen later).
 //!
-//! Two representations exist, on purpose:
+//! There are two representations:
 //! - [`Event`]: one row, owned and readable. Recorders write it, pages show it.
 //! - [`History`]: all rows in columns, keys and values interned, about 16 bytes for each polled record. Checkers read
 //!   it, so that ten million operations fit into memory.
 //!
-//! Files come in through [`formats::read_any`], which recognises our own JSONL and the formats of Jepsen, Elle, Knossos,
-//! Porcupine and Kafka's own tools, and go out through [`jsonl`] and [`edn`]. Parquet has a crate of its own.
+//! Read files with [`formats::read_any`], which recognises the native JSONL and the formats of Jepsen, Elle, Knossos,
+//! Porcupine and Kafka's own tools. Write them with [`jsonl`] and [`edn`]. Parquet support is in a separate crate.
 //!
-//! This crate is pure: readers take `std::io::BufRead`, nothing here opens a file, reads a clock or draws a number.
+//! This crate is pure: readers take `std::io::BufRead`, and nothing here opens a file, reads a clock or uses randomness.
 #![warn(clippy::disallowed_methods)]
 
 pub mod columns;

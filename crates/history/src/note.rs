@@ -1,9 +1,9 @@
-//! What the rows of the nemesis and of the cluster say: faults, the run's own steps, and what was seen of the cluster.
+//! Typed contents of nemesis and cluster rows: faults, steps of the run, and observations of the cluster.
 //!
-//! Whoever records writes these types, and every reader gets them from [`History::note`] or [`Event::note`]. Rows of
-//! another shape, as other tools write them, are no notes. Fields that a row lacks, or that do not fit, are absent.
+//! Recorders write these types, and readers get them from [`History::note`] or [`Event::note`]. Rows of another shape,
+//! such as those of other tools, are not notes. Missing or malformed fields are absent.
 //!
-//! Nodes are Kafka's broker ids. Times are nanoseconds since the start of the run, as those of rows are.
+//! Nodes are Kafka broker ids. Times are nanoseconds since the start of the run, like the times of rows.
 
 use crate::columns::History;
 use crate::event::{Event, Payload, Process};
@@ -17,48 +17,48 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What one row of the nemesis or of the cluster says.
+/// The content of one nemesis or cluster row.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Note {
     /// Nemesis: a step of a fault.
     Fault(FaultNote),
     /// Nemesis: a step of the run.
     Run(RunNote),
-    /// Cluster: something that was seen of it.
+    /// Cluster: an observation.
     Cluster(ClusterNote),
 }
 
 /// A step of a fault.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FaultNote {
-    /// What is done: the row's function. A [`crate::FaultKind`] in histories of our own.
+    /// The action, which is the row's function. In native histories it is a [`crate::FaultKind`].
     #[serde(skip)]
     pub f: String,
     /// The fault's number in the run, from 0.
     pub fault: u64,
-    /// How far it is.
+    /// The phase that the fault has reached.
     pub phase: FaultPhase,
-    /// The role that it is aimed at: `leader`, `follower`, `all`, ….
+    /// The targeted role: `leader`, `follower`, `all`, ….
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// The nodes that have this role.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Vec<i32>>,
-    /// The topic-partition whose roles count, `topic-partition`.
+    /// The topic-partition that the role refers to, as `topic-partition`.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Whether an observation apart from the injection shows the step on every node.
+    /// Whether an independent observation confirms the step on every node.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub witnessed: Option<bool>,
     /// What was observed.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub witness: Option<Witness>,
-    /// Nodes that stay as they are until the last fault that holds them is healed.
+    /// Nodes that stay affected until the last fault on them is healed.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub held_by_another_fault: Option<Vec<i32>>,
 }
 
-/// How far a fault is.
+/// The phase of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FaultPhase {
@@ -75,10 +75,10 @@ pub enum FaultPhase {
 /// What was observed of a fault.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Witness {
-    /// Why the fault is believed to have bitten, or not.
+    /// Why the fault is believed to have taken effect, or not.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// All observations, node by node, in the words of the cluster's driver. Absent when nothing was done.
+    /// All observations per node, in the cluster driver's own format. Absent if nothing was done.
     #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Vec<Value>>,
 }
@@ -107,7 +107,7 @@ pub enum RunNote {
         /// Why.
         reason: Option<String>,
     },
-    /// The recorder itself stood still for a while, as on a machine that is paused. The row's time is the end.
+    /// The recorder itself stalled, for example on a paused machine. The row's time is the end of the stall.
     Stalled {
         /// For how long, in milliseconds.
         ms: u64,
@@ -119,7 +119,7 @@ pub enum RunNote {
         /// The index of the row that completed it.
         event: u64,
     },
-    /// What the run's scenario aims at.
+    /// The goals of the run's scenario.
     Goals {
         /// The longest time until the cluster has formed, in milliseconds.
         formation_ms: Option<u64>,
@@ -134,13 +134,13 @@ pub enum RunNote {
 pub enum RunPhase {
     /// Clients begin to work.
     Main,
-    /// Enough clients have got an answer: the schedule of faults begins.
+    /// Enough clients have received a response: the fault schedule starts.
     UnderWay,
     /// Faults are healed, and every topic-partition is written to until it accepts writes.
     Recovery,
     /// Every topic-partition is read.
     Final,
-    /// All is recorded.
+    /// The recording is complete.
     Done,
 }
 
@@ -175,9 +175,9 @@ impl RunPhase {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "phase", rename_all = "lowercase")]
 pub enum FinalReads {
-    /// They begin.
+    /// The final reads begin.
     Begin,
-    /// They are over.
+    /// The final reads are over.
     End {
         /// Whether every target was reached.
         #[serde(default, deserialize_with = "fitting")]
@@ -197,10 +197,10 @@ pub enum FinalReads {
     },
 }
 
-/// Something that was seen of the cluster.
+/// An observation of the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ClusterNote {
-    /// When it was seen; the row's own time is that of its recording.
+    /// When it was observed; the row's own time is when it was recorded.
     pub at: Option<u64>,
     /// The node that it is about.
     pub node: Option<i32>,
@@ -208,13 +208,13 @@ pub struct ClusterNote {
     pub seen: Observation,
 }
 
-/// What was seen of the cluster. The variant's name is the row's function.
+/// The kinds of cluster observations. The variant's name is the row's function.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Observation {
-    /// What the cluster is made of, once it stands, in the words of its driver.
+    /// The composition of the cluster once it is up, in its driver's own format.
     Configuration(Value),
-    /// Settings of a topic or of the brokers, as the cluster describes them: at first, and whenever they have changed.
+    /// Settings of a topic or of the brokers, as the cluster describes them: initially, and whenever they have changed.
     Settings {
         /// The topic; absent for settings that brokers have for all.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -222,7 +222,7 @@ pub enum Observation {
         /// Each by Kafka's name.
         values: BTreeMap<String, Setting>,
     },
-    /// Logs begin elsewhere than before, as their leaders answer (ListOffsets, EARLIEST).
+    /// Log start offsets have changed, according to the leaders (ListOffsets, EARLIEST).
     Beginnings {
         /// The log start offsets by topic-partition.
         offsets: BTreeMap<String, i64>,
@@ -233,9 +233,9 @@ pub enum Observation {
         #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
         process: Option<NodeProcess>,
     },
-    /// The node answers, and did not before.
+    /// The node has started to respond.
     NodeUp {},
-    /// The node's process lives but does not answer.
+    /// The node's process is alive but does not respond.
     NodeSilent {
         /// For how long, in milliseconds.
         silent_ms: u64,
@@ -249,7 +249,7 @@ pub enum Observation {
         #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
         exit: Option<Exit>,
     },
-    /// How far the nodes have come while the cluster forms.
+    /// The progress of the nodes while the cluster forms.
     FormationProgress {
         /// Milliseconds since the nodes were started.
         ms: u64,
@@ -284,16 +284,16 @@ pub enum Observation {
         /// The in-sync replicas now, ascending.
         isr: Vec<i32>,
     },
-    /// The node logged what became of its replica of a topic-partition.
+    /// The node logged a change to its replica of a topic-partition.
     Replica(ReplicaNote),
-    /// The node logged that it deletes its logs of a topic, which its metadata do not have.
+    /// The node logged that it is deleting its logs of a topic that is missing from its metadata.
     TopicDiscarded {
         /// The topic.
         topic: String,
         /// The logged line.
         line: String,
     },
-    /// The topic has another id than before: it was deleted and made again.
+    /// The topic has a new id: it was deleted and recreated.
     TopicRecreated {
         /// The topic.
         topic: String,
@@ -323,7 +323,7 @@ pub enum Observation {
         /// The logged line.
         line: String,
     },
-    /// What the node's log of a topic-partition holds of one epoch of such a producer, at the end of the run.
+    /// The batches of one such producer epoch in the node's log of a topic-partition, at the end of the run.
     StoredEpoch(StoredEpoch),
     /// The node leads the Raft group.
     RaftLeader {
@@ -337,7 +337,7 @@ pub enum Observation {
         /// The logged line.
         line: String,
     },
-    /// The node logged a step of its life.
+    /// The node logged a lifecycle event.
     Milestone {
         /// The step, such as `ready`.
         what: String,
@@ -353,7 +353,7 @@ pub enum Observation {
         /// The logged line.
         line: String,
     },
-    /// The node logged more of them than the history holds.
+    /// The node logged more warnings and errors than the history keeps.
     LogDropped {
         /// How many lines are in its log files alone.
         count: u64,
@@ -363,7 +363,7 @@ pub enum Observation {
         /// How many.
         count: u64,
     },
-    /// The cluster answered in a way that the protocol does not have.
+    /// The cluster sent a response that does not conform to the protocol.
     Quirk {
         /// What was seen, as a sentence.
         finding: String,
@@ -373,16 +373,16 @@ pub enum Observation {
 /// The process of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeProcess {
-    /// Its number.
+    /// The process id.
     pub pid: u32,
-    /// When it was started, in clock ticks since the machine's boot: numbers of processes are used again.
+    /// When it started, in clock ticks since boot. Needed because process ids are reused.
     pub start_ticks: u64,
 }
 
 /// How a process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exit {
-    /// Its exit code, when it ended by itself.
+    /// Its exit code, if it exited by itself.
     pub code: Option<i32>,
     /// The number of the signal that ended it.
     pub signal: Option<i32>,
@@ -400,7 +400,7 @@ impl fmt::Display for Exit {
     }
 }
 
-/// How far a node has come while the cluster forms.
+/// The progress of one node while the cluster forms.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeProgress {
     /// The node.
@@ -412,7 +412,7 @@ pub struct NodeProgress {
     /// The TCP ports that it listens on, ascending.
     #[serde(default)]
     pub listening: Vec<u16>,
-    /// How many other nodes it is connected with, where that can be seen.
+    /// How many other nodes it is connected to, if that can be observed.
     pub peers: Option<usize>,
     /// Whether its Kafka port accepts connections.
     pub accepts: bool,
@@ -429,7 +429,7 @@ pub struct NodeProgress {
 pub struct Setting {
     /// Its value.
     pub value: String,
-    /// Where the cluster has it from, such as `dynamic topic config`.
+    /// The source of the value, such as `dynamic topic config`.
     pub source: String,
 }
 
@@ -452,11 +452,11 @@ pub struct FormationError {
     pub step: FormationStep,
     /// Milliseconds from the start of the first process until the failure was noticed.
     pub elapsed_ms: u64,
-    /// Whether the time was over, rather than a failure seen.
+    /// Whether startup timed out, as opposed to failing visibly.
     pub timed_out: bool,
     /// How the node's process ended, if it did.
     pub exit: Option<Exit>,
-    /// The likely cause: its name under `cause`, next to what it is about.
+    /// The likely cause: its name in the field `cause`, with its details in other fields.
     pub cause: Value,
     /// The last lines that the node logged.
     pub log_tail: Vec<String>,
@@ -481,7 +481,7 @@ impl Note {
         }
     }
 
-    /// The row that says it: its process, function and value.
+    /// Converts the note to a row's process, function and value.
     #[must_use]
     pub fn into_row(self) -> (Process, String, Value) {
         match self {
@@ -539,7 +539,7 @@ impl From<Observation> for Note {
 }
 
 impl History {
-    /// What row `i` says of faults, of the run or of the cluster.
+    /// Parses row `i` as a note about a fault, the run or the cluster.
     #[must_use]
     pub fn note(&self, i: usize) -> Option<Note> {
         let process = self.process(i).filter(|process| !process.is_client())?;
@@ -548,7 +548,7 @@ impl History {
 }
 
 impl Event {
-    /// What the event says of faults, of the run or of the cluster.
+    /// Parses the event as a note about a fault, the run or the cluster.
     #[must_use]
     pub fn note(&self) -> Option<Note> {
         let value = if let Payload::Json(value) = &self.value { value } else { &Value::Null };

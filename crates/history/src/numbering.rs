@@ -1,4 +1,4 @@
-//! The numbers that foreign histories give their operations.
+//! The operation indices of imported histories.
 
 use crate::read_error::{Fault, ReadErrorKind};
 

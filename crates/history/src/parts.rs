@@ -1,8 +1,8 @@
 //! Histories in several files, as long runs write them.
 //!
-//! A run directory holds `history.jsonl`, to which the recorder appends. What was written before stands beside it in *segments*,
-//! each a history of its own with the run's header, in which [`Header::part`] says where it belongs.
-//! [`Parts`] puts them together: what comes out is what one file with all events would have given.
+//! A run directory holds `history.jsonl`, to which the recorder appends. Earlier events are stored next to it in *segments*.
+//! Each is a history with the run's header, in which [`Header::part`] gives its position. [`Parts`] joins them, with the same
+//! result as one file with all events.
 
 use crate::columns::{History, HistoryBuilder};
 use crate::formats::SOURCE;
@@ -18,10 +18,10 @@ pub const SEGMENTS: &str = "segments";
 pub struct Part {
     /// How many parts are before it.
     pub number: u64,
-    /// The index of its first event. Where lines follow, the first of them says it.
+    /// The index of its first event. If event lines follow, the first one determines it.
     #[serde(default)]
     pub first: u64,
-    /// About how many bytes the parts before it had as lines.
+    /// The approximate size of all earlier parts as JSONL, in bytes.
     #[serde(default)]
     pub bytes: u64,
     /// Whether other parts follow.
@@ -29,14 +29,14 @@ pub struct Part {
     pub goes_on: bool,
 }
 
-/// The names that the segment of this number may have in its run directory, the best first. It is written in lines and
-/// becomes columns later.
+/// The possible file names of this segment in its run directory, in order of preference. A segment is written as JSONL and
+/// converted to columns later.
 #[must_use]
 pub fn segment_names(number: u64) -> [String; 2] {
     ["parquet", "jsonl"].map(|form| format!("{SEGMENTS}/{number:06}.{form}"))
 }
 
-/// Puts together the parts of a history, each of which was read alone.
+/// Joins the separately read parts of a history.
 #[derive(Debug, Default)]
 pub struct Parts {
     builder: HistoryBuilder,
@@ -46,11 +46,11 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Appends the next part; `name` is only for messages. One that was appended before is left out: after a crash the same
-    /// part may have two names.
+    /// Appends the next part; `name` is used only in messages. A part that was already appended is skipped: after a crash the
+    /// same part may exist under two names.
     ///
     /// # Errors
-    /// When it is no part of this history, when one is missing before it, or when its time goes back.
+    /// If the part belongs to another history, if an earlier part is missing, or if its time goes backwards.
     pub fn push(&mut self, part: History, name: &str) -> Result<(), ReadError> {
         let error = |kind| ReadError { name: name.into(), line: 1, column: 1, kind };
         let place = part.header.part.unwrap_or_default();
@@ -105,7 +105,7 @@ impl Parts {
         (&own.started, own.seed, own.shard) == (&other.started, other.seed, other.shard)
     }
 
-    /// The history that the parts make. It is a part itself when others are missing before or after it.
+    /// Returns the joined history. It is itself a part if earlier or later parts are missing.
     #[must_use]
     pub fn finish(self) -> History {
         let mut history = self.builder.finish();

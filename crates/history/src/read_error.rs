@@ -1,4 +1,4 @@
-//! What can be wrong with a history file, said so that its owner knows where to look and what to do.
+//! Errors in history files, with their location and advice on how to fix them.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use std::fmt;
 pub struct ReadError {
     /// The file's name as the caller gave it.
     pub name: String,
-    /// The line, counted from 1; 0 when no line is to blame. In a Parquet file it is the row.
+    /// The line, counted from 1; 0 if the error has no line. In a Parquet file it is the row.
     pub line: u64,
     /// The column in that line, in characters counted from 1. In a Parquet file it is the item of the row.
     pub column: u64,
@@ -20,10 +20,10 @@ pub struct ReadError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReadErrorKind {
-    /// The source failed.
+    /// Reading failed.
     #[error("reading failed: {0}")]
     Io(std::io::Error),
-    /// There is nothing in it.
+    /// The file is empty.
     #[error("the file is empty")]
     Empty,
     /// It is not text.
@@ -48,7 +48,7 @@ pub enum ReadErrorKind {
         /// What was found and what was expected.
         message: String,
     },
-    /// The grammar is right, the content is not that of an event.
+    /// The syntax is valid, but the content is not an event.
     #[error("{0}")]
     BadField(String),
     /// A line is longer than the limit.
@@ -65,7 +65,7 @@ pub enum ReadErrorKind {
         /// The index that stands there.
         found: u64,
     },
-    /// The index of a foreign event is not above that of the event before.
+    /// The index of an imported event is not greater than the previous one.
     #[error("operations are out of order: index {index} follows index {before}")]
     ReversedIndex {
         /// The index that stands there.
@@ -81,7 +81,7 @@ pub enum ReadErrorKind {
         /// The index of the part's first event.
         found: u64,
     },
-    /// A part of a history has another start, seed or shard than those before it.
+    /// A part of a history has a different start, seed or shard from the earlier parts.
     #[error("this part belongs to a different history than the files before it")]
     ForeignPart,
     /// Time went backwards.
@@ -103,19 +103,19 @@ pub enum ReadErrorKind {
     /// No reader recognises the content.
     #[error("the format was not recognised: {0}")]
     UnknownFormat(String),
-    /// It says which brokers and topics there are, and nothing of records.
+    /// The file lists brokers and topics, but no records.
     #[error("this is the output of `kcat -L`, which lists brokers and topics, not a history")]
     Metadata,
-    /// Several files were given as the logs of one run, and this one is something else.
+    /// Several files were given as the logs of one run, but this one is not such a log.
     #[error("this is a complete history ({0}), not the log of one of several clients")]
     NotTogether(&'static str),
-    /// A Parquet file is damaged, or holds something else than a history.
+    /// A Parquet file is damaged, or does not hold a history.
     #[error("this is not a Parquet file that holds a Perjury history: {0}")]
     Parquet(String),
 }
 
 impl ReadErrorKind {
-    /// What the file's owner can do.
+    /// Advice on how to fix the error.
     pub fn advice(&self) -> &'static str {
         match self {
             ReadErrorKind::Io(_) => "Check the disk and the permissions, then try again",

@@ -1,9 +1,9 @@
-//! What is known of the replicas of topic-partitions: who leads, as metadata say, and what nodes say in their logs: who began to
-//! lead from which offset, and whose log was cut to which one. It is what tells why a record is gone.
+//! Observations of the replicas of topic-partitions: the leader according to metadata, and from the nodes' logs, which node
+//! became leader at which offset and which log was truncated to which offset. They explain why a record is gone.
 
 use serde::{Deserialize, Serialize};
 
-/// What a node's log says of its replica of one topic-partition.
+/// A node's log message about its replica of one topic-partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaNote {
     /// The topic.
@@ -25,7 +25,7 @@ impl ReplicaNote {
     }
 }
 
-/// The batches of one epoch of one producer in a log, by their headers. Other producers' may stand between them.
+/// The batches of one producer epoch in a log, according to their headers. Batches of other producers may lie between them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredEpoch {
     /// The topic.
@@ -46,7 +46,7 @@ pub struct StoredEpoch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all = "kebab-case")]
 pub enum ReplicaStep {
-    /// It leads from now on.
+    /// It became the leader.
     Leads {
         /// The leader epoch.
         epoch: i32,
@@ -59,14 +59,14 @@ pub enum ReplicaStep {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         producers: Option<u64>,
     },
-    /// It follows another leader from now on.
+    /// It became a follower of another leader.
     Follows {
         /// The leader epoch.
         epoch: i32,
         /// The end of its log at that time.
         end: i64,
     },
-    /// Its log lost everything from an offset on.
+    /// Its log was truncated to an offset.
     Truncated {
         /// The end of the log before, where it says so.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -74,12 +74,12 @@ pub enum ReplicaStep {
         /// The end of the log now.
         to: i64,
     },
-    /// Its log was read when the node started.
+    /// Its log was recovered when the node started.
     Recovered {
         /// The end of the log that was found on disk.
         end: i64,
     },
-    /// Its log begins later than before.
+    /// Its log start offset advanced.
     BeginningMoved {
         /// The offset of the first record that is left.
         to: i64,
@@ -93,9 +93,9 @@ pub struct LeaderChange {
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// The leader before, where there was one.
+    /// The previous leader, if any.
     pub from: Option<i32>,
-    /// The leader now, where there is one.
+    /// The new leader, if any.
     pub to: Option<i32>,
     /// The leader epoch now, if the cluster reports it.
     pub epoch: Option<i32>,

@@ -1,4 +1,5 @@
-//! What free-form JSON takes in memory. Columns are smaller than their text, but parsed JSON may be a hundred times as large.
+//! Estimates the memory use of free-form JSON. Columns are smaller than their text, but parsed JSON may be a hundred times as
+//! large.
 
 use crate::columns::Extra;
 use crate::event::{Event, Mop, OpError, Payload, PolledKey, Record, RecordMeta, Scalar};

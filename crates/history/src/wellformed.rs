@@ -19,8 +19,8 @@ pub enum ProblemKind {
     RetiredProcess,
     /// Time went backwards by more than [`CLOCK_NOISE_NS`].
     ReversedTime,
-    /// Time went backwards by a little, as where clients read their clocks and then wait for their turn to record; or an operation
-    /// has the time for which it was planned, and ended when its turn had come.
+    /// Time went backwards slightly. This happens when clients read their clocks and then wait to record, or when an operation
+    /// carries its scheduled time but completed later.
     ClockNoise,
 }
 
@@ -35,14 +35,14 @@ pub struct Problem {
     pub message: String,
 }
 
-/// Clocks that go back by at most this many nanoseconds leave the order of rows as it is.
+/// A clock that goes back by at most this many nanoseconds does not affect the order of rows.
 pub const CLOCK_NOISE_NS: i64 = 1_000_000_000;
 
 /// How many problems of a kind are listed; the rest repeats them.
 const PROBLEMS_MAX: usize = 8;
 
-/// Which rows are only remarks, as when a test's clients log their measurements: nobody ever invokes their function, and
-/// they ended in info.
+/// Returns a predicate for rows that are only remarks, such as measurements logged by a test's clients: their function is never
+/// invoked, and their type is info.
 pub fn remarks(history: &History) -> impl Fn(usize) -> bool + '_ {
     let mut invoked = [false; 1 << u8::BITS];
     for i in (0..history.len()).filter(|i| history.kind(*i) == Kind::Invoke) {
@@ -56,8 +56,8 @@ pub fn remarks(history: &History) -> impl Fn(usize) -> bool + '_ {
 
 /// Checks the alternation of invocations and completions of each client, and that time does not go back.
 ///
-/// Histories without any invocation (Jepsen's unit-test style) and events without process or time are not judged on
-/// what they lack. At most eight problems of each kind are returned, in history order.
+/// Histories without any invocation (Jepsen's unit-test style) and events without process or time are not faulted for the missing
+/// data. At most eight problems of each kind are returned, in history order.
 pub fn check(history: &History) -> Vec<Problem> {
     let mut problems = Vec::new();
     if history.is_timed() && !history.is_irregular {

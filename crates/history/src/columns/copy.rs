@@ -1,4 +1,4 @@
-//! Rows of one history in another: parts are cut out, and put together again.
+//! Copies rows between histories, to split a history into parts and join them again.
 
 use super::builder::{ExtraId, HistoryBuilder};
 use super::{History, MopRef, RecordsRef};
@@ -91,7 +91,8 @@ impl HistoryBuilder {
 }
 
 impl History {
-    /// The same events in parts of so many at most, one part at least, which [`Parts`](crate::Parts) puts together again.
+    /// Splits the history into parts of at most `events` events, always at least one. [`Parts`](crate::Parts) joins them
+    /// again.
     pub fn parts(&self, events: usize) -> impl ExactSizeIterator<Item = History> {
         let events = events.max(1);
         let count = self.len().div_ceil(events).max(1);

@@ -1,8 +1,8 @@
-//! A whole history in columns: what checkers read.
+//! A whole history stored in columns, the form that checkers read.
 //!
-//! Rows cost 28 bytes, micro-operations 12, answered sends 16 more, the records of a key in a poll 16; each polled record
-//! is kept once, however often it was polled, in 8 bytes while offsets are consecutive and 16 otherwise. Keys and values are
-//! interned. Rare things (errors, faults, extensions, record details) stand in side tables.
+//! A row takes 28 bytes, a micro-operation 12, an acknowledged send 16 more, and each key in a poll 16. Each polled record
+//! is stored once, however often it was polled: in 8 bytes while offsets are consecutive, otherwise in 16. Keys and values
+//! are interned. Rare data (errors, faults, extensions, record details) is stored in side tables.
 
 mod builder;
 mod copy;
@@ -36,7 +36,7 @@ const PROCESS_NONE: u32 = u32::MAX;
 /// The greatest number that a client process can have in a [`History`].
 pub const PROCESS_MAX: u32 = PROCESS_CLUSTER - 1;
 
-/// What few rows have.
+/// The fields that only few rows have.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Extra {
     /// A value that is not made of micro-operations: keys, faults, cluster events, general operations.
@@ -65,14 +65,14 @@ const POLL_DONE: u32 = 3 << KEY_BITS;
 const KEY_BITS: u32 = 30;
 const KEY_MASK: u32 = (1 << KEY_BITS) - 1;
 
-/// A history in columns. Row `i` is the event with index `i`; in a later part of a history, [`History::first`] more.
+/// A history stored in columns. Row `i` is the event with index `i`, plus [`History::first`] in a later part of a history.
 #[derive(Debug, Clone, Default)]
 pub struct History {
-    /// The first line of the native form; a default one for foreign histories.
+    /// The header: the first line of the native format, or a default for imported histories.
     pub header: Header,
-    /// Whether the last line was torn and left out, as after a crash of the recorder.
+    /// Whether the last line was incomplete and was dropped, as after a crash of the recorder.
     pub torn: bool,
-    /// How many bytes of a torn last line were left out; 0 when it is not torn.
+    /// How many bytes of an incomplete last line were dropped; 0 if there was none.
     pub torn_bytes: u64,
     times: Vec<i64>,
     processes: Vec<u32>,
@@ -115,7 +115,7 @@ pub enum MopRef<'a> {
         /// The offset that the acknowledgement carried.
         offset: Option<i64>,
     },
-    /// A poll; `None` when it was not answered.
+    /// A poll; `None` if it has no result.
     Poll(Option<PollRef<'a>>),
 }
 
@@ -165,13 +165,13 @@ impl<'a> RecordsRef<'a> {
         self.len() == 0
     }
 
-    /// Where they stand in the log; `None` for what does not fit into what is known of it.
+    /// Their position in the stored log; `None` if they do not match what is known of it.
     #[inline]
     pub fn place(&self) -> Option<Place> {
         self.group.place(self.stretches)
     }
 
-    /// What it costs to take the first `len` of them once more, counted in records.
+    /// The cost of processing the first `len` of them again, in records.
     pub fn cost(&self, len: usize) -> u64 {
         self.group.records(self.stretches).split(len).0.cost()
     }
@@ -183,13 +183,13 @@ impl<'a> RecordsRef<'a> {
         some(self.group.plain(self.stretches).0.get(i))
     }
 
-    /// The first offset, when all are known and each is the one before plus one: then offset `i` is this plus `i`.
+    /// The first offset, if all offsets are known and consecutive: offset `i` is then this plus `i`.
     #[inline]
     pub fn consecutive_from(&self) -> Option<i64> {
         self.group.consecutive_from(self.stretches)
     }
 
-    /// All but the first `n`, or none.
+    /// Skips the first `n` records, or all if there are fewer.
     #[must_use]
     #[inline]
     pub fn rest(self, n: usize) -> Self {
@@ -212,7 +212,7 @@ impl<'a> RecordsRef<'a> {
         values.iter().enumerate().map(move |(i, v)| (some(offsets.get(i)), ValueId(*v)))
     }
 
-    /// The same with what each record carried beside.
+    /// Offset, value and metadata of each record.
     pub fn with_metas(
         &self,
     ) -> impl ExactSizeIterator<Item = (Option<i64>, ValueId, Option<&'a RecordMeta>)> + 'a {
@@ -251,7 +251,7 @@ impl History {
         self.invocations > 0
     }
 
-    /// The header with the marks of the history, so that they survive in forms that have no other place for them.
+    /// The header with the history's own flags added, so that formats with no other place for them keep them.
     pub fn marked_header(&self) -> Cow<'_, Header> {
         if !self.torn {
             return Cow::Borrowed(&self.header);
@@ -267,7 +267,7 @@ impl History {
         some(self.times[i])
     }
 
-    /// Who did it.
+    /// The process of row `i`: a client, the nemesis or the cluster.
     #[inline]
     pub fn process(&self, i: usize) -> Option<Process> {
         match self.processes[i] {
@@ -278,30 +278,30 @@ impl History {
         }
     }
 
-    /// Asked, or how it ended.
+    /// The event type of row `i`: invoke, ok, fail or info.
     #[inline]
     pub fn kind(&self, i: usize) -> Kind {
         self.kinds[i]
     }
 
-    /// What was asked.
+    /// The function of row `i` (Jepsen's `:f`).
     #[inline]
     pub fn f(&self, i: usize) -> &F {
         &self.f_table[usize::from(self.fs[i])]
     }
 
-    /// The number of what was asked, for tables that have one entry a function: dense from 0 in order of first
-    /// appearance. See [`History::f_of`].
+    /// The id of the function of row `i`, for indexing tables. Ids count from 0 in order of first appearance. See
+    /// [`History::f_of`].
     pub fn f_id(&self, i: usize) -> u8 {
         self.fs[i]
     }
 
-    /// Whether there is such a function.
+    /// Whether any function in the history satisfies the predicate.
     pub fn has(&self, is_meant: impl Fn(&F) -> bool) -> bool {
         self.f_table.iter().any(is_meant)
     }
 
-    /// The function of this number; `None` when the history has none.
+    /// The function with this id; `None` if the history has none.
     pub fn f_of(&self, id: u8) -> Option<&F> {
         self.f_table.get(usize::from(id))
     }
@@ -353,18 +353,18 @@ impl History {
         RecordsRef { key: group.key(), group, stretches: &self.stretches }
     }
 
-    /// What row `i` has beside its micro-operations, if anything.
+    /// The fields of row `i` other than its micro-operations, if it has any.
     #[inline]
     pub fn extra(&self, i: usize) -> Option<&Extra> {
         self.extra_id(i).map(|id| &self.extras[id as usize])
     }
 
-    /// About how many bytes the extras of all rows take in memory. All else takes no more than it does as text.
+    /// The approximate memory used by the extras of all rows, in bytes. Everything else is no larger than its text form.
     pub fn extras_weight(&self) -> usize {
         self.extras.iter().map(Extra::weight).sum()
     }
 
-    /// The number of what row `i` has beside its micro-operations, dense from 0. Rows that have the same may share one.
+    /// The id of the extra fields of row `i`, counted from 0. Rows with equal extras may share an id.
     #[inline]
     pub fn extra_id(&self, i: usize) -> Option<u32> {
         let (block, bit) = (self.blocks.get(i / 64)?, 1 << (i % 64));
@@ -372,7 +372,7 @@ impl History {
         (block.extras & bit != 0).then(|| self.extra_ids[at() as usize])
     }
 
-    /// The index of the first event: 0 but in a later part of a history.
+    /// The index of the first event: 0, except in a later part of a history.
     pub fn first(&self) -> u64 {
         self.header.part.map_or(0, |part| part.first)
     }
@@ -385,7 +385,7 @@ impl History {
         }
     }
 
-    /// The datum of a row that is neither micro-operations nor keys.
+    /// The value of a row that holds neither micro-operations nor keys.
     pub fn json(&self, i: usize) -> Option<&serde_json::Value> {
         match self.extra(i).map(|e| &e.payload) {
             Some(Payload::Json(value)) => Some(value),
@@ -398,8 +398,8 @@ impl History {
         self.extra(i)?.error.as_ref()
     }
 
-    /// What records carried beside offset and value: once for all polls that returned the same. Records that carried nothing
-    /// else are left out.
+    /// The metadata of polled records, once for all polls that returned the same record. Records without metadata are
+    /// omitted.
     pub fn record_metas(&self) -> impl Iterator<Item = &RecordMeta> {
         self.stretches.iter().flat_map(Stretch::metas)
     }
@@ -414,12 +414,12 @@ impl History {
         self.records_of(|_| true)
     }
 
-    /// How many of them are of such keys.
+    /// How many polled records have a key that satisfies the predicate.
     pub fn records_of(&self, is_meant: impl Fn(KeyId) -> bool) -> usize {
         self.groups.iter().filter(|group| is_meant(group.key())).map(|group| group.len()).sum()
     }
 
-    /// How many stretches of logs there are: see [`Place`].
+    /// How many contiguous ranges of logs are stored: see [`Place`].
     pub fn stretches_len(&self) -> usize {
         self.stretches.len()
     }
@@ -429,22 +429,22 @@ impl History {
         self.mops.len()
     }
 
-    /// The key of this number.
+    /// The key with this id.
     pub fn key(&self, id: KeyId) -> &Scalar {
         self.keys.resolve(id.0)
     }
 
-    /// The number of this key, if it appears in a send or a poll.
+    /// The id of this key, if it appears in a send or a poll.
     pub fn key_id(&self, key: &Scalar) -> Option<KeyId> {
         self.keys.get(key).map(KeyId)
     }
 
-    /// The value of this code.
+    /// The value with this id.
     pub fn value(&self, id: ValueId) -> Scalar {
         self.value_table.resolve(id)
     }
 
-    /// The code that this value has, or would have if it is a number.
+    /// The id of this value. An integer has one even if it does not appear.
     pub fn value_id(&self, value: &Scalar) -> Option<ValueId> {
         self.value_table.get(value)
     }

@@ -1,8 +1,8 @@
-//! A history dealt out by topic-partition, for machines that check it together.
+//! Shards a history by topic-partition, so that several machines can check it together.
 //!
-//! A shard has every row, so that events keep their numbers, and every record of its own topic-partitions. Of the others it has
-//! only what shows the shape of an operation: to which it sent, with which kinds of answers, and whether it was given anything.
-//! Keys have the same numbers in all shards. Parts of a history are dealt out each for itself.
+//! A shard has every row, so events keep their indices, and every record of its own topic-partitions. For other
+//! topic-partitions it keeps only the shape of each operation: where it sent, what kinds of responses it got, and whether it
+//! received any records. Keys have the same ids in all shards. Each part of a history is sharded separately.
 
 use super::builder::HistoryBuilder;
 use super::copy::Copier;
@@ -21,7 +21,7 @@ const ANSWERED_AT: &str = "answered_at";
 pub struct Shard {
     /// Its number, from 0.
     pub number: u32,
-    /// How many there are.
+    /// The number of shards.
     pub of: NonZeroU32,
 }
 
@@ -43,7 +43,7 @@ fn owner(key: &Scalar, of: NonZeroU32) -> u32 {
 }
 
 impl History {
-    /// So many shards, in the order of their numbers.
+    /// Splits the history into `of` shards, in order of their numbers.
     pub fn shards(&self, of: NonZeroU32) -> Vec<History> {
         let begin = |number| {
             let header =
@@ -61,7 +61,7 @@ impl History {
         dealer.shards.into_iter().map(|shard| shard.into.finish()).collect()
     }
 
-    /// When the sends of row `i` were answered, where it says so: how many of them at which time, in their order.
+    /// When the sends of row `i` were acknowledged, if recorded: pairs of a count and a time, in the order of the sends.
     pub fn answered_at(&self, i: usize) -> Option<Vec<(usize, i64)>> {
         Deserialize::deserialize(self.extra(i)?.ext.get(ANSWERED_AT)?).ok()
     }

@@ -26,12 +26,12 @@ use std::io::BufRead;
 /// The comment that carries the header of a native history through EDN.
 const HEADER_COMMENT: &str = ";; perjury-header ";
 
-/// Reads a history in EDN. `name` is only for messages.
+/// Reads a history in EDN. `name` is used only in messages.
 ///
-/// A last operation that is cut off is left out, as in native histories.
+/// A truncated last operation is dropped, as in native histories.
 ///
 /// # Errors
-/// Names line and column of the first flaw.
+/// Reports the line and column of the first error.
 pub fn read_edn(
     source: impl BufRead,
     name: &str,

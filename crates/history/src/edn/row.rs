@@ -1,4 +1,4 @@
-//! One operation map → one row.
+//! Parses one operation map into one row.
 
 use super::cursor::Cursor;
 use super::datum;

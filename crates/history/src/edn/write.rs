@@ -11,7 +11,7 @@ use std::io::{self, BufWriter, Write};
 /// other readers ignore.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write_edn(history: &History, mut to: impl Write) -> io::Result<()> {
     write_rows(history, BufWriter::new(&mut to))
 }

@@ -1,5 +1,4 @@
-//! Operations in the order of their times: those that were recorded by call and return, and the logs of several clients one behind
-//! the other.
+//! Sorts operations by time: those recorded as call and return, and concatenated logs of several clients.
 
 use crate::columns::{History, HistoryBuilder, PROCESS_MAX};
 use crate::event::{Event, Kind, Process};

@@ -1,5 +1,5 @@
-//! elle-cli's JSON: operation objects in one array or one after the other. Recorders that people write themselves have other
-//! words for some fields, and put objects about the run between: its settings, or a phase of it.
+//! elle-cli's JSON: operation objects, in one array or in sequence. Hand-written recorders use other names for some fields,
+//! and insert objects about the run, such as its settings or a phase.
 
 use crate::columns::{History, HistoryBuilder, PROCESS_MAX};
 use crate::edn;

@@ -1,11 +1,12 @@
 //! The client reports of etcd's robustness tests, `client-N/operations.json`: requests and responses as Porcupine takes them.
 //!
-//! They become transactions over registers: one for each key of the store, and one for the last revision that a response told,
-//! which every change reads and writes, and everything else reads. So they have one order. A range reads what it returned. That
-//! another key is missing is told where it was there before, as far as the revisions say.
+//! They become transactions over registers: one register for each key of the store, and one for the last revision that a
+//! response reported. Every change reads and writes that register, and every other operation reads it, which orders them all. A
+//! range request reads the keys that it returned. Another key is recorded as missing if the revisions show that it existed
+//! before.
 //!
-//! What ended in an error may have happened, or happen later. Reads of old revisions, leases by themselves, compactions and
-//! defragmentations say nothing of the present values.
+//! An operation that ended in an error may have happened, or may happen later. Reads of old revisions, leases by themselves,
+//! compactions and defragmentations carry no information about current values.
 
 use crate::columns::{History, HistoryBuilder};
 use crate::event::{Event, F, Kind, Payload, Process};

@@ -1,7 +1,7 @@
 //! Operations with the times of their call and return, one JSON object each, as Porcupine takes them.
 //!
-//! What was asked and answered is in fields of its own (`Input` and `Output` in Go), or beside the times. An operation without
-//! a return, or with an error, may have happened. Where intervals touch, or one client has several at a time, they overlap.
+//! Input and output are in their own fields (`Input` and `Output` in Go), or next to the times. An operation without a return,
+//! or with an error, may have happened. Intervals that touch overlap, and so do concurrent operations of one client.
 
 use super::arrange::{Timed, arrange};
 use super::elle_json::{self, ANSWERED, ASKED, function_name};

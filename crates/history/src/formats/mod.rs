@@ -1,4 +1,4 @@
-//! Histories of any known format: which one it is, and how it is read.
+//! Detects and reads histories in any supported format.
 
 mod arrange;
 mod elle_json;
@@ -16,10 +16,10 @@ use crate::numbering::Numbering;
 use crate::read_error::{ReadError, ReadErrorKind};
 use std::io::BufRead;
 
-/// A format of histories.
+/// A history file format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Format {
-    /// Our own: a header, then one event a line.
+    /// The native format: a header, then one event per line.
     Jsonl,
     /// Jepsen's `history.edn`: operation maps, one a line or in one vector, tagged or not.
     JepsenEdn,
@@ -41,10 +41,9 @@ pub enum Format {
     KnossosEdn,
     /// The transaction text of IsoVista and PolySI: one read or write of a register a line.
     TxnText,
-    /// What Kafka's tools print: VerifiableProducer and VerifiableConsumer, `kcat -J`, console consumers with offsets, lists of
-    /// log files.
+    /// What Kafka's tools print: VerifiableProducer and VerifiableConsumer, `kcat -J`, console consumers with offsets, log dumps.
     Verifiable,
-    /// The Parquet twin of our own form.
+    /// The native format as Parquet.
     Parquet,
 }
 
@@ -104,25 +103,23 @@ impl std::str::FromStr for Format {
     }
 }
 
-/// The field of a header that names the foreign format from which a history was read, where its meaning depends on it: in
-/// logs of the etcd test a register holds nothing at first, and a failed compare-and-set found another value; in transaction text it
-/// holds 0.
+/// The header field for the format that a history was imported from, set where the semantics depend on it. In logs of the etcd test
+/// a register is initially empty, and a failed compare-and-set found another value; in transaction text a register initially holds
+/// 0.
 pub const SOURCE: &str = "source";
 
-/// The format that [`SOURCE`] names.
+/// The format recorded in [`SOURCE`].
 pub fn source(history: &History) -> Option<Format> {
     history.header.other.get(SOURCE)?.as_str()?.parse().ok()
 }
 
-/// The field of a header that says what the recording leaves open, so that nobody can call the run valid: a list of
-/// `{"code", "message"}`.
+/// The header field that lists what the recording leaves undecided, as `{"code", "message"}` objects. Such a run cannot be valid.
 pub const OPEN: &str = "open";
 
-/// The field of a header that says that the nodes agree only in the end, and that the recording stops before they were given the
-/// time for it.
+/// The header field that marks an eventually consistent system whose recording stopped before the nodes had time to converge.
 pub const UNSETTLED: &str = "unsettled";
 
-/// The files of a run directory or a Jepsen store directory that hold its history, the best first.
+/// The names of the history file in a run directory or a Jepsen store directory, in order of preference.
 pub fn candidates() -> &'static [&'static str] {
     &[
         "history.jsonl",
@@ -134,8 +131,7 @@ pub fn candidates() -> &'static [&'static str] {
     ]
 }
 
-/// Recognises the format from the first bytes of a file and, where these leave it open, from its name. `None` when
-/// neither says.
+/// Detects the format from the first bytes of a file or, if they are ambiguous, from its name. `None` if neither identifies it.
 pub fn detect(first: &[u8], name: &str) -> Option<Format> {
     if first.starts_with(b"PAR1") {
         return Some(Format::Parquet);
@@ -271,11 +267,11 @@ fn by_name(name: &str) -> Option<Format> {
 /// What some editors put before a text in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Reads what several clients wrote, each source with its name, as one history: those of Kafka, or of etcd's robustness tests, or
-/// any that recorded operations as Jepsen does. Several files of any other format are several histories.
+/// Reads the named logs of several clients as one history. They may come from Kafka clients, from etcd's robustness tests, or from
+/// any client that records operations as Jepsen does. In all other formats, each file is a separate history.
 ///
 /// # Errors
-/// Names file, line and column of the first flaw; says so when a source is no log of such a client.
+/// Reports the file, line and column of the first error, or that a source is not such a client log.
 pub fn read_logs(
     sources: &mut [(&str, &mut dyn BufRead)],
     options: &ReadOptions,
@@ -340,11 +336,11 @@ fn has_operations(text: &[u8]) -> bool {
     [&b"\"type\""[..], b":type"].iter().any(|name| memchr::memmem::find(text, name).is_some())
 }
 
-/// Reads a history of this format, or of the one that its content shows. `name` is for messages and, where the content
-/// leaves it open, for the format.
+/// Reads a history in the given format, or detects the format. `name` is used in messages, and for detection if the content is
+/// ambiguous.
 ///
 /// # Errors
-/// Names line and column of the first flaw; says so when no format is recognised.
+/// Reports the line and column of the first error, or that the format is not recognised.
 pub fn read_any(
     source: impl BufRead,
     name: &str,

@@ -1,12 +1,12 @@
 //! Jepsen's `history.txt` and `jepsen.log`: one operation a line, as process, type, function and value, separated by white
 //! space; what follows the value is the error.
 //!
-//! In a log the name of the logger, `jepsen.util`, comes before the operation. What comes before that, and between the
-//! two, changed with the years: `INFO  jepsen.util - 0 :invoke …`, `INFO [date] thread - jepsen.util 0 :invoke …`, and
+//! In a log the name of the logger, `jepsen.util`, comes before the operation. The text around it varies between versions:
+//! `INFO  jepsen.util - 0 :invoke …`, `INFO [date] thread - jepsen.util 0 :invoke …`, and
 //! `date{GMT} INFO [thread] jepsen.util: 0 :invoke …`. Some tests log the time in brackets before the operation. Newer versions
 //! of Jepsen call the logger `jepsen.print`. With `--logging-json` a line is an object that has the logger and its message.
 //!
-//! An error may have several lines. In `history.txt` what follows it is its text until the next operation begins.
+//! An error may span several lines. In `history.txt` it extends to the next operation.
 
 use crate::columns::{Extra, History, HistoryBuilder, Row};
 use crate::edn::{self, Cursor};

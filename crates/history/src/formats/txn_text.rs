@@ -1,9 +1,8 @@
 //! The transaction text of IsoVista and PolySI: one access a line, `r(key,value,session,transaction)` or `w(…)`. Lines that begin
 //! with `#` or `//` are comments.
 //!
-//! Every transaction committed, but for -1, which stands for those that were aborted.
-//! A session runs them in the order of their first lines; how transactions of different sessions
-//! stand to each other in time is not recorded, so none has an invocation.
+//! All transactions committed, except -1, which stands for the aborted ones. A session runs its transactions in the order of
+//! their first lines. The real-time order across sessions is not recorded, so there are no invocations.
 
 use crate::columns::{History, HistoryBuilder, PROCESS_MAX};
 use crate::event::{Event, F, Kind, Payload, Process};

@@ -1,8 +1,8 @@
 //! The native format: JSONL. The first line is the [`Header`], every other line is one event.
 //!
-//! Reading goes straight into columns: no line is parsed twice, and a row without rare things costs no allocation. A
-//! torn last line, as a recorder leaves it that was killed while writing, is left out and reported; every other flaw
-//! is an error that names line and column.
+//! The reader fills the columns directly: no line is parsed twice, and a row without extra fields needs no allocation. An
+//! incomplete last line, left by a recorder that was killed while writing, is dropped and reported. Any other defect is
+//! an error with line and column.
 
 mod cursor;
 mod row;
@@ -19,7 +19,7 @@ use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use row::RowReader;
 use std::io::BufRead;
 
-/// Limits within which a history is read.
+/// Limits for reading a history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadOptions {
     /// The longest line, in bytes. Reading never holds more than this of the file.
@@ -34,10 +34,10 @@ impl Default for ReadOptions {
     }
 }
 
-/// Reads a native history. `name` is only for messages.
+/// Reads a native history. `name` is used only in messages.
 ///
 /// # Errors
-/// Names line and column of the first flaw: see [`ReadErrorKind`].
+/// Reports the line and column of the first error: see [`ReadErrorKind`].
 pub fn read(
     mut source: impl BufRead,
     name: &str,
@@ -49,7 +49,7 @@ pub fn read(
     read_rows(&mut lines, builder, name, place, true, options)
 }
 
-/// Reads the header alone: what a history says about itself.
+/// Reads only the header.
 ///
 /// # Errors
 /// As [`read`].
@@ -61,7 +61,7 @@ pub fn read_header(
     read_header_line(&mut Lines::new(source, options.line_bytes_max), name)
 }
 
-/// Where a stretch of a history begins, for [`read_stretch`].
+/// The start of a range of events, for [`read_stretch`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Place {
     /// The index of its first event.
@@ -72,11 +72,12 @@ pub struct Place {
     pub time: i64,
 }
 
-/// Reads consecutive whole lines from the middle of a native history, as a reader does that keeps only windows of it. Row
-/// `i` of the answer is the event with index `place.index + i`; completions whose invocation is elsewhere have no pair.
+/// Reads consecutive whole lines from the middle of a native history, for readers that keep only a window of it. Row `i`
+/// of the result is the event with index `place.index + i`. Completions whose invocation is outside the range have no
+/// pair.
 ///
 /// # Errors
-/// As [`read`]; a torn line is an error here.
+/// As [`read`], but an incomplete line is an error.
 pub fn read_stretch(
     mut text: &[u8],
     name: &str,
@@ -134,10 +135,10 @@ fn read_rows(
     }
 }
 
-/// Parses one line after the header, as a live check does that follows a growing file.
+/// Parses one event line, for example in a live check that follows a growing file.
 ///
 /// # Errors
-/// The flaw, with `name` and `line` as given.
+/// The parse error, located by `name` and `line`.
 pub fn read_event(text: &[u8], name: &str, line: u64) -> Result<Event, ReadError> {
     let mut builder = HistoryBuilder::default();
     let whole = Line { bytes: text, ended: true };

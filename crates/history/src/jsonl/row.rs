@@ -1,4 +1,4 @@
-//! One line → one row, without an allocation where the row has nothing rare.
+//! Parses one line into one row, without allocating unless the row has extra fields.
 
 use super::cursor::{Cursor, decode};
 use crate::columns::{Extra, ExtraId, HistoryBuilder, PROCESS_MAX};

@@ -9,7 +9,7 @@ use std::io::{self, BufWriter, Write};
 /// Writes the header and its line feed.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write_header(to: &mut impl Write, header: &Header) -> io::Result<()> {
     serde_json::to_writer(&mut *to, header)?;
     to.write_all(b"\n")
@@ -18,7 +18,7 @@ pub fn write_header(to: &mut impl Write, header: &Header) -> io::Result<()> {
 /// Writes one event and its line feed.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write_event(to: &mut impl Write, event: &Event) -> io::Result<()> {
     serde_json::to_writer(&mut *to, event)?;
     to.write_all(b"\n")
@@ -27,7 +27,7 @@ pub fn write_event(to: &mut impl Write, event: &Event) -> io::Result<()> {
 /// Writes a whole history, header first.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write(history: &History, mut to: impl Write) -> io::Result<()> {
     write_rows(history, BufWriter::new(&mut to))
 }
@@ -43,7 +43,7 @@ fn write_rows(history: &History, mut to: BufWriter<&mut dyn Write>) -> io::Resul
 /// Writes row `i` and its line feed: the bytes of [`write_event`] without building the event.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write_row(to: &mut impl Write, history: &History, i: usize) -> io::Result<()> {
     let mut out = Numbers { to, digits: [0; 20] };
     out.to.write_all(b"{\"index\":")?;

@@ -1,7 +1,8 @@
-//! What a member of a group committed, checked against where it, or the client that was started in its place, continues.
+//! Checks a group member's commits against the offset at which it, or the client that replaced it, resumes.
 //!
-//! Logs name no groups, and one that is new begins at either end of a log. So commits enter the history only where the group is
-//! known to be the same: a member continues below its own last commit, or its successor at an offset that it had committed and left behind.
+//! Logs do not name groups, and a new group starts at either end of a log. So commits enter the history only if the group is known to be
+//! the same: a member resumes below its own last commit, or its successor resumes at an offset that the member had committed and moved
+//! past.
 
 use super::{Act, Row};
 use crate::event::Scalar;

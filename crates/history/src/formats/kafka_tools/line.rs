@@ -1,4 +1,4 @@
-//! One line of a tool's output, and who printed it.
+//! One line of a tool's output, and the client that printed it.
 //!
 //! | tool | lines |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | clients in Python and Java, printed | `ConsumerRecord(topic='orders', partition=0, offset=7, …, value=b'x', …)` |
 //! | `kafka-dump-log --print-data-log` | `Dumping …/orders-0/….log`, then `offset: 7 … payload: …` for each record |
 //!
-//! Warnings of the client and lines for people stand between them and behind them; what collects logs puts times and names
-//! before each, see [`prefix`].
+//! Client warnings and human-readable text may appear between and after them. Log collectors put times and names before each
+//! line; see [`prefix`].
 
 use super::{prefix, text};
 use crate::event::{OpError, Scalar};
@@ -22,37 +22,37 @@ use serde_json::Value;
 /// What a line says.
 #[derive(Debug, PartialEq)]
 pub(super) enum Entry {
-    /// A client began.
+    /// A client started.
     Began,
-    /// A client ended.
+    /// A client stopped.
     Ended,
     /// A record was acknowledged.
     Acknowledged { key: Scalar, value: Scalar, offset: Option<i64>, record_key: Option<String> },
-    /// The producer gave a record up, which may have been written.
+    /// The producer gave up on a record, which may have been written.
     GivenUp { topic: String, value: Scalar, error: OpError },
-    /// A consumer was given a record.
+    /// A consumer received a record.
     Read { key: Scalar, offset: i64, value: Scalar },
-    /// A consumer was given so many records, and the line does not name them.
+    /// A consumer received this many records, which the line does not list.
     Counted(Vec<Span>),
-    /// kcat found the end of a partition, and is done if it is the last one: who reads on is another one.
+    /// kcat reached the end of a partition. If it is the last one, kcat exits, and later reads belong to another client.
     End { key: Scalar, offset: i64, is_last: bool },
-    /// A group gave partitions to its member.
+    /// A group assigned partitions to a member.
     Assigned(Vec<Scalar>),
-    /// A group took partitions from its member.
+    /// A group revoked partitions from a member.
     Revoked(Vec<Scalar>),
     /// A member committed these offsets, or tried to.
     Committed { offsets: Vec<(Scalar, i64)>, is_ok: bool },
-    /// A group moves partitions; the line of a client that says it for people.
+    /// A group rebalanced, according to a client's human-readable message.
     Rebalanced,
-    /// A consumer's offset is not in the log any more, and it continues elsewhere; a line for people as well.
+    /// A consumer's offset is no longer in the log and was reset, according to a human-readable message.
     Reset(Scalar),
     /// The consumer belongs to a share group; `begins` if this is its first line.
     Shares { begins: bool },
-    /// From here on the records of another log file are listed. Without a folder nothing says which partition it is of.
+    /// The dump of another log file starts here. Without a folder, its partition is unknown.
     Dumping { folder: String, key: Scalar },
-    /// A batch of the log file that is listed, and whether its checksum is right.
+    /// A batch of the dumped log file, and whether its checksum is valid.
     Batch { is_valid: bool },
-    /// A record of the log file that is listed.
+    /// A record of the dumped log file.
     Dumped { offset: i64, value: Option<Scalar> },
     /// Something that no check needs.
     Other,

@@ -1,15 +1,15 @@
-//! What Kafka's own tools print: VerifiableProducer and VerifiableConsumer, kcat, console consumers and lists of log files,
-//! of any number of clients in one file or in several.
+//! Reads the output of Kafka's own tools: VerifiableProducer and VerifiableConsumer, kcat, console consumers and log dumps,
+//! from any number of clients in one or more files.
 //!
-//! Every client becomes a process; there are no invocations. An acknowledged record is an ok send, one that was given up a
-//! send of unknown outcome, since it may have been written, unless its error says that it was not. Records that one client was
-//! given one after the other are one ok poll. Consumers subscribe: what a group gives them and takes from them becomes the
-//! subscription that results from it.
+//! Every client becomes a process; there are no invocations. An acknowledged record is an ok send. A record that the producer
+//! gave up on is a send of unknown outcome, unless its error proves that it was not written. Records that one client received
+//! in a row are one ok poll. For consumers in a group, each assignment or revocation becomes a subscription to the resulting
+//! partitions.
 //!
-//! What several clients did side by side is put in order of their clocks. No answer depends on that order: without
-//! invocations nothing is judged by real time.
+//! Events of concurrent clients are sorted by their clocks. No verdict depends on that order: without invocations, nothing is
+//! checked against real time.
 //!
-//! Logs show less than a recorder does, and [`open`] says what that leaves open.
+//! Logs show less than a recorder does; [`open`] lists what they leave undecided.
 
 mod commits;
 mod line;
@@ -38,15 +38,15 @@ use std::io::BufRead;
 /// What a client did.
 #[derive(Debug)]
 enum Act {
-    /// It sent a record; with an error the outcome is unknown. The key of a record that was given up is its topic.
+    /// The client sent a record; with an error, the outcome is unknown. For a record that it gave up on, the key is the topic.
     Send { key: Scalar, value: Scalar, offset: Option<i64>, error: Option<OpError> },
-    /// It was given these records.
+    /// The client received these records.
     Poll(Vec<(Scalar, i64, Scalar)>),
-    /// It was given records whose values are not known.
+    /// The client received records whose values are unknown.
     Count(Vec<Span>),
-    /// It has these partitions.
+    /// The client is assigned these partitions.
     Subscribe(Vec<Scalar>),
-    /// It did something of this function, with this value.
+    /// Any other operation, as function and value.
     Other(&'static str, serde_json::Value),
 }
 

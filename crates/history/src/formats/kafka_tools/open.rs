@@ -1,18 +1,17 @@
-//! What logs leave open, written into the header as [`OPEN`](crate::formats::OPEN): the verdict is unknown unless something
-//! definite is found.
+//! Questions that logs leave undecided. They go into the header as [`OPEN`](crate::formats::OPEN), and make the verdict unknown
+//! unless a definite violation is found.
 //!
-//! - No producer's log is there, or a consumer's log counts records without naming them.
-//! - Acknowledged records come before the first one that was read of their partition: the group had committed behind them,
-//!   or they are lost.
-//! - They come after the last one that was read: the consumers were ended too early, or the records are lost.
-//! - They stand where one reader ended and another one began: a third one was given them, or they are lost.
-//! - Their offsets were not told, and nobody was given them.
-//! - No member of a share group was given them: a lock may hold them back.
-//! - Copies may be another producer's which numbers its records the same way.
-//! - kcat found the end of a partition further back than before: what stood behind it is gone, or the topic was recreated.
-//! - A consumer went back where an offset was reset: the log was cut, or it asked a replica that was behind.
-//! - One of two readers of the same records went past one that the other was given: they are members of a group, or it was gone.
-//! - A reader does not print where its records stand, and they fit nowhere, or in several places.
+//! - There is no producer log, or a consumer's log counts records without listing them.
+//! - Acknowledged records precede the first record read from their partition: the group had committed past them, or they are lost.
+//! - They follow the last record read: the consumers were stopped too early, or the records are lost.
+//! - They lie between where one reader stopped and another started: a third reader received them, or they are lost.
+//! - Their offsets were not reported, and no consumer received them.
+//! - No member of a share group received them: a lock may hold them back.
+//! - Duplicates may come from another producer that numbers its records the same way.
+//! - kcat found an earlier end of a partition than before: the later records are gone, or the topic was recreated.
+//! - A consumer moved backwards after an offset reset: the log was truncated, or it asked a lagging replica.
+//! - One of two readers of the same records skipped one that the other received: they are members of a group, or the record was gone.
+//! - A reader does not print the positions of its records, and they fit nowhere, or in several places.
 
 use super::records::Place;
 use super::{Act, Logs, Row};

@@ -1,4 +1,4 @@
-//! Who printed a line: what collects the logs of several processes puts a name before each line, mostly with a time.
+//! Finds the client that printed a line. Log collectors put a name before each line, usually with a time.
 //!
 //! | collected by | before the line |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | journalctl, syslog | `Nov 14 22:13:20 host producer[1010]:` |
 //! | `grep`, `pdsh`, `parallel --tag` | `producer.log:`, `host:`, the argument |
 //!
-//! So the name is what is left without times, whatever stands around it. `tail -f` and `head` put headings between the lines, and
-//! Docker, the journal and others keep each line as a field of an object.
+//! The name is whatever remains of that prefix without the times. `tail -f` and `head` put headings between the lines; Docker,
+//! the journal and others store each line as a field of an object.
 
 use super::line::is_of_tool;
 use serde_json::{Map, Value};

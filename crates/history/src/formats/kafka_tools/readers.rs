@@ -1,7 +1,7 @@
-//! Readers whose lines say less than where a record stands and in which poll it came.
+//! Readers whose output omits a record's position or the poll that returned it.
 //!
-//! A console consumer does not print its topic, its partition only if it is asked to, and before the value perhaps headers and
-//! a key. All of that is what fits best with what was acknowledged, and with what others read: one decision for all lines of a
+//! A console consumer does not print its topic, prints its partition only on request, and may print headers and a key before
+//! the value. These are inferred as the best match with what was acknowledged and what others read, once for all lines of a
 //! reader.
 
 use super::line::{NO_PARTITION, UNNAMED, named};
@@ -16,7 +16,7 @@ const SHOWN_MAX: usize = 1000;
 /// Headers and a key may come before the value.
 const COLUMNS_MAX: usize = 3;
 
-/// What stands where, as others say.
+/// The value at each offset, according to other clients.
 type Known = FxHashMap<Scalar, FxHashMap<i64, Scalar>>;
 
 /// Every key of these rows.

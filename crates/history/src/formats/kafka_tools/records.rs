@@ -1,12 +1,12 @@
-//! From what clients printed to a history, and what their logs leave open.
+//! Builds a history from client output, and notes what the logs leave undecided.
 //!
 //! # Which record is which
-//! A history tells records apart by their values, and logs do not always. Producers that number their records from 0 send
-//! the same values; people's own records repeat. So the second sender's `7` is called `7#2`, and a record that was read
-//! belongs to the send that was acknowledged at its place, else to one that names no place.
+//! A history identifies records by their values, but values in logs are not always unique. Producers that number their records
+//! from 0 send the same values, and users' own records repeat. So the second sender's `7` is renamed `7#2`. A record that was read
+//! belongs to the send acknowledged at its offset, or else to one without an offset.
 //!
-//! What nobody's log sent comes from a producer whose log is missing, or was there before: it is a send of unknown outcome.
-//! Several of one value are told apart by their offsets.
+//! A record that no log shows being sent comes from a producer whose log is missing, or existed before: it becomes a send of
+//! unknown outcome. Several such records with one value are distinguished by their offsets.
 
 use super::{Act, Logs, Row, open, readers};
 use crate::columns::{History, HistoryBuilder};

@@ -1,4 +1,4 @@
-//! Lines that are no JSON: records of a console consumer or as clients print them, and lists of log files.
+//! Lines that are not JSON: records as a console consumer or other clients print them, and log dumps.
 
 use super::line::{Entry, NO_PARTITION, UNNAMED, key, named};
 use crate::event::Scalar;
