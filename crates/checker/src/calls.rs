@@ -1,22 +1,21 @@
-//! What clients asked of objects and were told, in histories that are not Kafka's.
+//! The requests and responses of clients in histories that are not Kafka's.
 //!
 //! # Several objects
-//! A history tells its objects apart by a key, in one of three ways: in a field `key` of its own that every operation has, in
-//! values that are maps with a `key` (and a `value`), or in pairs `[key value]`, as Jepsen's `independent` makes them. A read
-//! that asks `[key nil]`, or asks a key and is answered a pair with it, shows that values are such pairs; so does a history in
-//! which every invocation has one, or else asks for a key alone. Those of a compare-and-set hold a pair themselves, or the key
-//! comes before the two values. An answer may leave the key out.
+//! A history identifies its objects by a key, in one of three ways: a `key` field on every operation, values that are maps with a
+//! `key` (and a `value`), or pairs `[key value]`, as Jepsen's `independent` makes them. Values count as such pairs if a read is
+//! invoked with `[key nil]`, or is invoked with a key and returns a pair with it, or if every invocation has a pair or only a
+//! key. A compare-and-set has a nested pair, or the key before its two values. A response may omit the key.
 //!
 //! # Versions and other things beside a value
-//! Where nobody writes maps, a read that answers a map with a `value` says more than that, such as a revision. Where every
-//! operation asks `[nil value]`, as in Jepsen's test of etcd, answers are pairs of a version and a value.
+//! If no operation writes maps, a read that returns a map with a `value` carries additional data, such as a revision. If every
+//! operation is invoked with `[nil value]`, as in Jepsen's test of etcd, responses are pairs of a version and a value.
 //!
 //! # What was written
-//! Some clients choose it themselves, and the history has it only in the completion: so it is where no invocation of the function
-//! says anything, and where one leaves fields open that its completion fills.
+//! Some clients choose it themselves, so that only the completion has it. This is assumed if no invocation of the function has a
+//! value, or if an invocation leaves fields empty that its completion fills.
 //!
 //! # Invocations that are missing
-//! Where a history has invocations, what completed without one began at some time before: at the beginning of the history.
+//! In a history with invocations, a completion without one counts as invoked at the start of the history.
 
 use perjury_history::{History, Kind, OpError, Process, Scalar, wellformed};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! From a history to a report: runs the analyses, judges what they found, and puts it together.
+//! Turns a history into a report: runs the analyses, judges their results, and assembles the report.
 
 use crate::catalogue;
 use crate::causes;
@@ -27,20 +27,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Checks a history.
 ///
-/// The report depends on the history and the options alone, but for [`Options::threads`], which changes nothing. A panic
-/// inside of an analysis is caught and makes that analysis *unknown* with the reason `checker-panic`.
+/// The report depends only on the history and the options, and not on [`Options::threads`]. A panic in an analysis is caught and
+/// makes that analysis *unknown* with the reason `checker-panic`.
 pub fn check(history: &History, options: &Options) -> Report {
     check_within(history, options, &mut Limits::new(options.search_steps, options.search_bytes))
 }
 
-/// Checks a history; searches that may grow without bound ask `budget` at every step, so that a caller can limit them in
-/// time. All else is near-linear in the history and asks nobody.
+/// Checks a history within a budget. Searches that can grow without bound call `budget` at every step, so the caller can limit
+/// their time. Everything else is near-linear in the history and ignores the budget.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
     check_among(history, options, budget, &Peers::default())
 }
 
 /// Checks one of the [shards](History::shards) of a history while the others are checked elsewhere, with the same options. Each
-/// gets the report that [`check`] gives on the whole.
+/// returns the report that [`check`] returns for the whole history.
 ///
 /// # Errors
 /// When the others cannot be reached, or are not the other shards of this history.

@@ -1,4 +1,4 @@
-//! Findings: what one cause broke, and the events that prove the cause.
+//! Findings: the anomalies with one cause, and the events that prove the cause.
 
 use crate::report::Judgement;
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! How a history was judged, so that it is judged the same way again.
+//! Records how a history was checked, so that the check can be repeated.
 
 use crate::check::check;
 use crate::options::Options;
@@ -7,21 +7,21 @@ use perjury_history::{Header, History};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// How a history was judged: the arguments that anyone needs to get the same report.
+/// The arguments needed to reproduce a report.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CheckArguments {
     /// The contract: `kafka` or `jepsen`; `consistency` for histories that are not Kafka's.
     pub contract: String,
-    /// The consistency models that were asked for.
+    /// The requested consistency models.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<String>,
-    /// What else was chosen, as options of `perjury check`.
+    /// All other choices, as options of `perjury check`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
 }
 
 impl CheckArguments {
-    /// As the `contract` of a report says, of whatever version.
+    /// Reads the arguments from the `contract` of a report of any version.
     pub fn of(contract: &Value) -> CheckArguments {
         let texts = |name: &str| Vec::deserialize(&contract[name]).unwrap_or_default();
         CheckArguments {
@@ -31,14 +31,14 @@ impl CheckArguments {
         }
     }
 
-    /// As the header of a history says.
+    /// Reads the arguments from the header of a history.
     pub fn of_header(header: &Header) -> CheckArguments {
         let options = Options::default().with_arguments(&header.check_options);
         let contract = options.contract.as_str().to_owned();
         CheckArguments { contract, models: Vec::new(), options: options.words() }
     }
 
-    /// The options that judge so.
+    /// The checker options for these arguments.
     pub fn options(&self) -> Options {
         let mut options = Options::default();
         if let Ok(contract) = self.contract.parse() {
@@ -50,7 +50,7 @@ impl CheckArguments {
         options.with_arguments(&self.options)
     }
 
-    /// The same as the end of a command line.
+    /// The arguments as the end of a command line.
     pub fn arguments(&self) -> String {
         let mut words = self.options.clone();
         words.extend((self.contract == "jepsen").then(|| "--contract=jepsen".to_owned()));
@@ -70,7 +70,7 @@ impl CheckArguments {
         (self.contract == "consistency" && !is_named && !is_own).then_some(&self.models)
     }
 
-    /// Checks the history so.
+    /// Checks the history with these arguments.
     pub fn check(&self, history: &History) -> Report {
         check(history, &Options { threads: 2, ..self.options() })
     }

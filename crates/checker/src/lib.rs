@@ -1,23 +1,23 @@
 //! From a history to a report: anomalies, contract, coverage, verdict.
 //!
 //! # The model
-//! A history is the record of what clients asked of a Kafka-compatible cluster and what it answered (see
-//! `perjury_history`). Values are unique for a key, and a key is one topic-partition. From the offsets that anybody saw,
-//! the checker reconstructs every partition's log and holds each operation against it.
+//! A history records the clients' requests to a Kafka-compatible cluster and its responses (see `perjury_history`). A key is one
+//! topic-partition, and values are unique per key. The checker reconstructs every partition's log from the observed offsets and checks each
+//! operation against it.
 //!
 //! # The analyses
 //! - *Losses*: `lost-write`, `lost-tail`, `torn-transaction`.
-//! - *One log for all*: `inconsistent-offsets`, `duplicate`, `truncated-log`, `resurrected-write`, `stale-read`,
-//!   `phantom-read`, `corrupt-record`.
+//! - *A single consistent log*: `inconsistent-offsets`, `duplicate`, `truncated-log`, `resurrected-write`, `stale-read`, `phantom-read`,
+//!   `corrupt-record`.
 //! - *Isolation*: `G1a`, `precommitted-read`, `early-read`, and cycles among operations.
 //! - *Order*: `poll-skip`, `nonmonotonic-poll`, `nonmonotonic-send`, their `int-` forms, `realtime-order`.
 //! - *Groups and transactional ids*: `commit-regression`, `phantom-commit`, `skipped-past-commit`,
 //!   `redelivery-outside-window`, `double-ownership`, `zombie-commit`, `zombie-write`, `exactly-once-violation`; ends of logs: `offset-regression`.
-//! - *What may go from a log*: `lost-last-value` (compaction), `deleted-record-read`.
+//! - *Compaction and deletion*: `lost-last-value` (compaction), `deleted-record-read`.
 //! - *Progress*: `unseen`, `availability-gap`, `slow-election`, `never-recovered`, `stuck-client`,
 //!   `hanging-transaction`.
 //!
-//! Names that Jepsen's `tests.kafka` knows have its definitions exactly; the others are ours. [`glossary`] explains each.
+//! Anomalies that Jepsen's `tests.kafka` also has use exactly its definitions; the others are Perjury's own. [`glossary`] explains each.
 //!
 //! # The verdict
 //! Which anomalies are prohibited follows from the configuration ([`Contract`]). A run that proves nothing is *unknown*,
@@ -45,16 +45,16 @@
 //! ```
 //!
 //! # Layers
-//! The *catalogue* names and explains the anomalies. *Facts* are what a history shows; they know no rule. A *rule* takes facts
-//! and gives the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* says which cases the contract prohibits, and whether the history shows
-//! enough. Imports go this way only; `cargo xtask tidy` fails on others.
+//! The *catalogue* names and explains the anomalies. *Facts* are what a history shows, independent of any rule. A *rule* takes facts and
+//! returns the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* decides which cases the contract prohibits,
+//! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
 //!
 //! # In pieces
-//! [`check_shard`] is what each of several machines does with one history; [`Stream`] takes a history event by event and says at any time what is
-//! definitely broken; [`shrink()`] cuts an invalid history down to the operations that matter.
+//! [`check_shard`] checks one history on several machines. [`Stream`] takes a history event by event and reports definite violations at any
+//! time. [`shrink()`] reduces an invalid history to the operations that matter.
 //!
 //! # Purity
-//! No I/O, no clock, no randomness, no async. The same history gives the same bytes, whatever the number of threads.
+//! No I/O, no clock, no randomness, no async. The same history produces the same bytes, whatever the number of threads.
 #![warn(clippy::disallowed_methods)]
 
 mod calls;

@@ -1,4 +1,4 @@
-//! What a caller chooses.
+//! The options of a check.
 
 use crate::catalogue::Rules;
 use crate::elle::{Workload, consistency_models};
@@ -12,7 +12,7 @@ pub enum Contract {
     /// What Apache Kafka documents for the configuration in the history's header.
     #[default]
     Kafka,
-    /// The set that Jepsen's `tests.kafka` allows, so that verdicts compare.
+    /// The anomalies that Jepsen's `tests.kafka` allows, so that verdicts are comparable.
     Jepsen,
 }
 
@@ -82,8 +82,8 @@ impl std::str::FromStr for Model {
     }
 }
 
-/// Budgets of availability, in milliseconds. Where one is declared, exceeding it is a violation; where none is, the
-/// default threshold only decides what is listed.
+/// Availability budgets, in milliseconds. Exceeding a declared budget is a violation. Without one, a default threshold only
+/// decides what is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Budgets {
     /// The longest time without an ok send. Default for listing: 30,000.
@@ -94,8 +94,8 @@ pub struct Budgets {
     pub recovery_ms: Option<u64>,
     /// The longest time for which an operation may stay open. Default for listing: 60,000.
     pub stuck_ms: Option<u64>,
-    /// The longest time for which a consumer that polls may be given nothing of a topic-partition that has records for it.
-    /// Default for listing: 60,000.
+    /// The longest time that a polling consumer may receive nothing from a topic-partition that has records for it. Default
+    /// for listing: 60,000.
     pub delivery_ms: Option<u64>,
     /// The longest time for which a transaction may stay open, `transaction.timeout.ms`. Default for listing: 60,000.
     pub transaction_ms: Option<u64>,
@@ -114,10 +114,10 @@ impl Budgets {
     }
 }
 
-/// What a caller chooses. The defaults are right for a native history.
+/// The options of a check. The defaults are right for a native history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// What to hold the history against; recognised from its operations when absent.
+    /// The model to check against; detected from the operations if absent.
     pub model: Option<Model>,
     /// The consistency models that transactional histories must satisfy, by any of their names.
     pub consistency_models: Vec<String>,
@@ -127,29 +127,29 @@ pub struct Options {
     pub search_bytes: u64,
     /// Which promises to judge by.
     pub contract: Contract,
-    /// How many threads may work. The report does not depend on it.
+    /// The number of threads. The report does not depend on it.
     pub threads: usize,
     /// How many examples to list for each anomaly.
     pub examples_max: usize,
-    /// How consumers came by their partitions, if the history does not say. Under the Jepsen contract `subscribe`
-    /// allows `poll-skip` and `nonmonotonic-poll`.
+    /// How consumers got their partitions, if the history does not say. Under the Jepsen contract `subscribe` allows
+    /// `poll-skip` and `nonmonotonic-poll`.
     pub sub_via: Vec<SubVia>,
     /// Whether write-write edges are drawn in the dependency graph; under the Jepsen contract this allows G1c.
     pub ww_deps: bool,
-    /// The budgets of availability. The plan in the history's header may declare them as well.
+    /// The availability budgets. The plan in the history's header may declare them as well.
     pub budgets: Budgets,
-    /// Settings of clients, topics and brokers that were in force, by Kafka's names, for histories that do not say them. They
-    /// count before what the history says.
+    /// Client, topic and broker settings that were in force, by their Kafka names, for histories that do not record them.
+    /// They override the history's own settings.
     pub config: BTreeMap<String, String>,
-    /// Which anomalies are looked for.
+    /// Which anomalies to check.
     pub rules: Rules,
 }
 
 impl Options {
-    /// The same with a setting that was in force, `NAME=VALUE` by Kafka's names.
+    /// Adds a setting that was in force, as `NAME=VALUE` with its Kafka name.
     ///
     /// # Errors
-    /// One sentence, when no promise depends on a setting of this name or it cannot have this value.
+    /// A message, if no promise depends on this setting or the value is invalid.
     pub fn with_setting(mut self, pair: &str) -> Result<Self, String> {
         let (name, value) = pair
             .split_once('=')
@@ -160,10 +160,10 @@ impl Options {
         Ok(self)
     }
 
-    /// The same with a budget, as `NAME=MS`.
+    /// Adds a budget, as `NAME=MS`.
     ///
     /// # Errors
-    /// One sentence, when there is no such budget or its time is no number.
+    /// A message, if there is no such budget or its time is not a number.
     pub fn with_budget(mut self, pair: &str) -> Result<Self, String> {
         let (name, ms) = pair.split_once('=').unwrap_or((pair, ""));
         let names = self.budgets.named().map(|(name, _)| name).join(", ");
@@ -197,8 +197,8 @@ impl Options {
         words
     }
 
-    /// The same with these options of `perjury check`, of which later ones override earlier ones. One that is not understood,
-    /// such as one of another version, is left out.
+    /// Applies these options of `perjury check`; later ones override earlier ones. Unknown options, such as those of another
+    /// version, are ignored.
     #[must_use]
     pub fn with_arguments<'a>(self, words: impl IntoIterator<Item = &'a String>) -> Self {
         let with =
@@ -206,10 +206,10 @@ impl Options {
         words.into_iter().fold(self, with)
     }
 
-    /// The same with an option of `perjury check` on which verdicts depend, such as `--ignore=unseen`.
+    /// Applies one option of `perjury check` that affects verdicts, such as `--ignore=unseen`.
     ///
     /// # Errors
-    /// One sentence, when it is none of them.
+    /// A message, if it is not such an option.
     pub fn with_argument(mut self, word: &str) -> Result<Self, String> {
         match word.split_once('=').unwrap_or((word, "")) {
             ("--config", pair) => return self.with_setting(pair),

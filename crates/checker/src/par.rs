@@ -1,7 +1,7 @@
-//! Work dealt out to scoped threads, with results in a fixed order.
+//! Distributes work over scoped threads, with results in a fixed order.
 //!
-//! Which thread does what never shows in a result: every item is worked on by one thread alone, and results are put
-//! back by the item's number. A panic in a worker continues in the caller.
+//! Results never depend on scheduling: each item is processed by one thread, and results are stored by item number. A panic
+//! in a worker propagates to the caller.
 
 use perjury_history::KeyId;
 use std::panic::resume_unwind;

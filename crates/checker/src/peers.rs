@@ -1,11 +1,11 @@
 //! Several machines check one history, each a [shard](perjury_history::Shard) of it.
 //!
-//! All of them run the same check. Most rules ask nothing but the records of one topic-partition, and their cases are added up.
-//! Where one needs more, each shard says what it knows and hears what the others do: which operations of unknown outcome took
-//! effect, what was read of a transaction, the dependencies among which a cycle can be. So all come to the report of the whole.
+//! All of them run the same check. Most rules need only the records of one topic-partition, and their cases are added up. For
+//! the others, the shards exchange what they know: which operations of unknown outcome took effect, what was read of a
+//! transaction, and the dependencies that could form a cycle. So every shard produces the report for the whole history.
 //!
-//! Whether there is an exchange must follow from what all shards know, never from the records of one. Otherwise they get out of
-//! step, which each of them notices.
+//! Whether an exchange happens must depend only on what all shards know, never on the records of one. Otherwise they get out of
+//! step, which each of them detects.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,16 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{Location, resume_unwind};
 use std::sync::OnceLock;
 
-/// How the checks of all shards of a history speak to each other.
+/// The channel between the checks of all shards of a history.
 pub trait Exchange: Sync {
-    /// Gives this line to all, waits for theirs, and returns them in the order of the shards, with this one among them.
+    /// Sends this line to all shards, waits for theirs, and returns all lines in shard order, including this one.
     ///
     /// # Errors
     /// When one of them cannot be reached.
     fn all_gather(&self, line: String) -> Result<Vec<String>, ExchangeError>;
 }
 
-/// Why the shards of a history have no report.
+/// Why a sharded check failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the shards of the history cannot be checked together: {0}")]
 pub struct ExchangeError(pub String);

@@ -1,4 +1,4 @@
-//! The report: what a check says, as data. Deterministic to the byte; it holds no timing of the check itself.
+//! The report: the result of a check, as data. It is deterministic to the byte and holds no timing of the check itself.
 
 use crate::catalogue;
 use crate::finding::Finding;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// The name and version of the report's shape.
+/// The name and version of the report's schema.
 pub const SCHEMA: &str = "perjury.report/1";
 
 /// What a check concludes. Invalid beats unknown beats valid.
@@ -46,7 +46,7 @@ impl Verdict {
         }
     }
 
-    /// The verdict over both parts.
+    /// Combines the verdicts of two parts.
     #[must_use]
     pub fn and(self, other: Verdict) -> Verdict {
         self.max(other)
@@ -489,8 +489,8 @@ impl Report {
         all.filter(|(_, a)| a.judgement == Judgement::Violation)
     }
 
-    /// Numbers events as the whole history does of which a part was judged, whose first event has this index. The row of an event is
-    /// then another one.
+    /// Renumbers the events of a report on a part of a history to match the whole history. `first` is the index of the part's first
+    /// event. Event indices then differ from row numbers.
     pub fn number_from(&mut self, first: u64) {
         let examples = self.anomalies.values_mut().flat_map(|a| &mut a.examples);
         let shown = self.story.iter_mut().map(|sentence| &mut sentence.ops);
@@ -499,7 +499,7 @@ impl Report {
         ops.chain(links.filter_map(|link| link.op.as_mut())).for_each(|op| *op += first);
     }
 
-    /// The anomalies, violations first, the worst first among those of one judgement: the order of the catalogue.
+    /// The anomalies, violations first. Within one judgement the worst come first, in the order of the catalogue.
     pub fn by_severity(&self) -> Vec<(&str, &Anomaly)> {
         let mut all: Vec<_> = self.anomalies.iter().map(|(name, a)| (name.as_str(), a)).collect();
         all.sort_by_key(|(name, a)| (a.judgement, catalogue::severity(name)));

@@ -1,4 +1,4 @@
-//! Numbers and lists in words.
+//! Formats numbers and lists as text.
 
 /// Nanoseconds as people say them: `0.4 s`, `12 ms`, `3 min 20 s`.
 pub(crate) fn duration(ns: i64) -> String {

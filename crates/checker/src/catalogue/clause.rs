@@ -1,39 +1,39 @@
-//! The promises that a cluster makes, each with the words for it.
+//! The guarantees that a cluster can make, each with its description.
 
 /// The promise that an anomaly would break.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clause {
     /// An acknowledged record stays in the log.
     Durability,
-    /// One send, one record.
+    /// Each send writes at most one record.
     Once,
-    /// An offset holds one record for ever.
+    /// The record at an offset never changes.
     StableOffsets,
-    /// What did not happen is not read.
+    /// Failed or aborted writes are never read.
     NoAbortedReads,
     /// A transaction does not see its own records before it commits.
     NoOwnUncommitted,
-    /// A consumer's position moves by itself in order, from poll to poll.
+    /// A consumer's position never moves backwards on its own between polls.
     PositionBetweenPolls,
-    /// A consumer leaves nothing out from poll to poll.
+    /// A consumer skips no records between polls.
     NoSkipBetweenPolls,
     /// What one poll returns is in order and without gaps.
     PositionWithinPoll,
-    /// A producer's records stand in the order of its operations.
+    /// A producer's records appear in the order of its operations.
     SendOrderBetween,
-    /// The sends of one operation stand in their order.
+    /// The sends of one operation appear in their order.
     SendOrderWithin,
-    /// Other producers' records may come between.
+    /// Other producers' records may be interleaved.
     Interleaving,
-    /// What was acknowledged is read in the end.
+    /// Every acknowledged record is eventually read.
     EventuallyRead,
     /// The log's order agrees with real time.
     RealTimeOrder,
-    /// What is visible stays visible at its place, and nothing appears where there was nothing.
+    /// A visible record stays visible at its offset, and no record appears in a gap.
     StableLog,
     /// A record is visible only after it was sent, and only as it was sent.
     Integrity,
-    /// All records of a transaction, or none.
+    /// A transaction writes all of its records or none.
     Atomicity,
     /// Transactions do not see each other's records in a cycle.
     NoCircularReads,
@@ -47,29 +47,29 @@ pub(crate) enum Clause {
     GroupPosition,
     /// A group's committed offset is one that was committed.
     GroupCommits,
-    /// A group is given every record.
+    /// A group receives every record.
     GroupDelivery,
-    /// One owner of a topic-partition in a group.
+    /// A topic-partition has one owner in a group.
     GroupOwnership,
     /// A member that was replaced does not commit.
     GroupFencing,
-    /// An acknowledgement names the offset of its record.
+    /// An acknowledgement has the correct offset of its record.
     AcknowledgedOffset,
-    /// The offset for a time is that of the first record from then on.
+    /// A lookup by time returns the first record at or after that time.
     TimeLookup,
     /// The last value of a key of a compacted topic stays.
     LastValue,
     /// What was deleted stays deleted.
     Deletion,
-    /// Who lost a transactional id writes no more.
+    /// A producer that lost its transactional id can no longer write.
     Fencing,
     /// Consume, transform and produce exactly once.
     ExactlyOnce,
     /// A transaction that is open for too long is aborted.
     TransactionTimeout,
-    /// A budget of availability, if one is declared.
+    /// An availability budget, if one is declared.
     Budget(Budget),
-    /// An effect of the checker of reference only, without a meaning for a cluster.
+    /// An artefact of the reference checker that says nothing about the cluster.
     ReferenceOnly,
 }
 
@@ -124,6 +124,6 @@ pub(crate) enum Budget {
     Recovery,
     /// The time for which an operation may stay open.
     Stuck,
-    /// The time without a record of a topic-partition that has some.
+    /// The time in which a consumer receives nothing from a topic-partition that has records for it.
     Delivery,
 }

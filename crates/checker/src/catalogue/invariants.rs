@@ -1,4 +1,4 @@
-//! Anomalies of small workloads that are judged by an invariant of their own: ids, sets, counters, banks and queues.
+//! Anomalies of small workloads with their own invariants: ids, sets, counters, banks and queues.
 
 use super::{Entry, Origin, models};
 

@@ -1,11 +1,10 @@
 //! The catalogue of anomalies: names, texts and severity, as data that everything else reads.
 //!
-//! One [`Entry`] says all that anybody needs to tell of an anomaly: reports, the glossary page, the one-file report and
-//! annotations in other tools take their words from here. Names and definitions of Jepsen's `tests.kafka` and of Elle are
-//! kept exactly; what is stricter and still sound has a name of its own.
+//! An [`Entry`] holds the whole description of an anomaly. Reports, the glossary page, the one-file report and annotations
+//! for other tools take their text from here. The names and definitions of Jepsen's `tests.kafka` and of Elle are kept
+//! exactly; stricter rules that are still sound have their own names.
 //!
-//! To add an anomaly, write its entry, give it a place in [`RANKED`], add its rule to `rules/`, and histories to the
-//! corpus.
+//! To add an anomaly, write its entry, rank it in [`RANKED`], add its rule to `rules/`, and add histories to the corpus.
 
 pub(crate) mod availability;
 mod clause;
@@ -30,7 +29,7 @@ pub(crate) enum Origin {
     Jepsen,
     /// Elle's checks of transactional histories.
     Elle,
-    /// Ours.
+    /// Perjury's own.
     Perjury,
 }
 
@@ -189,8 +188,7 @@ impl Entry {
     }
 }
 
-/// What a reader of a report needs to know of an anomaly, in sentences: the answer of the server's glossary and the data of
-/// the one-file report.
+/// The description of an anomaly for readers of a report. The server's glossary and the one-file report both use it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct GlossaryEntry {
     /// Its name.
@@ -205,7 +203,7 @@ pub struct GlossaryEntry {
     pub why: &'static str,
     /// How it is found.
     pub how: &'static str,
-    /// What is promised, and which configuration promises less.
+    /// The guarantee that it breaks, and which configurations weaken that guarantee.
     pub contract: String,
     /// What usually causes it, most likely first.
     pub causes: &'static [&'static str],

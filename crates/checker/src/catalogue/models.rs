@@ -1,4 +1,4 @@
-//! Anomalies that consistency models exclude: cycles of operations, what else Elle finds in transactions, and objects that
+//! Anomalies that consistency models exclude: dependency cycles, Elle's other anomalies of transactions, and objects that
 //! are not linearizable.
 
 use super::clause::Clause::{

@@ -1,12 +1,11 @@
-//! Which anomalies are looked for.
+//! Selects the anomalies to check.
 
 use crate::words;
 use std::collections::BTreeSet;
 
-/// Which anomalies of the catalogue are looked for: all of them, unless some are left out.
+/// The anomalies of the catalogue to check: by default, all of them.
 ///
-/// What is left out does not appear in a report, whether it is there or not, and cannot make it invalid; a note says
-/// so.
+/// An excluded anomaly never appears in a report and cannot make it invalid; a note lists the exclusions.
 ///
 /// ```
 /// use perjury_checker::Rules;
@@ -21,29 +20,29 @@ pub struct Rules {
     left_out: BTreeSet<&'static str>,
 }
 
-/// A name that the catalogue does not have.
+/// A name that is not in the catalogue.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{name:?} is not an anomaly; there are {known}")]
 pub struct UnknownAnomaly {
     /// The name.
     pub name: String,
-    /// The names of the catalogue.
+    /// The valid names.
     pub known: String,
 }
 
 impl Rules {
-    /// All but these.
+    /// Checks all anomalies except these.
     ///
     /// # Errors
-    /// Names the first that is no anomaly.
+    /// Reports the first name that is not an anomaly.
     pub fn without<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Rules, UnknownAnomaly> {
         Ok(Rules { left_out: names.into_iter().map(named).collect::<Result<_, _>>()? })
     }
 
-    /// None but these.
+    /// Checks only these anomalies.
     ///
     /// # Errors
-    /// Names the first that is no anomaly.
+    /// Reports the first name that is not an anomaly.
     pub fn only<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Rules, UnknownAnomaly> {
         let kept: BTreeSet<&str> = names.into_iter().map(named).collect::<Result<_, _>>()?;
         let all = super::all().map(|e| e.name);
@@ -56,7 +55,7 @@ impl Rules {
         Rules { left_out: all.filter(|name| !(self.looks_for(name) && is_wanted(name))).collect() }
     }
 
-    /// Whether this anomaly is looked for.
+    /// Whether this anomaly is checked.
     pub fn looks_for(&self, name: &str) -> bool {
         !self.left_out.contains(name)
     }

@@ -1,4 +1,4 @@
-//! Answers of a leader that leave out what it has, or say more than it did.
+//! Leader responses that omit data the leader has, or claim more than it did.
 
 use super::Proof;
 use super::chain::{self, operation};

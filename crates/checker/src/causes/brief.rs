@@ -1,4 +1,4 @@
-//! The causes in the few words that a headline has room for.
+//! Short descriptions of causes, for headlines.
 
 use serde::de::{Deserialize, Deserializer, Error};
 

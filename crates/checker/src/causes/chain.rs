@@ -1,4 +1,4 @@
-//! The links of a chain, each with the event that shows it.
+//! The steps of a causal chain, each with the event that shows it.
 
 use crate::facts::Context;
 use crate::facts::faults::Fault;
@@ -115,7 +115,7 @@ pub(super) fn describe_together<'e>(
     ctx.described.get_or_init(|| all.iter().map(|(row, keys)| (*row, done(keys))).collect());
 }
 
-/// What an operation sent and what it was given, in words, by topic-partition.
+/// What an operation sent and received, as text, by topic-partition.
 type ByKey = [BTreeMap<String, String>; 2];
 
 fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {

@@ -1,10 +1,9 @@
-//! Records that stand twice although they were sent once.
+//! Causes of records that appear twice although they were sent once.
 //!
-//! A retried batch that is appended again shows who forgot it: the leader that had written it itself, when both copies stand
-//! in its term, or a successor. A first copy that vanished later was read before it was committed, and the second is right.
-//! Sequence numbers begin again with the producer's epoch, so that no leader can recognise what a client sends again in the next one.
-//! Where the history says in which epochs a log holds the two copies, that decides.
-//! Batches of a producer that is not idempotent cannot be recognised by anybody.
+//! A retried batch that is appended again shows which leader forgot it: the one that wrote it, if both copies are in its term, or
+//! else a successor. If the first copy vanished later, it was read before it was committed, and the second copy is correct. Sequence
+//! numbers restart with each producer epoch, so no leader can recognise a retry in the next epoch. If the history records the epochs
+//! of both copies, these decide. Retries of a producer that is not idempotent can never be recognised.
 
 use super::chain::{self, elected, operation};
 use super::{Proof, loss, slots};

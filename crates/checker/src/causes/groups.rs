@@ -1,9 +1,9 @@
-//! What coordinators of groups did wrong.
+//! Causes in group coordinators.
 //!
-//! Committed offsets that went back were lost with their coordinator, or answered from an older commit by one that stayed.
-//! Commits of a member that had been replaced were accepted from it; or it had never been told, because the coordinator gave
-//! its topic-partitions away without waiting for it. Members that began behind a commit began one record late, or where the log
-//! ended when it was made.
+//! A committed offset that went backwards was lost with its coordinator, or a surviving coordinator returned an older commit. If
+//! a replaced member committed, either the coordinator accepted a stale commit, or it reassigned the member's topic-partitions
+//! without waiting, so the member never knew. A member that started past a commit started one record late, or where the log
+//! ended at the time of the commit.
 
 use super::Proof;
 use super::chain::{self, elected};

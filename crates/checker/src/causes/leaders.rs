@@ -1,7 +1,8 @@
-//! Ends of logs that went back: told by a new leader that had not caught up, or by one that had been deposed.
+//! Causes of log end offsets that went backwards: a new leader that had not caught up, or a deposed one.
 //!
-//! Both tell less than was told before, just after an election, so that only who answered tells them apart. It was the new leader if
-//! the answer names its epoch, or if its predecessor did not run. It was not if the new one had already told more.
+//! Both report a lower offset than before, just after an election, so the only difference is which one responded. It was the new
+//! leader if the response has its epoch, or if its predecessor was not running. It was not if the new leader had already reported a
+//! higher offset.
 
 use super::Proof;
 use super::chain::{self, elected, operation};

@@ -1,10 +1,10 @@
-//! Records that vanished from where they stood, or never got there.
+//! Causes of records that vanished from their offset, or never reached it.
 //!
-//! The record's leader is the one whose term holds its offset. The next leader whose log ended at or below it did not have
-//! the record, and why it did not says who is to blame: it never had it although it was in sync (then it was promised too
-//! early), it was not in sync (then it should not have been elected), it cut its own log, or it came back without what had
-//! been there. If every later leader's log reached beyond, the record was replaced by what one of them had kept from
-//! before, was never written, or went with the log's beginning. A leader that deletes its whole log needs no successor.
+//! A record's leader is the one whose term contains its offset. The next leader whose log ended at or below that offset did not
+//! have the record, and the reason identifies the cause: it never had it although it was in sync (the acknowledgement came too
+//! early), it was not in sync (it should not have been elected), it truncated its own log, or it restarted without its data. If
+//! every later leader's log reached further, the record was replaced by older data that one of them had kept, was never written, or
+//! was deleted with the start of the log. A leader that deletes its whole log needs no successor.
 
 use super::chain::{self, cut, elected, operation};
 use super::{Proof, slots};
@@ -32,11 +32,11 @@ struct Record {
 
 /// How a replica came to lack a record that it may have had.
 enum Lack<'r> {
-    /// It came back without it.
+    /// The node restarted without the record.
     AtRestart(&'r Happened),
-    /// It cut its log while it ran.
+    /// The node truncated its log while running.
     Cut(&'r Happened),
-    /// It never had it.
+    /// The node never had the record.
     Never,
 }
 

@@ -1,9 +1,9 @@
-//! Why it happened: from the cases of anomalies to the mechanism that broke the promise.
+//! Root causes: from the cases of anomalies to the mechanism that broke the promise.
 //!
-//! A cause is named only where the history proves it: what clients were told is checked against who led the topic-partition
-//! from which offset, whose log was cut or lost, and who was in sync (see `facts::replicas`). Each of the examples of an
-//! anomaly is looked at by itself; the cause that most of them have is the finding's, and anomalies of one cause are one
-//! finding. Where nothing proves a cause, the finding says what would.
+//! A cause is reported only if the history proves it. Responses to clients are compared with which node led the topic-partition
+//! from which offset, which logs were truncated or lost, and which replicas were in sync (see `facts::replicas`). Each example
+//! of an anomaly is analysed separately, and the most common cause becomes the finding's. Anomalies with the same cause form
+//! one finding. If no cause is proved, the finding says what evidence is missing.
 
 mod answers;
 mod brief;

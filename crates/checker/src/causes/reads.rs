@@ -1,10 +1,9 @@
 //! Fetches that left out records which the leader had all the time.
 //!
-//! A fetch for which there is something is answered at once. So a consumer that passes over what was in the log before it was
-//! assigned the topic-partition was answered from a later offset than it asked for. One that had caught up waits for new
-//! records, and the answer may begin with the one that ended its wait: this passes over new records alone, up to wherever the
-//! log ends just then, while a wrong index leads to the same few places. Where a history shows neither clearly, nothing is
-//! named.
+//! A fetch returns at once if records are available. So a consumer that skips records from before its assignment was served
+//! from a later offset than it requested. A consumer that has caught up waits for new records, and the response may wrongly
+//! start with the record that ended the wait. That skips only new records, up to the current end of the log, whereas a wrong
+//! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
 
 use super::Proof;
 use super::chain::operation;

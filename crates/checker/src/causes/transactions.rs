@@ -1,10 +1,10 @@
-//! Transactions of which more or less was seen than they had committed.
+//! Causes of transactions that showed more or fewer records than they committed.
 //!
-//! A producer that was replaced and still writes was not fenced. A last stable offset that stands still lacks a marker.
-//! Reading records before their transaction ended shows one that is too far. A coordinator that refuses a client's own
-//! transaction as ended has taken a late request for it. Where it refused none, the markers of one transaction differed between
-//! partitions, or consumers were not told of aborts. A missing marker looks like either, since the producer's next one is in
-//! for it: so the next transaction must have ended as this one did, or most of what was aborted must have been read.
+//! A replaced producer that still writes was not fenced. A last stable offset that does not advance lacks a marker. Records read
+//! before their transaction ended show a last stable offset that is too high. A coordinator that rejects a client's current
+//! transaction as ended has applied a late request to it. If it rejected none, the markers of one transaction differed between
+//! partitions, or consumers were not informed of aborts. A missing marker looks like either, since the producer's next marker takes
+//! its place. So the next transaction must have ended the same way as this one, or most aborted records must have been read.
 
 use super::Proof;
 use super::chain::{self, operation};

@@ -1,9 +1,9 @@
-//! Records that a leader wrote otherwise than it was sent them, while it continued leading.
+//! Causes of records that a leader wrote differently from how they were sent, without a leader change.
 //!
-//! Batches are written as they are or not at all, and those of one producer in the order in which they were sent. So a
-//! record that is missing between others of its own operation was left out of its batch, or the whole batch is missing and
-//! the one behind it should have been refused. Consumers verify the checksum of what they are given: a record that was changed
-//! all the same was changed before the checksum was made.
+//! Batches are written unchanged or not at all, and one producer's batches in the order they were sent. So if a record is
+//! missing between others of the same operation, it was dropped from its batch, or the whole batch is missing and the next one
+//! should have been rejected. Consumers verify checksums, so a record that arrives changed was changed before its checksum was
+//! computed.
 
 use super::chain::operation;
 use super::{Proof, slots};

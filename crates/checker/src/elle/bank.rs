@@ -1,9 +1,9 @@
-//! Banks: whether transfers neither make nor lose money.
+//! The bank workload: checks that transfers neither create nor destroy money.
 //!
-//! - `wrong-total`: a read's balances do not add up to what the accounts held before the first transfer; where nobody read
-//!   that, to what most of the first reads add up to. A read that lacks accounts before any transfer may have found them half made.
-//! - `negative-value`: a balance is below 0, and none was before the first transfer. Where no transfer was refused for want of
-//!   money, and those that were made explain the balance, overdrafts may be allowed.
+//! - `wrong-total`: a read's balances do not add up to the total before the first transfer or, if that was never read, to the total
+//!   of most of the first reads. A read that lacks accounts before any transfer may have seen them half created.
+//! - `negative-value`: a balance is below 0, and none was before the first transfer. Overdrafts may be allowed if no transfer was
+//!   refused for insufficient funds and the successful ones explain the balance.
 
 use super::report::{Cases, GeneralExample};
 use super::simple::{Open, before_any, case, text, unless};

@@ -1,4 +1,4 @@
-//! Counters: whether each read is a sum of what was added.
+//! The counter workload: checks that each read is a possible sum of the additions.
 
 use super::report::Cases;
 use super::simple::{Open, before_any, case, informative, unless, unless_final};

@@ -1,5 +1,5 @@
-//! The levels of isolation that transactions over registers refute, under the names that Elle gives to models and
-//! anomalies, with their proofs in sentences.
+//! The isolation levels that transactions over registers refute, with Elle's names for models and anomalies, and proofs
+//! as sentences.
 
 use super::Orders;
 use super::models::{canonical_model, excluded_by, implies};

@@ -5,16 +5,16 @@
 //!
 //! # Anomalies beside cycles
 //! - `G1a`: an ok transaction read a value whose append failed.
-//! - `G1b`: it read a list that ends with an append that its transaction followed by another one to the same list.
-//! - `internal`: it read a list that contradicts what it itself read or appended before.
+//! - `G1b`: it read a list that ends with an intermediate append: the writing transaction later appended to the same list again.
+//! - `internal`: it read a list that contradicts its own earlier reads or appends.
 //! - `future-read`: it read a value that it itself appends only later.
 //! - `duplicate-elements`: a list holds a value twice.
-//! - `incompatible-order`: of two lists read from a key neither is a prefix of the other.
+//! - `incompatible-order`: two reads of a key returned lists of which neither is a prefix of the other.
 //! - `dirty-update`: a committed append builds upon one that failed.
 //! - `lost-write`: an acknowledged append is gone, although one that was invoked only afterwards is there ([`super::lost`]).
 //! - `lost-update`: several ok transactions read the same version of a list and appended to it.
-//! - `phantom-read`: a value was read that nobody appended (ours). Values with which every list read from a key begins were there
-//!   at first.
+//! - `phantom-read`: a value was read that no transaction appended (Perjury's own). Values that start every list read from a key
+//!   count as its initial contents.
 
 use super::lost;
 use super::report::{Cases, GeneralExample};

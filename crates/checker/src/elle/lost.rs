@@ -1,5 +1,5 @@
-//! Acknowledged appends that are gone from their list: whoever read it last found another one that was invoked only afterwards. A read
-//! that is merely old does not have that either.
+//! Acknowledged appends that are missing from their list, although the last read of it contains an append that was invoked after them.
+//! A read that is merely stale would lack both.
 
 use super::report::{Cases, GeneralExample};
 use super::txns::{Mop, Txn, Txns, pair};

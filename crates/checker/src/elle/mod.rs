@@ -1,9 +1,9 @@
 //! General histories: transactions over lists and registers, and a few small workloads ([`Workload`]).
 //!
-//! [`check`] recognises the workload, finds anomalies under the names that Elle gives them, and judges them by
-//! consistency models (`strict-serializable` unless asked otherwise). Lists show all dependencies between transactions:
-//! they become a graph whose cycles [`crate::graph`] finds. Registers do not: whether any order of their writes explains
-//! what was read is decided by `perjury_isolation`.
+//! [`check`] recognises the workload, finds anomalies under the names that Elle gives them, and judges them by consistency
+//! models (`strict-serializable` by default). Lists show all dependencies between transactions: they become a graph whose
+//! cycles [`crate::graph`] finds. Registers do not: whether any order of their writes explains what was read is decided by
+//! `perjury_isolation`.
 
 mod bank;
 mod counter;
@@ -41,7 +41,7 @@ pub enum Workload {
     ListAppend,
     /// Transactions over registers: `[["w", k, v], ["r", k, v]]`.
     RwRegister,
-    /// `generate` answers ids.
+    /// `generate` returns ids.
     UniqueIds,
     /// `add` an element, `read` all of them.
     Set,
@@ -126,7 +126,7 @@ impl std::str::FromStr for Workload {
     }
 }
 
-/// How a general history is to be judged.
+/// Options for checking a general history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
     /// The workload; recognised from the content when absent.
@@ -137,7 +137,7 @@ pub struct Options {
     pub anomalies: Vec<String>,
     /// How many examples to list for each anomaly.
     pub examples_max: usize,
-    /// How many edges the search for one class of cycles may look at in one component.
+    /// The most edges that the search for one class of cycles may visit in one component.
     pub work_max: u64,
 }
 
@@ -153,7 +153,7 @@ impl Default for Options {
     }
 }
 
-/// The workload that a history's operations fit.
+/// Detects the workload from a history's operations.
 pub fn recognise(history: &History) -> Option<Workload> {
     match txns::shape(history) {
         Some(Shape::Lists) => Some(Workload::ListAppend),

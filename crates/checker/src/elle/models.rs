@@ -1,7 +1,7 @@
 //! Consistency models of transactions: which anomalies each prohibits, and which implies which.
 //!
-//! The relations are those that Elle works with; it takes them from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis
-//! and others (2014), Cerone, Bernardi and Gotsman (2015), Daudjee and Salem (2004, 2006), and Liu and others (ROLA).
+//! The relations are Elle's; it takes them from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis and others (2014), Cerone,
+//! Bernardi and Gotsman (2015), Daudjee and Salem (2004, 2006), and Liu and others (ROLA).
 
 use std::collections::BTreeSet;
 
@@ -208,7 +208,7 @@ const IMPLIED: &[(&str, &[&str])] = &[
     ("write-skew", &["G2"]),
 ];
 
-/// The models that can be asked for, each by its own name.
+/// The canonical names of all supported models.
 pub fn model_names() -> impl Iterator<Item = &'static str> {
     MODELS.iter().map(|m| m.name)
 }
@@ -219,15 +219,15 @@ fn find(name: &str) -> Option<usize> {
     MODELS.iter().position(|m| m.name == name || m.aliases.contains(&name))
 }
 
-/// The own name of a model given by any of its names.
+/// The canonical name of a model, given any of its aliases.
 pub fn canonical_model(name: &str) -> Option<&'static str> {
     find(name).map(|m| MODELS[m].name)
 }
 
-/// The own names of models that were asked for by any of their names.
+/// The canonical names of the requested models, given any of their aliases.
 ///
 /// # Errors
-/// A sentence that names the unknown one and all that there are.
+/// A message with the unknown name and all valid ones.
 pub fn consistency_models(asked: &[String]) -> Result<Vec<String>, String> {
     let known = asked.iter().map(|name| {
         canonical_model(name.trim()).map(str::to_owned).ok_or_else(|| {

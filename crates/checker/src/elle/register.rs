@@ -1,13 +1,13 @@
 //! Transactions over registers that are read and written (Elle's rw-register).
 //!
-//! A read shows which value a register had, not in which order its values followed each other. Whether some order explains
-//! every read is decided by `perjury_isolation`; this module reads transactions for it, and looks for what needs no order:
+//! A read shows a register's value, but not the order of its values. `perjury_isolation` decides whether some order explains every
+//! read. This module extracts the transactions for it, and finds the anomalies that need no order:
 //! - `G1a`, `G1b`, `internal`, `future-read` and `lost-update` as for lists.
-//! - `phantom-read`: a value was read that nobody wrote (ours). One value that was read and never written may be what all
-//!   registers held at first, as long as nil was not read. Rows that were there before the test have one such value each.
+//! - `phantom-read`: a value was read that no transaction wrote (Perjury's own). One such value may be the initial value of all
+//!   registers, as long as nil was never read. Rows that existed before the test have one such value each.
 //!
-//! A value that several transactions wrote to one key proves nothing about any one of them. Where many values were read and nobody
-//! wrote a single one, the history does not say what was written.
+//! A value that several transactions wrote to one key proves nothing about any one of them. If many values were read and none of
+//! them was written, the history does not record its writes.
 
 use super::report::{Cases, GeneralExample};
 use super::txns::{Mop, NIL, Txn, Txns, pair};

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub enum GeneralVerdict {
     /// Nothing that the requested models prohibit was found.
     Valid,
-    /// The history did not allow an answer; `reasons` say why.
+    /// The history is inconclusive; `reasons` say why.
     Unknown,
     /// At least one prohibited anomaly was found.
     Invalid,
@@ -41,7 +41,7 @@ pub struct GeneralAnomaly {
     pub count: u64,
     /// Whether the requested models prohibit it.
     pub prohibited: bool,
-    /// The first cases, at most as many as the options ask for.
+    /// The first cases, up to the limit in the options.
     pub examples: Vec<GeneralExample>,
 }
 
@@ -50,24 +50,24 @@ pub struct GeneralAnomaly {
 pub struct GeneralReason {
     /// A stable code such as `cycle-search-timeout`, `values-not-unique`, `malformed-operation`.
     pub code: String,
-    /// A sentence for people.
+    /// A readable explanation.
     pub message: String,
 }
 
 /// The result of checking a general history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct GeneralReport {
-    /// What the history was taken for: `list-append`, `rw-register`, `bank`, ….
+    /// The workload that the history was checked as: `list-append`, `rw-register`, `bank`, ….
     pub model: String,
-    /// The answer.
+    /// The verdict.
     pub verdict: GeneralVerdict,
-    /// Why it is not complete.
+    /// Why the check is incomplete.
     pub reasons: Vec<GeneralReason>,
-    /// What was taken for granted.
+    /// Assumptions that the check made.
     pub notes: Vec<String>,
-    /// How many transactions or operations were looked at.
+    /// How many transactions or operations were checked.
     pub operations: u64,
-    /// What was found, by name.
+    /// The anomalies found, by name.
     pub anomalies: BTreeMap<String, GeneralAnomaly>,
     /// The weakest consistency models that cannot hold.
     pub not: Vec<&'static str>,

@@ -1,22 +1,20 @@
-//! Small workloads with an invariant of their own, as Jepsen, Maelstrom and elle-cli know them.
+//! Small workloads with their own invariants, as in Jepsen, Maelstrom and elle-cli.
 //!
-//! - *unique-ids*: `generate` answers ids. `duplicate-id`: two ok operations were given the same.
-//! - *set*: `add` (or `broadcast`) puts an element in, `read` answers all of them. `lost-element`: an element was added, and
-//!   the last read does not have it. `unexpected-element`: a read has one that nobody tried to add, or whose add failed
-//!   before the read was invoked. `duplicate-elements`: a read has one twice that was added once. What was broadcast arrives in
-//!   the end, and perhaps by several ways, so only reads that are marked as final can miss it, and none has it too often. Where
-//!   a test has such reads and none succeeded, nobody knows what was there in the end. Of earlier reads it is noted when one is
-//!   old.
-//! - *counter*: `add` adds a number, `read` answers the sum, with what was there before the first addition. `out-of-bounds`:
-//!   a read is no sum of all that had definitely been added and some of what may have been; or, where nothing is taken away,
-//!   below what an earlier read had answered. Where reads are marked as final, as in Maelstrom, whose counters agree in the end,
-//!   only these count.
-//! - *bank*: `transfer` moves money between accounts, `read` answers all balances ([`super::bank`]).
+//! - *unique-ids*: `generate` returns ids. `duplicate-id`: two ok operations returned the same id.
+//! - *set*: `add` (or `broadcast`) inserts an element, `read` returns all of them. `lost-element`: an element was added, and the
+//!   last read lacks it. `unexpected-element`: a read contains an element that no client tried to add, or whose add failed before
+//!   the read was invoked. `duplicate-elements`: a read contains an element twice that was added once. Broadcasts arrive eventually,
+//!   and possibly by several routes, so only reads marked as final can miss one, and duplicates are allowed. If a test has final
+//!   reads and none succeeded, the final contents are unknown. Earlier stale reads get a note.
+//! - *counter*: `add` adds a number, `read` returns the sum, including the initial value. `out-of-bounds`: a read is not the sum of
+//!   all definite additions and some of the possible ones; or, without subtractions, it is below an earlier read. If reads are
+//!   marked as final, as for Maelstrom's eventually consistent counters, only those are checked.
+//! - *bank*: `transfer` moves money between accounts, `read` returns all balances ([`super::bank`]).
 //! - *total-queue*: `enqueue`, `dequeue` in any order, and `drain`, which takes what is left. `lost-element`: an element was
-//!   enqueued before the last drain began and never came out; `unexpected-element`: one came out that nobody tried to
-//!   enqueue. That an element came out twice is noted: queues that deliver at least once may do that.
+//!   enqueued before the last drain began and never came out; `unexpected-element`: one came out that nobody tried to enqueue. An
+//!   element that came out twice only gets a note: queues that deliver at least once may do that.
 //!
-//! An answer of another form than its workload has is not passed over: it leaves the verdict unknown.
+//! A response in an unexpected form is not ignored: it makes the verdict unknown.
 
 use super::Workload;
 use super::bank::{balances, bank};

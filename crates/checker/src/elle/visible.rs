@@ -1,11 +1,12 @@
-//! Atomic visibility: who sees a write of a transaction sees all of them, or later ones (read atomic: Bailis and others 2014); under
-//! causal consistency he also sees all that this transaction saw (Cerone, Bernardi and Gotsman 2015).
+//! Atomic visibility: a transaction that sees one write of another sees all of them, or later ones (read atomic: Bailis and others
+//! 2014). Under causal consistency it also sees everything that the other saw (Cerone, Bernardi and Gotsman 2015).
 //!
-//! A transaction sees those of which it read something. Of a list it read, what it saw must be in it. Of a register it shows the last
-//! write alone: whatever else it saw of it came before (Biswas and Enea 2019). The level holds if all these orders fit together.
+//! A transaction sees every transaction that it read from. A list that it read must contain all their appends. A register shows only
+//! the last write, so their other writes to it must have come earlier (Biswas and Enea 2019). The level holds if all these orders are
+//! compatible.
 //!
 //! - `fractured-read`: a transaction read one write of another and missed a second one.
-//! - `causality-violation`: it missed a write of a transaction which one had seen that it saw.
+//! - `causality-violation`: it missed a write that it should have seen transitively.
 
 use super::Options;
 use super::models::{canonical_model, implies};

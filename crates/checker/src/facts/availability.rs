@@ -1,4 +1,4 @@
-//! What clients felt of the faults: elections, first successes, gaps.
+//! How faults affected clients: elections, first successes, gaps.
 
 use crate::facts::faults::{Fault, FaultTimeline};
 use crate::facts::index::writes_count;

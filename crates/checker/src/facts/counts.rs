@@ -1,4 +1,4 @@
-//! What is counted: outcomes, errors, values by key, unread values over time.
+//! Counts of outcomes, errors, values by key, and unread values over time.
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, has_data, own};

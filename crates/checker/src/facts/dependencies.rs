@@ -1,6 +1,6 @@
 //! The dependencies of Kafka histories (Jepsen `tests.kafka`, section 3.1 of the project's account of it).
 //!
-//! - `wr`: the first sent a value that the second polled, every value of every poll, whatever became of either.
+//! - `wr`: the first sent a value that the second polled, every value of every poll, whatever the outcome of either.
 //! - `ww`, only if asked: the first sent the value that directly precedes, in the version order of a key, a value that
 //!   the second sent.
 //! - `rw` is not drawn: a poll returns some records, not all that there are, so it does not follow that a poll came
@@ -16,10 +16,10 @@ use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind};
 use perjury_linear::Budget;
 
-/// Which dependencies are drawn.
+/// Which dependency edges to add.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct KafkaOptions {
-    /// Whether `ww` edges are drawn.
+    /// Whether to add `ww` edges.
     pub ww: bool,
     /// What to search for.
     pub search: Options,

@@ -1,7 +1,7 @@
-//! When the committed offsets of a group may be forgotten, not told yet, or moved back.
+//! When a group's committed offsets may legally have expired, not be visible yet, or have moved back.
 //!
 //! They are kept for `offsets.retention.minutes`, seven days by default, after the last commit, and for as long as a member
-//! subscribes to the topic. Consumers with assigned partitions keep nothing but by committing (Kafka broker configuration,
+//! subscribes to the topic. Consumers with assigned partitions keep them only by committing (Kafka broker configuration,
 //! `offsets.retention.minutes`; KIP-211).
 
 use super::Context;

@@ -1,4 +1,4 @@
-//! What was done to the cluster and what was seen of it: the rows that are not clients'.
+//! Faults and cluster observations: the rows that are not from clients.
 
 use super::expiry::topic_of;
 use super::index::writes_count;

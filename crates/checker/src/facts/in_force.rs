@@ -1,7 +1,7 @@
 //! Which settings topics had, and when.
 //!
-//! A cluster describes its settings now and then, and they may change at any moment in between: what one description says may
-//! have been in force from the description before until the next one.
+//! A cluster reports its settings periodically, and they may change at any moment in between. So each reported value may have
+//! been in force from the previous report until the next one.
 
 use super::expiry::topic;
 use super::faults::Described;

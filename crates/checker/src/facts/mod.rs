@@ -1,5 +1,5 @@
-//! The facts: what a history shows, before anybody asks whether it is right. Rules are given them as a [`Context`], with the
-//! phrases that every sentence is made of.
+//! The facts: what a history shows, before any judgement. Rules receive them as a [`Context`], which also has the phrases that their
+//! sentences are built from.
 
 pub(crate) mod availability;
 pub(crate) mod counts;

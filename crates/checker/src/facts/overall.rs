@@ -1,4 +1,4 @@
-//! What the records of all topic-partitions show together, and the rules of each depend on.
+//! Facts across all topic-partitions that the per-partition rules depend on.
 
 use crate::facts::index::{Index, KeyIndex};
 use crate::facts::removals;

@@ -1,16 +1,16 @@
-//! What polls passed over: the common ground of truncated-log, stale-read and resurrected-write.
+//! Offsets that polls skipped: the basis of truncated-log, stale-read and resurrected-write.
 //!
-//! A [`Gap`] says that one answer to one poll held records on both sides of some places and nothing at them: at that
-//! moment the log had nothing there, permanently, since offsets are filled in order. Each value whose place a gap covers, and
-//! that an ok operation read at some time, is put into one class:
+//! A [`Gap`] means that one poll response had records on both sides of some offsets and nothing at them. Offsets are filled in order, so
+//! the log should never have anything there. Each value that lies in a gap, and that an ok operation read at some time, falls into one
+//! class:
 //! - *truncated*: an ok operation that ended before the poll was invoked had read it, and none that was invoked after the
 //!   poll had ended did;
 //! - otherwise *stale*: its send was acknowledged before the poll was invoked;
 //! - otherwise *resurrected*: an ok operation that was invoked after a poll had passed over it read it.
 //!
-//! Only the picked value of a place takes part, and only if it stands nowhere else and may not be gone (see `facts::removals`). Of all gaps over a place the one
-//! invoked last (truncated, stale) or ended first (resurrected) is the witness; both are found by sweeping the gaps once,
-//! each place being assigned once.
+//! Only the picked value of an offset counts, and only if it appears nowhere else and cannot legally be gone (see `facts::removals`). Of
+//! all gaps over an offset, the witness is the one invoked last (truncated, stale) or ended first (resurrected). One sweep over the gaps
+//! finds both and assigns each offset once.
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, NONE, Slot};
@@ -21,11 +21,11 @@ use rustc_hash::FxHashMap;
 /// The class of a passed-over value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Class {
-    /// Read before, and gone.
+    /// Read earlier, and now gone.
     Truncated,
-    /// Acknowledged before, and not visible.
+    /// Acknowledged earlier, but not visible.
     Stale,
-    /// Not there, and there later.
+    /// Missing at first, and present later.
     Resurrected,
 }
 

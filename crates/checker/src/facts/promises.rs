@@ -1,19 +1,19 @@
-//! What a configuration promises: how it is read from a history, and whether acknowledgements last under it.
+//! Reads the configuration from a history and derives its promises, above all whether acknowledgements are durable.
 //!
 //! # Unknown fields
-//! A history that does not say how it was configured (a foreign one) is judged by Kafka's defaults since 3.0
-//! (KIP-679: `acks=all`, `enable.idempotence=true`; no unclean leader election since KIP-106), and the rule says so.
-//! Recorders of our own always say it.
+//! An imported history without a configuration is judged by Kafka's defaults since 3.0 (KIP-679: `acks=all`,
+//! `enable.idempotence=true`; no unclean leader election since KIP-106), and the rule says so. Perjury's recorders always include
+//! the configuration.
 //!
 //! # Durability in detail
-//! An acknowledgement with `acks=all` is given when every in-sync replica has the record, and with unclean election off
-//! only an in-sync replica becomes leader. Killing, pausing or cutting off processes takes no data from a replica: what
-//! a process wrote stays in the page cache. So under such faults no acknowledged record may be lost, whatever
-//! `min.insync.replicas` is. Faults that take data from storage (power loss, a lost or damaged disk) are another matter:
-//! with a single in-sync replica (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is
-//! promised (KIP-966 describes the case), and neither if all replicas were hit at once (Kafka design, replication).
-//! Which faults are of that kind is a property of theirs ([`perjury_history::FaultKind::takes_data`]). A fault of another
-//! tool may have taken data unless its name says that it does not ([`may_take_data`]).
+//! An acknowledgement with `acks=all` is given when every in-sync replica has the record, and with unclean election off only an
+//! in-sync replica becomes leader. Killing, pausing or cutting off processes destroys no data on a replica: what a process wrote
+//! stays in the page cache. So under such faults no acknowledged record may be lost, whatever `min.insync.replicas` is. Faults that
+//! destroy stored data (power loss, a lost or damaged disk) are another matter: with a single in-sync replica
+//! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
+//! if all replicas were hit at once (Kafka design, replication). Each fault kind declares whether it destroys data
+//! ([`perjury_history::FaultKind::takes_data`]). A fault of another tool may have destroyed data unless its name rules that out
+//! ([`may_take_data`]).
 
 use super::expiry::topic;
 use super::faults::{Described, Fault, FaultTimeline};

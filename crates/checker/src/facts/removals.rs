@@ -1,9 +1,9 @@
-//! What may be gone from a log without anything being lost: superseded records of compacted topics, tombstones, and
-//! records that somebody asked to delete.
+//! Records that may legally be gone from a log: superseded records of compacted topics, tombstones, and records that a client asked
+//! to delete.
 //!
-//! On a compacted topic (`compacted` in the header's configuration) sends say beside their values which record key they
-//! carry (`record_key`) and whether they are a tombstone (`tombstone`); or polls show the keys of records. Where keys are known and
-//! nothing is said of the topics, they may be compacted as well.
+//! On a compacted topic (`compacted` in the header's configuration), sends also carry their record key (`record_key`) and whether
+//! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
+//! topics may be compacted too.
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};

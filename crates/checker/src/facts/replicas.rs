@@ -1,5 +1,5 @@
-//! What became of the replicas: who led from which offset, whose log was cut, and which nodes were in sync, as the cluster's
-//! metadata and the nodes' own logs say it.
+//! The history of the replicas, from the cluster's metadata and the nodes' logs: which node led from which offset, which
+//! logs were truncated, and which nodes were in sync.
 
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{ReplicaNote, ReplicaStep};

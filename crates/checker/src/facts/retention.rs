@@ -1,19 +1,18 @@
-//! Where logs begin, and whether retention explains it.
+//! Log start offsets, and whether retention explains them.
 //!
-//! Retention deletes from the beginning of a log, by age or by size. A record below the highest beginning that anybody
-//! saw is gone; it is legally gone if the topic's settings allow it at its age. Three things show where a log begins: an
-//! answer to `list-offsets` (`beginning`), what the recorder asked during the run and after the final reads (`beginnings`),
-//! and the first record that a consumer
-//! was given after it was moved to the beginning.
+//! Retention deletes from the start of a log, by age or by size. A record below the highest observed start offset is gone; that is
+//! legal if the topic's settings allow it at the record's age. Three things show where a log starts: a response to `list-offsets`
+//! (`beginning`), the recorder's queries during the run and after the final reads (`beginnings`), and the first record that a consumer
+//! received after a seek to the beginning.
 //!
 //! # Unknown settings
-//! A log that tells by itself that it begins later, without anybody having asked for it, was cut on purpose: then nobody knows
-//! what was allowed. Otherwise Kafka's defaults count: seven days, whatever the size.
+//! If a log itself reports a later start, although no client requested it, it was cut on purpose, and what was allowed is unknown.
+//! Otherwise Kafka's defaults apply: seven days, at any size.
 //!
 //! # Age
-//! A broker holds the timestamps of records against its own clock. A producer may give a record an older one than the time
-//! at which it sent it, as one does that copies old data, and then retention takes it at once, unless leaders replace
-//! timestamps (`message.timestamp.type=LogAppendTime`). Faults of clocks make records older.
+//! A broker compares record timestamps with its own clock. A producer may set a timestamp older than the time of sending, for example
+//! when it copies old data. Retention may then delete the record at once, unless leaders replace timestamps
+//! (`message.timestamp.type=LogAppendTime`). Clock faults can make records look older.
 
 use super::Context;
 use super::faults::Fault;
@@ -118,11 +117,11 @@ impl Retention {
 /// How it is known where a log began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shown {
-    /// The cluster said so.
+    /// The cluster reported it.
     Reported,
-    /// A consumer that was moved to the beginning was given this record first.
+    /// A consumer received this record first after a seek to the beginning.
     Read,
-    /// A consumer that came again was given this record first: the log began there or before.
+    /// A returning consumer received this record first: the log started there or earlier.
     Held,
 }
 

@@ -1,4 +1,4 @@
-//! Exact counts with a bounded list of the most telling cases.
+//! Exact counts with a bounded list of the most informative cases.
 
 use crate::report::Judgement;
 use perjury_history::KeyId;

@@ -1,4 +1,4 @@
-//! The classes of cycles and what they imply.
+//! The classes of cycles and which imply which.
 
 use super::explain::Rel;
 
@@ -17,10 +17,10 @@ pub enum Class {
     G2Item,
 }
 
-/// What a cycle needs besides dependencies.
+/// Which edges a cycle needs in addition to data dependencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Variant {
-    /// Nothing.
+    /// None.
     Plain,
     /// At least one edge of process order, none of real time.
     Process,
@@ -84,7 +84,7 @@ impl Variant {
     }
 }
 
-/// Every name that a search for cycles can give; those of cycles come first, class by class and variant by variant.
+/// Every name that a search for cycles can report. The names of cycles come first, by class and then by variant.
 pub const ALL_NAMES: [&str; 29] = [
     "G0",
     "G0-process",

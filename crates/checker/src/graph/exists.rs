@@ -1,4 +1,4 @@
-//! Which models exclude a component, by the subgraphs that they require to be free of cycles.
+//! Finds the models that exclude a component, from the subgraphs that each requires to be acyclic.
 
 use super::digraph::Digraph;
 use super::explain::{CycleExists, Findings};

@@ -1,4 +1,4 @@
-//! What was found, as data and as sentences.
+//! The results of a search for cycles, as data and as sentences.
 
 use super::classes::{Class, Variant};
 use serde::{Deserialize, Serialize};
@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rel {
-    /// It wrote the version before.
+    /// The first wrote the version before the one that the second wrote.
     Ww,
-    /// It wrote what the other read.
+    /// The first wrote what the second read.
     Wr,
-    /// It read the version before the one that the other wrote.
+    /// The first read the version before the one that the second wrote.
     Rw,
-    /// The same client did it earlier.
+    /// The same client ran the first before the second.
     Process,
-    /// It returned before the other was invoked.
+    /// The first returned before the second was invoked.
     Realtime,
 }
 
-/// What an edge rests on.
+/// The evidence for an edge.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Reason {
     /// The key.
@@ -45,7 +45,7 @@ pub struct Step {
     /// The kind of dependency.
     #[serde(rename = "type")]
     pub rel: Rel,
-    /// What it rests on.
+    /// The evidence for it.
     #[serde(flatten)]
     pub reason: Reason,
 }
@@ -79,7 +79,7 @@ pub struct CycleExists {
     pub size: usize,
     /// Their events, ascending; at most the first 32.
     pub ops: Vec<u64>,
-    /// A sentence for people.
+    /// A readable explanation.
     pub sentence: String,
 }
 
@@ -94,14 +94,14 @@ pub struct GivenUp {
     pub first: u64,
 }
 
-/// Everything that a search for cycles gives.
+/// The results of a search for cycles.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct Findings {
     /// Cycles: components in order, within one in the order of the search.
     pub cycles: Vec<Cycle>,
     /// Components that models exclude.
     pub exists: Vec<CycleExists>,
-    /// Searches that ran out of work.
+    /// Searches that reached their work limit.
     pub given_up: Vec<GivenUp>,
     /// How many components with a cycle there are.
     pub components: usize,

@@ -18,15 +18,15 @@
 //!
 //! # How cycles are found
 //! 1. *Trimming.* Every operation has a *phase*, a moment within its interval, so that real-time edges never go back in
-//!    phase. A cycle must contain an edge that does, and lies within the union of overlapping stretches that such edges
-//!    span. Everything else is left out: a history in order costs one look at each edge and no memory.
+//!    phase. A cycle must contain an edge that does, and lies within the union of overlapping intervals that such edges
+//!    span. Everything else is left out: a well-ordered history costs one visit to each edge and no memory.
 //! 2. *Components.* The rest is split into strongly connected components (`petgraph`, Kosaraju's algorithm, which does
 //!    not recurse). Real-time edges are drawn through a chain of returns, two edges an operation.
-//! 3. *Classes.* In each component the shortest cycle of each class is searched in the order of the table, first
-//!    without, then with process, then with real-time edges. A class that a cycle already found implies is not searched,
-//!    and at most one cycle of a class is reported for a component, the one with the smallest first operation among
-//!    the shortest. Beside them stands which models exclude such a component (`PL-2-cycle-exists`, …), the weakest first;
-//!    models stronger than one that is excluded are not named again. These rules are Elle's, as `tests.kafka` uses them.
+//! 3. *Classes.* In each component the shortest cycle of each class is searched in the order of the table, first without,
+//!    then with process, then with real-time edges. A class that a cycle already found implies is not searched, and at
+//!    most one cycle of a class is reported for a component, the one with the smallest first operation among the
+//!    shortest. The report also lists which models exclude such a component (`PL-2-cycle-exists`, …), the weakest first;
+//!    models stronger than one that is excluded are not listed again. These rules are Elle's, as `tests.kafka` uses them.
 
 mod classes;
 mod digraph;
@@ -51,35 +51,36 @@ pub struct Span {
     pub ret: Option<u64>,
 }
 
-/// The operations of a history and what orders them.
+/// The operations of a history and the edges between them.
 pub trait Source {
     /// Every vertex in ascending order.
     fn vertices(&self) -> Box<dyn Iterator<Item = u32> + '_>;
 
-    /// The event by which reports name a vertex.
+    /// The event index that reports use for a vertex.
     fn event(&self, vertex: u32) -> u64;
 
     /// When a vertex ran.
     fn span(&self, vertex: u32) -> Span;
 
-    /// A moment of a vertex: not before its invocation, and not after its completion if anything follows that in real
-    /// time. Vertices without any edge out of them are best at `u64::MAX`.
+    /// An instant during a vertex's operation: not before its invocation, and not after its completion if anything
+    /// follows it in real time. For vertices without outgoing edges, `u64::MAX` is best.
     fn phase(&self, vertex: u32) -> u64;
 
     /// Calls `each` with the start of every edge into a vertex, real-time edges left out. Edges may repeat; an edge
     /// from a vertex to itself is ignored.
     fn each_edge_into(&self, vertex: u32, each: &mut dyn FnMut(u32, Rel));
 
-    /// Why there is an edge of this kind, other than a real-time edge. `a` and `b` are how the text shall call them.
+    /// Explains an edge of this kind, other than a real-time edge. `a` and `b` are the names that the text uses for its
+    /// ends.
     fn explain(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Reason;
 }
 
 /// What to search for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
-    /// Whether real-time edges are drawn.
+    /// Whether to add real-time edges.
     pub realtime: bool,
-    /// How many edges the search for one class may look at in one component.
+    /// The most edges that the search for one class may visit in one component.
     pub work_max: u64,
 }
 
@@ -91,7 +92,8 @@ impl Default for Options {
 
 /// Finds the cycles of a graph.
 ///
-/// A search that runs out of work or of budget is listed in [`Findings::given_up`]; what was found until then stays.
+/// A search that reaches its work limit or exhausts the budget is listed in [`Findings::given_up`]; earlier results are
+/// kept.
 pub fn find(source: &dyn Source, options: &Options, budget: &mut dyn Budget) -> Findings {
     find_among(source, options, budget, &Peers::default())
 }

@@ -1,4 +1,4 @@
-//! The part of a graph in which cycles can be, split into components.
+//! The part of a graph that can contain cycles, split into components.
 
 use super::digraph::Digraph;
 use super::{Options, Rel, Source, Span};

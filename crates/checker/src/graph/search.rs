@@ -1,10 +1,10 @@
 //! The shortest cycle of a class within a component.
 //!
-//! A walk carries what decides its class: whether it has a `wr` edge, how many `rw` edges, whether two of them stood in
-//! a row, and whether an edge of the variant was used. Breadth-first search over vertices with these marks finds the
-//! shortest closed walk from each start; starts are the vertices that an edge leaves without which the class cannot be.
-//! Real-time edges are not stored: those that follow a vertex are a suffix of the order of invocations, and a suffix
-//! that was entered once with the same marks is not entered again.
+//! A walk carries what decides its class: whether it has a `wr` edge, how many `rw` edges, whether two of them were
+//! adjacent, and whether an edge of the variant was used. Breadth-first search over vertices with these marks finds the
+//! shortest closed walk from each start; the starts are the sources of edges that the class requires. Real-time edges
+//! are not stored: those that follow a vertex are a suffix of the order of invocations, and a suffix that was entered
+//! once with the same marks is not entered again.
 
 use super::classes::{Class, Variant};
 use super::explain::{Cycle, Findings, GivenUp, Reason, Step, ends, sentence};

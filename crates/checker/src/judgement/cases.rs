@@ -1,7 +1,7 @@
-//! Cases of which each is checked against what was in force for it.
+//! Judges each case by the settings that were in force for it.
 //!
-//! Topics may have settings of their own, settings may change, and producers may ask for different things. Rules find what the
-//! strongest of these promises prohibit; here each case is judged by the promise that was made for it.
+//! Topics may have their own settings, settings may change, and producers may be configured differently. Rules find what the
+//! strongest of these promises prohibits; this module judges each case by the promise that applied to it.
 
 use super::contract::{Judge, Rule};
 use crate::catalogue::{Clause, Entry};

@@ -1,17 +1,17 @@
-//! What the size of a run proves.
+//! Statistical bounds on loss, given the size of a run.
 //!
-//! Writes under one fault share one cause: whether the fault loses any of them, and how many. Their fates are not
-//! independent of each other, however many they are. So the trials are *faults*: each acknowledged write belongs to the
-//! first witnessed fault that ended after it, and the rest to the last one ([`clusters`]).
+//! Writes under one fault are not independent, however many there are: the fault decides whether any are lost, and how
+//! many. So the trials are *faults*. Each acknowledged write belongs to the first witnessed fault that ended after it, or
+//! else to the last one ([`clusters`]).
 //!
 //! - If no write was lost in `n` faults, the chance that a fault loses any is at most `3 / n` at 95 % confidence (the rule
-//!   of three). The same bound with writes as trials is stated as what it is: one for writes that were independent.
+//!   of three). The same bound with writes as trials is reported too, and marked as assuming independent writes.
 //! - The chance that a write is lost is given by the interval of Clopper and Pearson (1934) in which each fault is one
-//!   trial that succeeds by the share of its writes that were lost. That is the interval of Korn and Graubard (1998) for
-//!   clustered samples with the largest design effect there can be: it holds however closely the fates of writes under one
-//!   fault hang together, and needs no more than that faults are independent.
+//!   trial that is weighted by the fraction of its writes that were lost. That is the interval of Korn and Graubard (1998)
+//!   for clustered samples with the largest possible design effect: it holds however strongly the writes under one fault
+//!   are correlated, and assumes only that faults are independent.
 //!
-//! Only acknowledged writes that an ok operation read count as trials of their own: of the others nobody knows.
+//! Only acknowledged writes that an ok operation read count as individual trials: the fate of the others is unknown.
 
 use crate::facts::Context;
 use crate::report::Confidence;

@@ -1,24 +1,23 @@
-//! Coverage: did the run test anything? What is missing makes the verdict unknown, never valid.
+//! Coverage: did the run test anything? Missing coverage makes the verdict unknown, never valid.
 //!
 //! # Which histories must prove coverage
-//! Those that a recorder of ours made: the header names a workload or asks for faults. A foreign history says nothing of
-//! faults or final reads; of it only successful sends and reads are demanded, and under the Jepsen contract not even
-//! those, so that verdicts compare.
+//! Runs that Perjury recorded: the header has a workload or requests faults. An imported history does not record faults or final reads, so
+//! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
 //! # What is demanded
-//! - of every kind of fault that was asked for, at least one that was witnessed, and one witnessed fault in any case;
+//! - at least one witnessed fault of every requested kind, and at least one witnessed fault in any case;
 //! - [`TESTED_MIN`] acknowledged writes during witnessed faults or in the two seconds before them;
 //! - at least one ok send, and one ok poll that returned a record;
-//! - a final read that completed, and of which the history shows that it did;
+//! - a final read that the history shows to have completed;
 //! - what the plan's `coverage_min` asks for: `{"ok txn": 10}` is ten operations with the function `txn` that ended in ok;
 //! - times on every row;
-//! - values that only one operation each sends;
+//! - unique values: each is sent by only one operation;
 //! - a well-formed history, not torn, not interrupted, without an error of the recorder.
 //!
-//! Well-formedness: overlapping invocations, completions without invocation, mismatched functions, a retired process that
-//! continues and time that goes back by more than clocks differ make any history unknown, whoever recorded it and under
-//! either contract; what is measured in time is left out if time goes back at all. What a foreign history lacks (process, time, invocations, as in Jepsen's
-//! unit tests) is no flaw of it. A definite violation still beats unknown: analyses go by the order of rows.
+//! Well-formedness: overlapping invocations, completions without invocation, mismatched functions, a retired process that continues, and
+//! time that goes back by more than clock noise make any history unknown, from any recorder and under either contract. If time goes back at
+//! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
+//! violation still beats unknown, because analyses use the order of rows.
 
 use crate::facts::Context;
 use crate::facts::counts::OkOps;

@@ -1,4 +1,4 @@
-//! Goals of a named plan, checked against what the history shows.
+//! Checks the goals of a named plan against the history.
 
 use crate::report::{Goal, Report};
 use perjury_history::note::RunNote;

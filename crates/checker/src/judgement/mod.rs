@@ -1,4 +1,4 @@
-//! The judgement: which of the cases that the rules found are violations, and whether a history shows enough to say so.
+//! The judgement: which cases are violations, and whether the history has enough coverage for a verdict.
 
 pub(crate) mod cases;
 pub(crate) mod confidence;

@@ -1,4 +1,4 @@
-//! From judged cases to the verdict of a report.
+//! Derives the verdict of a report from the judged cases.
 
 use super::contract::Judge;
 use super::coverage::CoverageCheck;

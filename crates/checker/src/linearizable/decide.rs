@@ -1,4 +1,4 @@
-//! From a history to a decision: which model, which algorithm.
+//! Chooses a model and an algorithm for a history, and checks it.
 
 use super::convert::{self, Kvs, Malformed, MultiHistory, NIL, Object, Registers};
 use super::outcome::{ModelName, ObjectOutcome, Outcome};
@@ -22,8 +22,8 @@ pub enum Initial {
     Nil,
     /// This value.
     Value(Scalar),
-    /// The history does not say: nil, or when that cannot be and nil was never read, the one value that was read and that nobody
-    /// tried to write, or 0. It is one value for all registers, and a note tells it.
+    /// Infers the initial value: nil, or, if that fails and nil was never read, the one value that was read but never written,
+    /// or 0. All registers get the same value, and a note reports it.
     Infer,
 }
 
@@ -37,18 +37,18 @@ pub enum FailedCas {
     Differs,
 }
 
-/// How a history is to be decided.
+/// Options for checking linearizability.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The model; recognised from the content when absent, and then as lenient as its name allows.
+    /// The model. If absent, it is detected from the content, in its most lenient variant.
     pub model: Option<ModelName>,
     /// Whether to build a linearization where there is one.
     pub certificate: bool,
-    /// What registers hold at first. Several registers under transactions infer it when this is nil.
+    /// The initial value of registers. For transactions over several registers, nil means that it is inferred.
     pub initial: Initial,
     /// What a failed compare-and-set means.
     pub failed_cas: FailedCas,
-    /// What an offset of a log is that no answer attributes.
+    /// How to interpret log offsets with no known value.
     pub holes: Holes,
 }
 
@@ -64,7 +64,7 @@ impl Default for Options {
     }
 }
 
-/// The model that the operations of a history fit, by their functions and values.
+/// Detects the model from the functions and values of a history's operations.
 pub fn recognise(history: &History) -> Option<ModelName> {
     convert::recognise(history)
 }
@@ -75,8 +75,8 @@ fn unknown(reason: &'static str, reached: u64, sentence: impl Into<String>) -> U
 
 /// Decides whether a history is linearizable.
 ///
-/// Structure is used before search: logs by the windows of their offsets, registers and queues with unique values in
-/// near-linear time, everything else by a frontier of configurations within `budget`. Each key is decided alone.
+/// Search is the last resort: logs by the windows of their offsets, registers and queues with unique values in near-linear time,
+/// everything else by a frontier of configurations within `budget`. Each key is decided alone.
 pub fn decide(history: &History, options: &Options, budget: &mut dyn Budget) -> Outcome {
     let Some(model) = options.model.or_else(|| recognise(history)) else {
         return Outcome::undecided(
@@ -344,8 +344,8 @@ fn decide_queues(history: &History, options: &Options, budget: &mut dyn Budget) 
     Outcome::of(ModelName::Queue, objects, Vec::new())
 }
 
-/// Decides queues that may give their elements back in any order: then each value is a queue of its own. That the queue was found
-/// empty contradicts every value that was in it, unless a dequeue of unknown outcome may have taken that.
+/// Checks queues that may return their elements in any order, by treating each value as a separate queue. An empty dequeue
+/// contradicts every value that was in the queue, unless a dequeue of unknown outcome may have taken it.
 pub fn decide_unordered(history: &History, budget: &mut dyn Budget) -> Outcome {
     /// So many answers that the queue was empty are checked against each value.
     const EMPTY_MAX: usize = 1000;

@@ -1,7 +1,7 @@
-//! Linearizability of histories: which model, which objects, which algorithm of `perjury_linear`.
+//! Checks histories for linearizability: chooses the model, the objects and the algorithm of `perjury_linear`.
 //!
-//! [`decide`] answers for each key with a certificate: an order of the operations that explains every answer, or the
-//! operation that cannot be placed, why, and how far the history can be explained.
+//! [`decide`] returns a certificate for each key: a linearization, or the operation that cannot be placed, the reason,
+//! and the longest linearizable prefix.
 
 pub(crate) mod convert;
 mod decide;

@@ -69,7 +69,7 @@ impl std::str::FromStr for ModelName {
 pub struct ObjectOutcome {
     /// The key, when the history has keys.
     pub key: Option<Scalar>,
-    /// How many operations it has, those that failed left out.
+    /// The number of its operations, not counting failed ones.
     pub operations: u64,
     /// How it was decided.
     pub method: Method,
@@ -98,13 +98,13 @@ impl ObjectOutcome {
 /// The decision for a history: linearizable when each of its objects is (Herlihy and Wing 1990, locality).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
-    /// What the history was checked against; `None` when nothing fits.
+    /// The model that the history was checked against; `None` if none fits.
     pub model: Option<ModelName>,
     /// Not linearizable beats unknown beats linearizable.
     pub decision: Decision,
     /// Every object in order of first appearance.
     pub objects: Vec<ObjectOutcome>,
-    /// What a reader should know, in sentences.
+    /// Notes for the reader, as sentences.
     pub notes: Vec<String>,
     /// Set when the history as a whole could not be judged.
     pub unknown: Option<Unknown>,
@@ -132,7 +132,7 @@ impl Outcome {
         }
     }
 
-    /// The violations, one an object, in order of their objects.
+    /// The violations, one per object, in order of the objects.
     pub fn violations(&self) -> impl Iterator<Item = (&ObjectOutcome, &Violation)> {
         self.objects.iter().filter_map(|o| match &o.answer {
             Answer::NotLinearizable(v) => Some((o, v.as_ref())),
@@ -140,7 +140,7 @@ impl Outcome {
         })
     }
 
-    /// The reasons why parts stayed open.
+    /// The reasons why parts are undecided.
     pub fn unknowns(&self) -> impl Iterator<Item = &Unknown> {
         let whole = self.unknown.iter();
         whole.chain(self.objects.iter().filter_map(|o| match &o.answer {

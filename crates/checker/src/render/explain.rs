@@ -1,5 +1,6 @@
-//! The report as a story that stands on its own: what was promised, what happened event by event, why that breaks the
-//! promise, what would have made it legal, what usually causes it; or what was checked, and what is missing.
+//! The report as a self-contained explanation: what was promised, what happened event by event, why that breaks the
+//! promise, what would have made it legal, and what usually causes it. Without a violation: what was checked, and what
+//! is missing.
 
 use super::{judged, plain};
 use crate::catalogue::{self, Advice};
@@ -20,7 +21,7 @@ const RECORDS_MAX: usize = 4;
 /// How wide lines are.
 const WIDTH: usize = 110;
 
-/// The whole story, as plain text that ends with a newline. `history` is the one that was reported on.
+/// The whole explanation, as plain text that ends with a newline. `history` must be the one that the report is about.
 pub fn explain(report: &Report, history: &History) -> String {
     let mut out = String::new();
     para(&mut out, "", &plain(&report.headline));

@@ -5,8 +5,8 @@ use crate::report::{Judgement, Report};
 use crate::words;
 use std::fmt::Write;
 
-/// One workflow command for each anomaly and for each reason of an unknown verdict: violations are errors, what nothing is
-/// promised about and what is not known are warnings, what is allowed is a notice.
+/// One workflow command for each anomaly and for each reason of an unknown verdict. Violations are errors, unspecified
+/// anomalies and unknowns are warnings, and allowed anomalies are notices.
 pub fn annotations(report: &Report) -> String {
     let mut out = String::new();
     for (name, anomaly) in report.by_severity() {

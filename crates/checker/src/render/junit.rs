@@ -1,6 +1,6 @@
 //! The report for continuous integration: one test suite, one test case for each analysis.
 //!
-//! The suite is the campaign, a case is a check. A violation is a *failure*. What is not known is *skipped* with the reason,
+//! The suite is the campaign, a case is a check. A violation is a *failure*. An unknown result is *skipped* with the reason,
 //! and if nothing failed the case `coverage` says so: tools show it, and the exit code of the command decides. Where the
 //! harness itself failed, `coverage` is an *error*: nothing was tested.
 
@@ -22,7 +22,7 @@ pub fn junit(report: &Report) -> String {
     junit_from(report, &Origin::default())
 }
 
-/// The same with what is known of the run: suite, seed, versions, evidence.
+/// The JUnit report with details of the run: suite, seed, versions, evidence.
 pub fn junit_from(report: &Report, origin: &Origin) -> String {
     let mut out = Writer::new_with_indent(Vec::new(), ' ', 2);
     // Writing to memory does not fail.

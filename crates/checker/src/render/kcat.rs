@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 const OFFSETS_MAX: usize = 2;
 
 /// Lines for `kcat` (formerly kafkacat) that read the records in question, at most `max` of them; `$B` stands for the
-/// bootstrap servers. Cases without topic-partition or offset give none.
+/// bootstrap servers. Cases without topic-partition or offset produce no line.
 ///
 /// The consumer uses the run's isolation level, because the promises depend on it.
 pub fn kcat(report: &Report, max: usize) -> Vec<String> {

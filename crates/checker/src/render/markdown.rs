@@ -12,7 +12,7 @@ pub fn markdown(report: &Report) -> String {
     markdown_from(report, &Origin::default())
 }
 
-/// The same with what is known of the run: seed, versions, evidence, and commands to run it again.
+/// The Markdown report with details of the run: seed, versions, evidence, and commands to run it again.
 pub fn markdown_from(report: &Report, origin: &Origin) -> String {
     fit(report, origin, block)
 }

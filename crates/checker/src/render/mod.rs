@@ -1,8 +1,8 @@
-//! A report for people and for tools: terminal text, Markdown and Jira markup for tickets, JUnit XML, SARIF, annotations
-//! of GitHub, commands for kcat.
+//! Renders a report: terminal text, Markdown and Jira markup for tickets, JUnit XML, SARIF, GitHub annotations, and kcat
+//! commands.
 //!
-//! All but [`explain()`], which quotes the history, work on the report alone: one that was read back from a store renders to
-//! the same bytes. Text that came from a cluster or a history is escaped where the format asks for it.
+//! All renderers need only the report, except [`explain()`], which quotes the history. A report read back from a store
+//! renders to the same bytes. Text from a cluster or a history is escaped as the format requires.
 
 mod explain;
 mod github;

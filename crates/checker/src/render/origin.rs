@@ -1,21 +1,21 @@
-//! Where a report comes from: what a report does not know and a ticket must say.
+//! Details of the run that a ticket needs and a report does not contain.
 
-/// The run that a report describes. What is absent is left out of the text.
+/// The run that a report describes. Absent fields are omitted from the text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Origin {
     /// The campaign's or plan's name; the test suite in continuous integration.
     pub suite: Option<String>,
     /// The run: `<name>/<time>`.
     pub run: Option<String>,
-    /// The seed from which operations and faults follow.
+    /// The seed that determines operations and faults.
     pub seed: Option<u64>,
-    /// The cluster: driver, version and switched bugs in one line.
+    /// The cluster: driver, version and enabled bugs in one line.
     pub cluster: Option<String>,
-    /// The properties of librdkafka that the plan names, as `name=value`.
+    /// The librdkafka properties that the plan sets, as `name=value`.
     pub client: Vec<String>,
     /// Versions of everything that took part, name and version.
     pub versions: Vec<(String, String)>,
-    /// The command that makes the same run on any machine, where options can say all of it.
+    /// The command that repeats the run on any machine, if options can express all of it.
     pub command: Option<String>,
     /// The evidence bundle, as a file name or address.
     pub bundle: Option<String>,
@@ -24,7 +24,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// What the header of a history says of its run. Foreign histories say little.
+    /// Reads the run's details from the header of a history. Imported histories have few.
     pub fn of(header: &perjury_history::Header) -> Origin {
         let text = |value: &serde_json::Value| match value {
             serde_json::Value::String(text) => text.clone(),

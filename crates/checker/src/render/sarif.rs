@@ -1,5 +1,5 @@
-//! The report as SARIF 2.1.0: one result for each anomaly. An anomaly has no place in source code; the history's events
-//! are named in the message and in the properties.
+//! The report as SARIF 2.1.0: one result for each anomaly. An anomaly has no location in source code; the history's
+//! events are listed in the message and in the properties.
 
 use super::origin::Origin;
 use super::plain;
@@ -15,7 +15,7 @@ pub fn sarif(report: &Report) -> String {
     sarif_from(report, &Origin::default())
 }
 
-/// The same with what is known of the run: name, seed, versions, evidence.
+/// The SARIF log with details of the run: name, seed, versions, evidence.
 pub fn sarif_from(report: &Report, origin: &Origin) -> String {
     format!("{:#}\n", log(report, origin))
 }

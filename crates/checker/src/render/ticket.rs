@@ -1,5 +1,5 @@
-//! The report as a ticket that is sent unchanged, before it is written in one tracker's markup: what was expected, what
-//! happened, why, event by event, what the nodes logged, and how to see it again. At most 60 lines.
+//! The report as a ready-to-send ticket, independent of any tracker's markup: what was expected, what happened, why,
+//! event by event, what the nodes logged, and how to reproduce it. At most 60 lines.
 
 use super::origin::Origin;
 use super::plain;
@@ -23,15 +23,15 @@ const LOG_CHARS_MAX: usize = 240;
 pub(super) enum Block {
     /// The title.
     Title(String),
-    /// A word, and what is to be said about it.
+    /// A label with its text.
     Point(&'static str, String),
-    /// Sentences with numbers.
+    /// Numbered sentences.
     Story(Vec<String>),
     /// What led to it, event by event.
     Chain(Finding),
     /// Names and values.
     Table(Vec<(&'static str, String)>),
-    /// Lines to be taken literally, under a sentence.
+    /// Verbatim lines under a sentence.
     Literally(&'static str, Vec<String>),
     /// The evidence: its file name, and its SHA-256 where it is known.
     Attached(String, Option<String>),

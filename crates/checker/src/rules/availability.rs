@@ -1,7 +1,6 @@
 //! # What it is
-//! Four findings about progress, apart from safety: a long time without an ok send (`availability-gap`), a long election
-//! (`slow-election`), no ok send after everything was healed (`never-recovered`), an operation that stays open
-//! (`stuck-client`).
+//! Four liveness anomalies: a long time without an ok send (`availability-gap`), a long election (`slow-election`), no ok send
+//! after everything was healed (`never-recovered`), an operation that stays open (`stuck-client`).
 //!
 //! # How it is found
 //! From the report's availability section: against the declared budget, or where none is declared against a generous

@@ -1,16 +1,16 @@
 //! # What it is
-//! A group committed an offset and was told so; a question asked afterwards was answered with a lower committed offset, or
-//! with none, that no commit explains.
+//! A group's offset commit was acknowledged, and a later query returned a lower committed offset, or none, that no commit
+//! explains.
 //!
 //! # How it is found
-//! For each answer to `committed`: the offsets that the group's commits can have left there while the question was open
-//! (a commit is void once another that was invoked after its end has ended; one of unknown outcome may take effect at any
-//! later time, and explains its own offset alone). A case is an answer below all of them. Commits that are not recorded, such as a
-//! client's automatic ones, can only raise what is seen. So an answer below the one before is a case as well, unless a commit that
-//! may have taken effect since has an offset as low.
+//! For each response to `committed`, the rule computes the offsets that the group's commits can have left while the query was
+//! open. A commit is void once a later one, invoked after its end, has ended. A commit of unknown outcome may take effect at any
+//! later time, and explains only its own offset. A case is a response below all of these. Unrecorded commits, such as a client's
+//! automatic ones, can only raise the offset. So a response below the previous one is also a case, unless a commit that may have
+//! taken effect since has an offset that low.
 //!
-//! Offsets expire, those of transactions come later, and clients that were moved commit less (see `facts::expiry`): such a
-//! case is not sound.
+//! Offsets expire, transactional offsets become visible late, and clients that were moved back commit lower offsets (see
+//! `facts::expiry`): such a case is not sound.
 
 use super::Found;
 use crate::facts::Context;

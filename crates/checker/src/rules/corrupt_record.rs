@@ -2,10 +2,10 @@
 //! A polled record differs from what was sent: its checksum, its key, its partition or its headers.
 //!
 //! # How it is found
-//! The recorder compares each polled record with what was sent and notes what differs (`corrupt` in the record's details).
-//! One case for each such record of each poll. Where it notes the keys alone, of what was sent (`record_key`) and of what was
-//! polled, they are compared here: one that differs is a case if another record of the topic-partition came with its own, which
-//! shows that both are written in one way.
+//! The recorder compares each polled record with what was sent and notes what differs (`corrupt` in the record's details). One
+//! case for each such record of each poll. If it notes only the sent (`record_key`) and polled keys, they are compared here. A
+//! differing key is a case if another record of the topic-partition came with a matching one, which shows that both use the
+//! same encoding.
 
 use super::Found;
 use crate::facts::Context;
@@ -17,7 +17,7 @@ use perjury_history::{KeyId, RecordsRef};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The poll's row, where the record stands, and what is corrupt.
+/// The poll's row, the record's position, and what is corrupt.
 type Case<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {

@@ -1,15 +1,15 @@
 //! # What it is
 //! Records of a topic-partition were deleted up to an offset, and a consumer that was assigned the topic-partition
-//! afterwards was given one of them.
+//! afterwards received one of them.
 //!
 //! # How it is found
-//! From `delete-records` that are ok, each with the offsets below which nothing is left. A case is a record below such an
-//! offset in a poll of a process whose last completed assign or subscribe was invoked after the deletion had ended. What
-//! other consumers had fetched before they may still hand out. It is a case as well if somebody who asked after the deletion
-//! was told that the log begins below its offset, in `list-offsets`.
+//! Uses the ok `delete-records` operations, each with the offsets below which nothing is left. A case is a record below such
+//! an offset, polled by a process whose last completed assign or subscribe was invoked after the deletion had ended. Other
+//! consumers may still return records that they had fetched earlier. A `list-offsets` invoked after the deletion that
+//! reports a log start below that offset is also a case.
 //!
-//! A case is not sound if all replicas went down right after the deletion, nor is such an answer while a former leader may
-//! have given it, nor a poll that a follower may have answered which was cut off.
+//! A case is not sound if all replicas went down right after the deletion, if a former leader may have sent the
+//! `list-offsets` response, or if a follower that was cut off may have served the poll.
 
 use super::Found;
 use crate::facts::Context;

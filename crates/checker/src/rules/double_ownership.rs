@@ -1,13 +1,13 @@
 //! # What it is
-//! Within one generation of a group, a topic-partition was assigned to two members; or a member reads on in it long after
-//! another one was given it in a later generation.
+//! Within one generation of a group, a topic-partition was assigned to two members; or a member keeps reading it long after a later
+//! generation assigned it to another.
 //!
 //! # How it is found
-//! Each assignment names the group's generation (or epoch). A case is a topic-partition with two different members in one
-//! generation, unless it had been taken from the first or the group may have been removed. That a member which was cut off believes to own what another one was given in a *later* generation is
-//! normal for a moment: its commits are refused, and it gives up by itself when its session ends, which is when its group
-//! gives away what it had. So a second kind of case, one for each such assignment, is a poll of the former owner that was
-//! invoked more than 3 s after the assignment and returned records, without any revocation before.
+//! Each assignment has the group's generation (or epoch). A case is a topic-partition with two different members in one generation, unless
+//! it had been revoked from the first or the group may have been removed. A member that was cut off may briefly believe that it owns what a
+//! *later* generation assigned to another. That is normal: its commits are rejected, and it gives up by itself when its session ends, which
+//! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
+//! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
 use super::Found;
 use crate::facts::Context;

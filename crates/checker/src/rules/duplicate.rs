@@ -2,9 +2,9 @@
 //! One value is at two or more offsets of a key.
 //!
 //! # How it is found
-//! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
-//! case for each key and value. A case is sound if one operation alone sent the value, and the history has it: then the
-//! application did not ask for two records. Nor is it one if the producer tried for so long that brokers may have forgotten it.
+//! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One case for
+//! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
+//! not ask for two records. It is not sound if the producer retried for so long that brokers may have forgotten it.
 
 use super::Found;
 use super::observe::Observations;

@@ -1,15 +1,15 @@
 //! # What it is
-//! A poll returned a value before the send of that value was invoked; or a consumer that reads committed was given a value
-//! before the commit of its transaction was invoked, or above the last stable offset.
+//! A poll returned a value before the send of that value was invoked; or a read_committed consumer received a value before
+//! the commit of its transaction was invoked, or above the last stable offset.
 //!
 //! # How it is found
 //! For each value: the completion of the first ok operation that polled it comes before the invocation of the operation
 //! that sent it, in the order of the history. Values that several operations sent are left out.
 //!
-//! Where the configuration says `read_committed`: the same with the time at which the transaction says that its commit
-//! was invoked (`commit_at`); and for each answer to `list-offsets` the values that an ok operation had read, before it was
-//! asked, at or above the last stable offset that it tells: that offset never goes back. Such a case is sound if the one
-//! who asked had read the value itself, since a leader that was cut off may tell others what it last knew.
+//! Under `read_committed`, the rule also compares with the time at which the transaction's commit was invoked
+//! (`commit_at`). And for each response to `list-offsets`, it finds values that an ok operation had read before the query,
+//! at or above the reported last stable offset, which never decreases. Such a case is sound if the querying client had read
+//! the value itself, since a leader that was cut off may give other clients outdated offsets.
 
 use super::Found;
 use crate::facts::Context;
@@ -25,9 +25,9 @@ use std::collections::BTreeMap;
 enum Before {
     /// Before the send was invoked, at this row.
     Send(usize),
-    /// Before the commit of the operation that completed at this row was invoked, by so many nanoseconds.
+    /// This many nanoseconds before the commit of the operation that completed at this row was invoked.
     Commit(usize, i64),
-    /// Above the last stable offset that this row tells.
+    /// Above the last stable offset that this row reports.
     Stable(usize, i64),
 }
 

@@ -3,16 +3,15 @@
 //! the application's committed position is beyond an input that has none.
 //!
 //! # How it is found
-//! From operations that say which output they derived from which input (`derived`) and up to where they consumed
-//! (`offsets`). Every group processes every input for itself.
-//! - *Twice*: outputs of one input from two operations that must both have committed, both read by ok operations, the first
-//!   of which committed a position behind it with its outputs. One operation may make several outputs of an input, and a group or a
-//!   consumer that was moved back, or whose offsets are gone, processes it again.
-//! - *Never*: below the highest position that an ok operation committed, and from the first input that any operation derived
-//!   from, or tried to, on, an input that an ok operation read and whose own writer committed, from which no operation derived anything
-//!   (those of unknown outcome count as having done so). An application may make nothing of an input that its group was
-//!   given, as a filter does, unless it tried to in a transaction that failed; and what may have been gone by then was
-//!   nobody's to process.
+//! Uses operations that record which output they derived from which input (`derived`) and how far they consumed (`offsets`). Each group
+//! processes every input independently.
+//! - *Twice*: two operations that must both have committed produced outputs of one input, ok operations read both, and the first
+//!   committed a position past the input with its outputs. One operation may produce several outputs of an input. A group or consumer
+//!   that was moved back, or whose offsets are gone, legally processes it again.
+//! - *Never*: no operation derived anything from an input that an ok operation read and whose writer committed (operations of unknown
+//!   outcome count as having done so). The input must lie below the highest position that an ok operation committed, and at or after
+//!   the first input that any operation tried to derive from. An application may drop an input that its group received, as a filter
+//!   does, unless it tried to process it in a transaction that failed. Inputs that may have been gone by then need no output.
 
 use super::Found;
 use crate::facts::Context;

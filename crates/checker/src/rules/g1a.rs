@@ -2,11 +2,12 @@
 //! An ok poll returned a value whose send failed: an aborted read.
 //!
 //! # How it is found
-//! Every record that an ok operation polled and that an operation which completed as fail had sent. One case for each such
-//! record of each operation. A case is sound if the error says that nothing was written (some leave that open, and a
-//! recorder that calls them failures is wrong), if the send, where it is no transaction, was not told an offset for this
-//! very record and none for others (of records that are sent together some may be refused), and if no other operation sent
-//! the value, or each of them is known to stand elsewhere, or the value is at more places than they can have left it.
+//! Every record that an ok operation polled and that a failed operation had sent. One case for each such record of each
+//! operation. A case is sound if three conditions hold. First, the error proves that nothing was written (some errors leave
+//! that open, and a recorder that calls them failures is wrong). Second, a send outside a transaction did not get an offset
+//! for this record and none for others (a broker may reject some of the records that are sent together). Third, no other
+//! operation sent the value, or each of them is known to be at another offset, or the value is at more offsets than they can
+//! explain.
 
 use super::Found;
 use crate::facts::Context;

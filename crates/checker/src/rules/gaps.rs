@@ -1,4 +1,4 @@
-//! What truncated-log, stale-read and resurrected-write share: each reports one class of the values that polls passed over
+//! Shared code of truncated-log, stale-read and resurrected-write: each reports one class of the values that polls skipped
 //! (see `facts::passed_over`).
 
 use super::Found;

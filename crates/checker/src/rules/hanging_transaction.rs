@@ -1,14 +1,13 @@
 //! # What it is
-//! The last stable offset of a topic-partition stood still below the high watermark for longer than any transaction may
-//! stay open.
+//! The last stable offset of a topic-partition stayed below the high watermark for longer than any transaction may stay open.
 //!
 //! # How it is found
-//! From the answers to `list-offsets` that tell both figures: the last stable offset is the place of the first open
-//! transaction, so one that does not move belongs to one transaction. A case is one that was the same, below the high
-//! watermark, from the end of one answer to the beginning of another for longer than the transaction timeout (the plan's
-//! `transaction_timeout_ms` or the setting, otherwise 60 s) and 20 s, since the coordinator looks for old transactions every 10 s.
-//! One case at most for each last stable offset. Where nobody says what the timeout is, a case is sound only beyond the longest that
-//! brokers allow by default.
+//! Uses the responses to `list-offsets` that report both offsets. The last stable offset is the offset of the first open
+//! transaction, so as long as it does not move, it belongs to one transaction. A case is a last stable offset that stayed the same,
+//! below the high watermark, from the end of one query to the start of another for longer than the transaction timeout plus 20 s,
+//! since the coordinator looks for old transactions every 10 s. The timeout is the plan's `transaction_timeout_ms` or the setting,
+//! otherwise 60 s. At most one case for each last stable offset. If the timeout is unknown, a case is sound only beyond the longest
+//! that brokers allow by default.
 
 use super::Found;
 use crate::facts::Context;

@@ -5,13 +5,13 @@
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
 //! case for each key and offset.
 //!
-//! Consumers that read uncommitted see records whose transaction may be aborted, but at an offset they too see one record
-//! for ever: what they saw (`peek`) is checked against that log, and against what they saw before, one case for each key and
-//! offset.
+//! Consumers with read_uncommitted see records whose transaction may abort, but for them too the record at an offset never
+//! changes. What they saw (`peek`) is checked against that log and against what they saw before, with one case for each key
+//! and offset.
 //!
-//! With acknowledgements that need not last (the operations' own acks, where the history names them), a lost record's offset
-//! is given out again. So a case is sound only if two of the values must stay there: because their acknowledgements last, or
-//! because they were *polled* at the offset, since consumers are shown what every in-sync replica has.
+//! If acknowledgements are not durable (by each operation's own acks, if recorded), a lost record's offset is reused. So a
+//! case is sound only if two of the values must stay there: because their acknowledgements are durable, or because they were
+//! *polled* at the offset, since consumers see only what every in-sync replica has.
 
 use super::Found;
 use super::observe::Observations;

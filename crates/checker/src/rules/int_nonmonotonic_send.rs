@@ -1,11 +1,11 @@
 //! # What it is
-//! Of two consecutive sends of one operation to a key, the second does not stand above the first in the version order.
+//! Of two consecutive sends of one operation to a key, the second is not above the first in the version order.
 //!
 //! # How it is found
-//! The walk compares neighbours of the sends of one operation, whatever became of it. A case is sound if the acknowledged
-//! offsets say so, or if every place of the later value is at or below every place of the earlier. Without idempotence the
-//! earlier one must have been acknowledged, and where acknowledgements do not last, both must have been read where these say. Of a
-//! record that stands twice the first copy counts.
+//! The walk compares adjacent sends of one operation, whatever its outcome. A case is sound if the acknowledged offsets show it,
+//! or if every offset of the later value is at or below every offset of the earlier. Without idempotence the earlier one must have
+//! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
+//! duplicated record, the first copy counts.
 
 use super::{Found, jumps};
 use crate::facts::Context;

@@ -1,4 +1,4 @@
-//! From jumps of the walk to examples with sentences.
+//! Turns the jumps that the walk found into examples with sentences.
 
 use super::Found;
 use crate::facts::Context;

@@ -1,11 +1,10 @@
 //! # What it is
-//! The log of a topic-partition was seen to begin above records that had been there, and nothing allowed to delete them.
+//! The log of a topic-partition was seen to start above records that it had held, and nothing allowed their deletion.
 //!
 //! # How it is found
-//! Per key each record is checked against the first beginning beyond it that anybody saw (see `facts::retention`). A case is one that an ok
-//! operation had read or whose writer must have committed, unless it is a lost write already, superseded, or was to be
-//! deleted. A case is sound if retention does not allow it at the record's age, and if the acknowledgement, where nobody had
-//! read the record, was one that lasts.
+//! For each key, each record is checked against the first observed log start beyond it (see `facts::retention`). A case is a record that an
+//! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
+//! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
 use super::Found;
 use crate::facts::Context;

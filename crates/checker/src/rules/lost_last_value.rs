@@ -2,15 +2,14 @@
 //! The last value of a record key is gone from a compacted topic; or a key that was deleted has an older value again.
 //!
 //! # How it is found
-//! Only if the topics are compacted and a final read reached the target of the topic-partition. Of each record key of the
-//! topic-partition, the acknowledged send with the highest offset of all is its last value, if it was acknowledged before
-//! the final read began, below the offset that it reached. Sends whose place nobody saw do not matter unless they are
-//! tombstones: had one superseded the last value and stayed, the final read would have seen it, and had another one
-//! superseded it in turn, that one. So, if none of them is a tombstone: a last value that no ok operation invoked in the
-//! final read returned is a case. If the last one is a tombstone: a case is an older value that the final read returned
-//! without the tombstone, since compaction keeps a tombstone for no less time than what it deletes.
+//! Applies only if the topics are compacted and a final read reached the target of the topic-partition. The last value of a
+//! record key is its acknowledged send with the highest offset, if that was acknowledged before the final read began and lies
+//! below the offset that the read reached. Sends with an unknown offset do not matter unless they are tombstones: if one had
+//! superseded the last value, the final read would have seen it or its own successor. So, if none of them is a tombstone, a case
+//! is a last value that no ok operation of the final read returned. If the last value is a tombstone, a case is an older value
+//! that the final read returned without the tombstone, since compaction keeps a tombstone at least as long as what it deletes.
 //!
-//! A case is sound if the acknowledgement was one that lasts. A last value that retention or a deletion may have removed is none.
+//! A case is sound if the acknowledgement was durable. A last value that retention or a deletion may have removed is not a case.
 
 use super::Found;
 use crate::facts::Context;

@@ -1,16 +1,16 @@
 //! # What it is
 //! A record that was acknowledged before the final read began is missing, although the final read reached the end of the
-//! log: that end lies at or below the record's offset, or the read went past that offset without it, or the
-//! acknowledgement named no offset and other records stand at every offset up to that end.
+//! log: that end lies at or below the record's offset, or the read went past that offset without it, or the acknowledgement
+//! had no offset and other records occupy every offset up to that end.
 //!
 //! # How it is found
-//! Where the history has a final read phase that completed. For each key whose target the final read reached: every
+//! Applies if the history has a final read phase that completed. For each key whose target the final read reached: every
 //! value whose ok send completed before the phase began, that no ok operation ever read, and whose acknowledged offset is at
 //! or above the offset reached. An offset below it counts only if consumers read uncommitted: else an open transaction may
-//! hide the record. A value without an offset counts if every offset from 0 to the one reached was read: one
-//! that nobody read, such as that of a control record, might be its place. Values that are lost writes already are not
-//! counted again, and neither are records that may be gone (see `facts::removals`). Without such a phase, the last answer to
-//! `list-offsets` says where the log ends, for values without an offset.
+//! hide the record. A value without an offset counts if every offset from 0 to the one reached was read: an unread offset,
+//! such as that of a control record, might be its own. Values that are lost writes already are not counted again, and
+//! neither are records that may be gone (see `facts::removals`). Without such a phase, the last response to `list-offsets`
+//! says where the log ends, for values without an offset.
 
 use super::Found;
 use crate::facts::Context;

@@ -2,20 +2,20 @@
 //! A record that must have been committed is missing although reads went past its offset.
 //!
 //! # How it is found
-//! Per key with ok reads: the *bound* is the highest index that an ok read reached, where a value that appears at several offsets
-//! counts at its first; a value read at an unknown offset bounds nothing. Every value whose *last* place is at or
-//! below the bound must have been read by an ok operation. What was not read, and whose writer must have committed (it is
-//! ok, or info with another of its sends read), is lost.
+//! Per key with ok reads: the *bound* is the highest index that an ok read reached, where a value that appears at several offsets counts at
+//! its first; a value read at an unknown offset bounds nothing. Every value whose *last* position is at or below the bound must have been
+//! read by an ok operation. What was not read, and whose writer must have committed (it is ok, or info with another of its sends read), is
+//! lost.
 //!
-//! An acknowledgement without an offset has no place. Its record is lost if reads found other records at every offset from 0 up to a
-//! record that must come after it: one sent after the acknowledgement, or later in the same operation of an order-keeping producer.
-//! In what Kafka's tools print, it is lost if reads left no place open between records that its producer was acknowledged before and after.
+//! An acknowledgement without an offset has no position. Its record is lost if reads found other records at every offset from 0 up to a
+//! record that must come after it: one sent after the acknowledgement, or later in the same operation of a producer that preserves order.
+//! In the output of Kafka's tools, it is lost if reads left no offset free between its producer's previous and next acknowledged records.
 //!
 //! Records that may be gone are left out: those that compaction may have removed, and those below an offset up to which
 //! records were to be deleted (see `facts::removals`).
 //!
-//! A case is sound if the acknowledgement promised durability (the operation's own acks, where the history names them), if
-//! it was given to this very operation or the operation is a transaction, and if no other operation sent the same value.
+//! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
+//! operation or the operation is a transaction, and if no other operation sent the same value.
 
 use super::Found;
 use crate::facts::Context;

@@ -1,16 +1,16 @@
 //! # What it is
-//! A member of a group committed an offset that does not follow from what the group was given: beyond records that none of
-//! its members ever got, or behind what the same member had committed before.
+//! A group member committed an offset that does not follow from what the group received: past records that none of its members ever got, or
+//! below the member's own earlier commit.
 //!
 //! # How it is found
-//! Each commit that is ok is checked against everything that polls of the group's members returned. It is a case if a record that
-//! must have been there lies between the last one that the group had been given, or the offset that it had committed, and the
-//! new offset, and no member was ever given it; or if the same member had committed a higher offset in the same generation; or
-//! if the log never went as far as what was committed. A group that was given nothing and had committed nothing may begin at
-//! either end of the log, and one whose application moved it anywhere. A poll of unknown outcome may have returned anything, so that its process proves nothing by later commits.
+//! Each ok commit is checked against everything that the group's members polled. It is a case if no member ever received a record that must
+//! have existed between the group's last received record, or its committed offset, and the new offset; or if the same member had committed
+//! a higher offset in the same generation; or if the log never reached the committed offset. A group that has received and committed
+//! nothing may start at either end of the log, and one whose application seeks may start anywhere. A poll of unknown outcome may have
+//! returned anything, so later commits of its process prove nothing.
 //!
-//! An application may commit what it likes, also to read something again, and beside a client that commits by itself: a case is
-//! sound only where such a client committed its position, since nobody named an offset.
+//! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
+//! sound only if such a client committed its own position, with no explicit offset.
 
 use super::Found;
 use crate::facts::Context;
@@ -28,9 +28,9 @@ const NAMED: &str = "The application chose the offset of this commit: it may com
 
 #[derive(Debug)]
 enum Case<'a> {
-    /// The record that nobody of the group was given.
+    /// The record that no member of the group received.
     Beyond(&'a Claim, KeyId, Slot, i64),
-    /// The end of the log, behind which nothing was ever written.
+    /// The end of the log, past which nothing was ever written.
     Nowhere(&'a Claim, i64),
     /// The earlier commit of the same member.
     Behind(&'a Claim, &'a Claim),

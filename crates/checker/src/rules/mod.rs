@@ -1,9 +1,9 @@
-//! The rules: one file for each anomaly. A rule takes the facts of a history and gives the cases of its anomaly; what they
-//! are called and whether they are violations is not its business.
+//! The rules: one file for each anomaly. A rule takes the facts of a history and returns the cases of its anomaly. It neither
+//! names them nor decides whether they are violations.
 //!
-//! Where a history is checked in shards, a rule sees the records of its shard, and asks the others by [`crate::peers`].
+//! In a sharded check, a rule sees the records of its shard, and queries the others through [`crate::peers`].
 //!
-//! Each file says what exactly is a case, and how cases are found. What users read is in the catalogue.
+//! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
 mod availability;
 mod commit_regression;

@@ -4,8 +4,8 @@
 //!
 //! # How it is found
 //! The walk remembers for each process and key the last ok operation that polled it. A completed assign or subscribe keeps
-//! only the keys that it names. A case is sound if the second offset is not above the first and neither a seek nor a
-//! rebalance moved the consumer meanwhile. After a seek the offset that it named counts (see `seeks`).
+//! only the keys that it lists. A case is sound if the second offset is not above the first and neither a seek nor a
+//! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
 use super::{Found, jumps, seeks};
 use crate::facts::Context;

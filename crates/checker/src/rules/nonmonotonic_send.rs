@@ -1,14 +1,14 @@
 //! # What it is
-//! The first value that a process sends to a key in one operation does not stand above the last value that it sent to
-//! that key in its operation before.
+//! The first value that a process sends to a key in one operation is not above the last value that it sent to that key in its
+//! previous operation.
 //!
 //! # How it is found
-//! The walk remembers for each process and key the last ok or info operation that sent to it. A completed assign or
-//! subscribe keeps only the keys that it names. A case is sound if the acknowledged offsets say so, or if every place of
-//! the later value is at or below every place of the earlier.
+//! The walk remembers for each process and key the last ok or info operation that sent to it. A completed assign or subscribe keeps
+//! only the keys that it lists. A case is sound if the acknowledged offsets show it, or if every offset of the later value is at or
+//! below every offset of the earlier.
 //!
-//! Operations that one producer has in flight together have a process each, and name their `producer`. Their order is that of their
-//! invocations. Such a case is sound if the producer keeps that order, and the first copies of the two records do not.
+//! Operations that one producer has in flight together each have their own process, and record their `producer`. They are ordered
+//! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
 
 use super::{Found, jumps};
 use crate::facts::Context;

@@ -1,4 +1,4 @@
-//! Who saw which value at which offset: looked up for the few places that an example speaks of.
+//! Looks up which operations saw which value at an offset, for the few offsets that an example mentions.
 
 use crate::facts::Context;
 use crate::facts::index::{Slot, reads_count, writes_count};

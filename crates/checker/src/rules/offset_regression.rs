@@ -1,14 +1,13 @@
 //! # What it is
-//! The end offset, high watermark, last stable offset or leader epoch of a topic-partition was told, and a question asked
-//! afterwards was answered with a lower one.
+//! A query returned the end offset, high watermark, last stable offset or leader epoch of a topic-partition, and a later query returned a
+//! lower one.
 //!
 //! # How it is found
-//! From the answers to `list-offsets`: each figure of each answer is checked against the highest of all answers that ended
-//! before this one was asked. One case for each such figure. A case is sound if one client saw both, or if the lower
-//! answer names a leader epoch that is not below the other's: a former leader that was cut off may continue telling others
-//! what it last knew. An end or a beginning beyond everything that was ever written is a case as well, where all of that is known; and so is one
-//! beyond a record that was sent only afterwards, and a last stable offset beyond a record whose transaction was asked to commit only
-//! afterwards (`commit_at`).
+//! Each figure in each response to `list-offsets` is checked against the highest of all queries that ended before this one was invoked. One
+//! case for each such figure. A case is sound if one client saw both, or if the lower response has a leader epoch that is not below the
+//! other's: a former leader that was cut off may keep giving other clients outdated offsets. Three more things are cases: an end or start
+//! offset beyond everything that was ever written, if all writes are known; one beyond a record that was sent only afterwards; and a last
+//! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::Found;
 use crate::facts::Context;

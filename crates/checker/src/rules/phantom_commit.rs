@@ -1,18 +1,17 @@
 //! # What it is
-//! A question for a group's committed offset was answered with one that nobody had committed, or only a transaction that was
-//! aborted.
+//! A query for a group's committed offset returned one that was never committed, or only by an aborted transaction.
 //!
 //! # How it is found
-//! For each answer to `committed` all commits of the group that had begun by then, in transactions or not: a case is an
-//! offset that none of them has. The group may have had an older one if no commit of its had ended before, unless the
-//! history shows the topic-partition from its first record on.
+//! Each response to `committed` is compared with all commits of the group that had begun by then, transactional or not. A case is an
+//! offset that none of them has. If none of its commits had ended before, the group may have had an older offset, unless the history
+//! covers the topic-partition from its first record.
 //!
-//! An offset that was committed only before the group was deleted is a case as well: its offsets went with it.
+//! An offset that was committed only before the group was deleted is also a case: deleting a group deletes its offsets.
 //!
-//! Automatic commits are not recorded. Where there may be some, only an offset that none can have is a case: one beyond the end
-//! of the log, or, if the group had an offset before or begins at the beginning, beyond a record that none of its members was
-//! ever given. What somebody did to the group or its offsets by hand explains anything. Nor is a case sound if the group may
-//! have had members who are not in the history.
+//! Automatic commits are not recorded. If there may be some, only an offset that none of them can have is a case: one beyond the end
+//! of the log, or, if the group had an offset before or starts at the beginning, one beyond a record that none of its members ever
+//! received. A manual change to the group or its offsets explains any offset. A case is also not sound if the group may have had
+//! members that are not in the history.
 
 use super::Found;
 use super::misplaced_commit::left_out;

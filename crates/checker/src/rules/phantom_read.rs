@@ -5,9 +5,9 @@
 //! Every value of a key that any completion polled, and that neither a completion nor an open invocation sent to that key.
 //! One case for each key and value.
 //!
-//! Recorders of our own know everybody who sends. Others do not: of a topic that nobody in the history sends to, such as a
-//! copy that another program makes, the writers were not recorded; and what comes before everything that was sent may be
-//! older than the history, unless it was sent to another partition of the topic. A send that names no partition may have gone to any.
+//! Perjury's recorders know all producers; other recorders may not. If no operation sends to a topic, such as a copy that another
+//! program makes, its writers were not recorded. A record before everything that was sent may be older than the history, unless it
+//! was sent to another partition of the topic. A send without a partition may have gone to any.
 
 use super::Found;
 use super::observe::Observations;

@@ -2,9 +2,9 @@
 //! Send A was acknowledged before send B was invoked, both to the same topic-partition, yet A comes after B.
 //!
 //! # How it is found
-//! Walking the places of a key from the last to the first, with the earliest acknowledgement seen so far: a value whose
-//! send was invoked after that acknowledgement stands too early. One case for each such value B; linear. Only values with
-//! exactly one place take part, so that a duplicate moves nothing; A's send is ok, B's may have any outcome.
+//! Walking the offsets of a key from the last to the first, with the earliest acknowledgement seen so far: a value whose
+//! send was invoked after that acknowledgement is too early in the log. One case for each such value B; linear. Only
+//! values with exactly one offset count, so that a duplicate moves nothing; A's send is ok, B's may have any outcome.
 
 use super::Found;
 use crate::facts::Context;
@@ -14,7 +14,7 @@ use crate::report::Example;
 use perjury_history::{KeyId, Kind};
 use serde_json::json;
 
-/// A later send (the slot that stands too early), and the earlier one.
+/// A later send (the slot that is too early in the log), and the earlier one.
 type Case = (KeyId, Slot, Slot);
 
 fn single(key: &KeyIndex, slot: Slot, place: u32) -> bool {

@@ -1,11 +1,11 @@
 //! # What it is
-//! A member of a group was given a topic-partition and began to read it below the offset that the group had committed.
+//! A member of a group was assigned a topic-partition and began to read it below the offset that the group had committed.
 //!
 //! # How it is found
-//! The first record that a member reads after an assignment is checked against the offsets that the group can have committed
-//! by then (see `facts::observed::commits`). A case is a start below all of them, and below where the member itself had stood if
-//! it may have gone on from there. Consumers that were moved on purpose are left out. Where the offsets may have expired or come
-//! later (see `facts::expiry`), or were beyond the end of the log, the case is not sound.
+//! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
+//! then (see `facts::observed::commits`). A case is a start below all of them, and below the member's own earlier position if it
+//! may have resumed from there. Consumers that were moved on purpose are left out. Where the offsets may have expired or become
+//! visible late (see `facts::expiry`), or were beyond the end of the log, the case is not sound.
 
 use super::Found;
 use crate::facts::Context;

@@ -1,10 +1,10 @@
 //! # What it is
-//! A poll returned records on both sides of a place and nothing there; an operation that was invoked after that poll had
-//! ended read a value at that place.
+//! A poll returned records on both sides of an offset and nothing there; an operation that was invoked after that poll had ended read a
+//! value at that offset.
 //!
 //! # How it is found
-//! From the gaps that one answer to one poll shows (see `facts::passed_over`), for values that were neither read nor acknowledged before
-//! that poll.
+//! From the gaps that one poll response shows (see `facts::passed_over`), for values that were neither read nor acknowledged before that
+//! poll.
 
 use super::Found;
 use super::gaps;

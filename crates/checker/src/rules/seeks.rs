@@ -1,7 +1,7 @@
-//! Consumers that continue elsewhere than at the offset to which they were moved.
+//! Consumers that do not resume at the offset of their seek.
 //!
-//! A seek is judged if everybody could see a record at its offset by then, so that it was not out of range, and if nothing else may
-//! have moved the consumer before it was given its next record there.
+//! A seek is checked if a record at its offset was visible to all by then, so that it was not out of range, and if nothing else may
+//! have moved the consumer before it received its next record there.
 
 use super::Found;
 use super::misplaced_commit::left_out;

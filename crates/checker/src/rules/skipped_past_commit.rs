@@ -1,19 +1,19 @@
 //! # What it is
-//! A member of a group was given a topic-partition and began to read it beyond the offset that the group had committed,
-//! although records stand in between.
+//! A member of a group was assigned a topic-partition and began to read it beyond the offset that the group had committed,
+//! although there are records in between.
 //!
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
-//! then (see `facts::observed::commits`), and against where the member itself had stood if it may have gone on from there. A
-//! case is a start above all of them, if a record between must have been there. Where
-//! clients may commit by themselves (`enable.auto.commit`, Kafka's default), which no history records, the group must not
-//! have been given the record before. Records that may be gone are left out, and so are consumers that were moved on
-//! purpose, and those whose offsets expired or pointed to a record that was gone (`auto.offset.reset`).
+//! then (see `facts::observed::commits`), and against the member's own earlier position if it may have resumed from there. A
+//! case is a start above all of them, if a record between must have been there. Where clients may commit automatically
+//! (`enable.auto.commit`, Kafka's default), which no history records, the group must not have received the record before.
+//! Records that may be gone are left out, and so are consumers that were moved on purpose, and those whose offsets expired or
+//! pointed to a record that was gone (`auto.offset.reset`).
 //!
-//! Without a known commit, a group that has a name resumes behind what it was given at the most, or at the end that the log
-//! had by then. So it is a case as well if the record at which the member began had been acknowledged before it was given
-//! the topic-partition, and the group was never given one between. Where nobody commits but on request, and nobody had, a
-//! member begins at the beginning of the log or at its end, whatever the group was given.
+//! Without a known commit, a named group resumes at the latest just past what it received, or at the end that the log had then.
+//! So it is also a case if the member's first record had been acknowledged before the assignment, and the group never received
+//! a record in between. If all commits are explicit and there was none, a member starts at the beginning or the end of the log,
+//! whatever the group received.
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 

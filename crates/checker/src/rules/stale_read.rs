@@ -1,13 +1,13 @@
 //! # What it is
-//! A send was acknowledged, and a fetch that was invoked afterwards could not see it: a poll returned records on both sides
-//! of its place and nothing there, although other operations did read it; or the log was said to end at or below it.
+//! A send was acknowledged, and a fetch that was invoked afterwards could not see it: a poll returned records on both sides of its
+//! offset and nothing there, although other operations did read it; or the log was reported to end at or below it.
 //!
 //! # How it is found
-//! - From the gaps that one answer to one poll shows (see `facts::passed_over`). That a poll does not reach the record yet is no case:
+//! - From the gaps in one poll response (see `facts::passed_over`). A poll that has not reached the record yet is not a case:
 //!   consumers may lag.
-//! - From answers to `list-offsets`: the high watermark (else the end) is at or below an offset that was acknowledged or read
-//!   before the question was asked. One case for each answer. It is sound if every in-sync replica had the record, as is so of
-//!   all that was read, and no other leader can have answered: one that was cut off or paused may tell what it last knew.
+//! - From responses to `list-offsets`: the high watermark (or else the end) is at or below an offset that was acknowledged or read
+//!   before the query. One case for each response. It is sound if every in-sync replica had the record, which holds for every record
+//!   that was read, and no other leader can have responded: one that was cut off or paused may report outdated offsets.
 
 use super::Found;
 use super::gaps;
@@ -29,7 +29,7 @@ const UNSTABLE: &str = "A read_committed client gets the last stable offset as t
                         Kafka protocol, ListOffsets).";
 const FORMER: &str = "An isolated former leader keeps reporting stale offsets to clients that do not know the new leader (KIP-320).";
 
-/// An offset at which a record was known to stand, whether somebody had read it, and the row that shows it.
+/// An offset known to hold a record, whether the record had been read, and the row that shows it.
 type Known = (i64, bool, usize);
 
 /// The known offsets of the topic-partitions that anybody asked about, in order of their rows.

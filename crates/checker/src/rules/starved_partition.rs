@@ -1,19 +1,18 @@
 //! # What it is
-//! A consumer kept a topic-partition and continued polling, records stood behind its position, and for a long time it was given
-//! none of them; or the members of a group did so, one after the other.
+//! A consumer owned a topic-partition and kept polling, but for a long time received none of the records past its position; or the members
+//! of a group did so in turn.
 //!
 //! # How it is found
-//! The position of a consumer in a topic-partition is known once it was given a record there, was moved to the beginning, or
-//! was assigned what its group had committed an offset of, or, where consumers begin at the beginning, what is new to it. From then on, or from the acknowledgement of the record behind
-//! that position if that is later, to the last ok poll that did not return it: that is how long it starved. Members of a
-//! group have one position together, and the time in which nobody had the topic-partition and polled does not count, nor that in
-//! which the application had paused it. It is
-//! listed above the declared budget (`delivery_ms`), or above 60 s where none is declared. Consumers that read committed may
-//! wait for an open transaction, so that no case is sound there; nor is one of a member that does not say when its group moved it.
+//! A consumer's position in a topic-partition is known once it has received a record there, has sought to the beginning, or was assigned a
+//! topic-partition for which its group had a committed offset or, if consumers start at the beginning, one that is new to it. It starves
+//! from then, or from the acknowledgement of the next record if that is later, until the last ok poll that did not return that record.
+//! Members of a group share one position. Time does not count while no polling member owned the topic-partition, or while the application
+//! had paused it. A case is listed above the declared budget (`delivery_ms`), or else above 60 s. No case is sound for read_committed
+//! consumers, which may wait for an open transaction, or for a member that does not record its rebalances.
 //!
-//! A consumer whose position is not known may have begun at the end of the log. It has as long to find that as it may starve, from its
-//! first poll on: what is sent afterwards comes after its position. A topic-partition that was taken from a member, which continues
-//! polling without any, and is given to nobody any more, starves too; recorders of others may lack its new owner.
+//! A consumer with an unknown position may have started at the end of the log. From its first poll, it has as long to find the end as it
+//! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
+//! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::Found;
 use crate::facts::Context;

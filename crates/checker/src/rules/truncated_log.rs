@@ -1,10 +1,10 @@
 //! # What it is
-//! An ok operation read a value at a place; a poll that was invoked afterwards returned records on both sides of that place
-//! and nothing there, and no later ok operation read it again.
+//! An ok operation read a value at an offset; a poll that was invoked afterwards returned records on both sides of that offset and nothing
+//! there, and no later ok operation read it again.
 //!
 //! # How it is found
-//! From the gaps that one answer to one poll shows (see `facts::passed_over`). Records on both sides rule out retention and DeleteRecords,
-//! which remove from the beginning only; of compacted topics only what may not be gone is looked at.
+//! From the gaps in one poll response (see `facts::passed_over`). Records on both sides rule out retention and DeleteRecords, which remove
+//! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
 use super::Found;
 use super::gaps;

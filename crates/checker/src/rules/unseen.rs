@@ -5,8 +5,8 @@
 //! One case for each key and value that an ok operation sent and no ok operation polled. The report's `unseen_series` shows
 //! the number over time.
 //!
-//! Under the Jepsen contract one more effect of the reference counts: if the last ok operation is the first to poll a key
-//! that no ok operation ever sent to, what it polled there counts as unseen.
+//! Under the Jepsen contract one more quirk of the reference checker applies: if the last ok operation is the first to poll
+//! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
 use super::Found;
 use crate::facts::Context;

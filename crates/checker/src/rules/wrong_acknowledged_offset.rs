@@ -1,9 +1,9 @@
 //! # What it is
-//! The acknowledgement of a send named an offset at which another record stands, or none; the record itself is elsewhere.
+//! A send was acknowledged with an offset that holds another record, or none; the record itself is elsewhere.
 //!
 //! # How it is found
-//! In what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements last: otherwise the record may
-//! have stood at that offset, been lost, and have come from an earlier attempt elsewhere.
+//! Based on what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements are durable: otherwise
+//! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use super::Found;
 use crate::facts::Context;

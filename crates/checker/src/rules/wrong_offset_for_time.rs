@@ -1,16 +1,15 @@
 //! # What it is
-//! The cluster was asked for the first record at or after a time, and named a later one, an earlier one, none, or one that is
-//! not there.
+//! A query for the first record at or after a time returned a later one, an earlier one, none, or one that does not exist.
 //!
 //! # How it is found
-//! From `offsets-for-times`, asked as `{key: milliseconds}` and answered as `{key: {"offset", "ts"}}`, `{key: offset}` or
-//! `{key: null}`. The timestamp of a record is the one that polls returned; else the producer's (`record_ts`), where the topic is
-//! said to keep that (`message.timestamp.type=CreateTime`); else that of an answer. It is a case if
-//! - a record at or after the time, visible before the question was asked and not possibly gone, stands below the offset;
-//! - the record at the offset is older than the time, or has another timestamp than the answer says;
-//! - no record stood at the offset: it was deleted before, was sent only afterwards, or the log did not go so far.
+//! Uses `offsets-for-times`, which takes `{key: milliseconds}` and returns `{key: {"offset", "ts"}}`, `{key: offset}` or
+//! `{key: null}`. A record's timestamp is the one that polls returned; or else the producer's (`record_ts`), if the topic is
+//! configured to keep it (`message.timestamp.type=CreateTime`); or else the one in a response. It is a case if
+//! - a record at or after the time, visible before the query and not possibly gone, is below the offset;
+//! - the record at the offset is older than the time, or its timestamp differs from the response;
+//! - no record was at the offset: it was deleted before, was sent only afterwards, or the log did not reach that far.
 //!
-//! That none is named is not sound while a former leader may have answered.
+//! An empty response is not a sound case if a former leader may have sent it.
 
 use super::Found;
 use crate::facts::Context;

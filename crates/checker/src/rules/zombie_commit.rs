@@ -1,11 +1,11 @@
 //! # What it is
-//! A member of a group committed an offset of a topic-partition that the group had given to another member in a later
+//! A member of a group committed an offset of a topic-partition that the group had assigned to another member in a later
 //! generation, and the commit was accepted.
 //!
 //! # How it is found
-//! Each commit that is ok and names its generation (or the member's epoch) is checked against the assignments: a case is one
-//! that was invoked after another member had been given the topic-partition in a higher generation. A commit of the
-//! member's own that overlaps the rebalance is none.
+//! Each ok commit that records its generation (or the member's epoch) is checked against the assignments. A case is a commit
+//! invoked after another member had been assigned the topic-partition in a higher generation. A commit that overlaps the
+//! rebalance is not a case.
 
 use super::Found;
 use crate::facts::Context;

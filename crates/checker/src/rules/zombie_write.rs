@@ -2,10 +2,10 @@
 //! A producer lost its transactional id to another one, and an operation that it invoked afterwards took effect.
 //!
 //! # How it is found
-//! A process takes a transactional id over with `init-transactions`. From the end of another process's `init-transactions`
-//! that was invoked after its own had ended, it is fenced. A case is an operation with this transactional id that it
-//! invoked after that, or whose commit it asked for after that (`commit_at`), and that is ok or of whose records an ok
-//! operation read one. It is not sound if nobody else had used the id for so long that it may have expired. A transaction that names no id has the only one that its producer took.
+//! A process takes over a transactional id with `init-transactions`. It is fenced once another process completes an `init-transactions`
+//! that was invoked after its own had ended. A case is an operation with this transactional id that it invoked after that, or whose commit
+//! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
+//! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::Found;
 use crate::facts::Context;

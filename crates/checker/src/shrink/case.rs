@@ -1,4 +1,4 @@
-//! The case that a search keeps, and how it is recognised in a smaller history.
+//! The case that shrinking preserves, and how it is recognised in a smaller history.
 
 use super::ShrinkError;
 use crate::options::Options;
@@ -15,7 +15,7 @@ const SEARCH_STEPS_MAX: u64 = 2_000_000;
 /// How closely a smaller history must show the case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Likeness {
-    /// The same case: the same operations saw the same.
+    /// The same case: the same operations with the same observations.
     Same,
     /// A case about the same value of the same topic-partition.
     Value,

@@ -1,27 +1,27 @@
-//! From an invalid history to the few operations that matter.
+//! Shrinks an invalid history to the few operations that matter.
 //!
 //! # What is kept
-//! The most telling case of the wanted anomaly is the one to keep. Removing operations can also *make* an anomaly: without
-//! the poll that read a record, the record looks lost. So the search first keeps exactly this case (its topic-partition,
-//! its value, its operations and what was seen), then the same value of the same topic-partition, and only in what is left
-//! by then any case of the name. What is not linearizable stops after the first step: there every read of a value that
-//! nobody wrote would be a case, and what is minimal is minimal for exactly this case.
+//! Shrinking preserves the most informative case of the wanted anomaly. Removing operations can also *create* an anomaly: without
+//! the poll that read a record, the record looks lost. So the search first preserves exactly this case (its topic-partition,
+//! value, operations and observations), then the same value of the same topic-partition, and only then any case of the anomaly in
+//! what is left. For linearizability violations it stops after the first stage, because every read of an unwritten value would be
+//! a case; the result is minimal for exactly this case.
 //!
 //! # How it is done
-//! 1. The neighbourhood of the case's operations is tried, from the narrowest to the widest: the operations themselves, all
-//!    that touched the value, their processes on its topic-partition, the topic-partition, their processes. The first that
-//!    shows the case is where the search continues, otherwise the whole history.
+//! 1. The neighbourhood of the case's operations is tried, from the narrowest to the widest: the operations themselves, all that
+//!    touched the value, their processes on its topic-partition, the topic-partition, their processes. The search continues with
+//!    the first that shows the case, or else with the whole history.
 //! 2. Topic-partitions and processes are removed, many at once and then fewer (delta debugging: Zeller and Hildebrandt,
 //!    "Simplifying and Isolating Failure-Inducing Input", 2002), then operations, faults and cluster events in the same
 //!    way, until no single one can be removed.
 //! 3. Within the operations that are left, sends and polls of transactions and the ends of polled runs of records are
 //!    removed while the case stays, and step 2 is repeated until nothing changes.
 //!
-//! The header says which anomalies the whole history has, and the cause that it proves. No others are looked for in the small one:
-//! a poll keeps records whose sends are gone.
+//! The header lists the anomalies of the whole history and their proven cause. No others are checked in the small history, because
+//! a poll keeps records whose sends were removed.
 //!
-//! An operation is removed with both of its events, so the history stays well-formed. The result follows from the history
-//! and the options alone, unless the search is stopped.
+//! An operation is removed with both of its events, so the history stays well-formed. The result depends only on the history and
+//! the options, unless the search is stopped.
 
 mod case;
 mod minimise;
@@ -34,7 +34,7 @@ use minimise::Search;
 use perjury_history::{Event, Header, History, HistoryBuilder, SHRUNK_FROM};
 use serde_json::json;
 
-/// How far a search is.
+/// The progress of shrinking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     /// Histories checked so far.
@@ -43,7 +43,7 @@ pub struct Progress {
     pub left: usize,
 }
 
-/// What is left of a history.
+/// The result of shrinking.
 #[derive(Debug, Clone)]
 pub struct Shrunk {
     /// The small history. Its header is that of the whole with a field `shrunk_from`.
@@ -76,7 +76,7 @@ pub enum ShrinkError {
         /// What there is.
         found: Vec<String>,
     },
-    /// The anomaly has no cases to hold on to.
+    /// The anomaly has no case to preserve.
     #[error("no case of {0} is listed; raise the number of examples")]
     NoCase(String),
 }
@@ -85,12 +85,12 @@ fn shown(found: &[String]) -> String {
     if found.is_empty() { "no anomaly".into() } else { found.join(", ") }
 }
 
-/// Shrinks a history to a 1-minimal one that shows the same anomaly: the one that is named, otherwise the worst violation.
-/// An anomaly that is no violation of the contract can be named as well; it keeps its judgement.
+/// Shrinks a history to a 1-minimal one that shows the same anomaly: the given one, or else the worst violation. The given anomaly
+/// need not violate the contract; it keeps its judgement.
 ///
-/// `report` is what [`check`](crate::check) says of the history under these options.
+/// `report` is the result of [`check`](crate::check) for this history and these options.
 ///
-/// `go_on` is asked before each check and can end the search; what was reached by then is given.
+/// `go_on` is called before each check and can stop the search; the smallest history so far is then returned.
 ///
 /// ```
 /// use perjury_checker::{Options, check, shrink};
@@ -106,7 +106,7 @@ fn shown(found: &[String]) -> String {
 /// ```
 ///
 /// # Errors
-/// If the history does not show the anomaly, or no violation where none is named.
+/// If the history does not show the given anomaly or, if none is given, has no violation.
 pub fn shrink(
     history: &History,
     report: &Report,

@@ -1,4 +1,4 @@
-//! What is remembered of each process: its open operation, and where it is.
+//! The state kept for each process: its open operation and its position.
 
 use perjury_history::F;
 use rustc_hash::FxHashMap;

@@ -1,4 +1,4 @@
-//! What is remembered of each topic-partition: a window of values and places.
+//! The state kept for each topic-partition: a window of values and offsets.
 
 use super::places::{Place, Places};
 use crate::facts::expiry::topic_of;

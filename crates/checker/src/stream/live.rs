@@ -1,4 +1,4 @@
-//! The bounded state of a verdict that runs along.
+//! A live check with bounded state.
 
 use super::clients::{Client, Open, Stand};
 use super::keys::Keys;
@@ -20,8 +20,8 @@ use std::collections::BTreeMap;
 /// Bounds of a [`Live`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiveOptions {
-    /// How many values are remembered, over all topic-partitions; about 200 bytes each. What is older is not judged any
-    /// more: violations may be missed then, and none is made up.
+    /// How many values to remember across all topic-partitions, at about 200 bytes each. Older values are no longer checked:
+    /// violations may then be missed, but none is invented.
     pub window: usize,
     /// How many violations are listed; all are counted.
     pub listed_max: usize,
@@ -55,7 +55,7 @@ pub struct LiveViolation {
 /// The current state of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct Status {
-    /// Events taken in.
+    /// Events processed.
     pub events: u64,
     /// Topic-partitions seen.
     pub keys: usize,
@@ -63,7 +63,7 @@ pub struct Status {
     pub acknowledged: u64,
     /// Acknowledged values that no ok operation has read yet.
     pub unread: u64,
-    /// Those of them that ok reads of their topic-partition went past. What is left of them at the end is lost.
+    /// Unread values that ok reads of their topic-partition went past. Any that remain at the end are lost.
     pub passed_over: u64,
     /// Violations so far.
     pub violations: u64,
@@ -71,7 +71,7 @@ pub struct Status {
     pub remembered: usize,
 }
 
-/// A verdict that runs along in bounded memory. See the module's text for what it can say.
+/// A live check in bounded memory. The module's documentation lists what it can detect.
 #[derive(Debug)]
 pub struct Live {
     rules: Rules,
@@ -109,7 +109,7 @@ fn go_on(runs: &mut BTreeMap<usize, Run>, n: usize, offset: Option<i64>) -> Opti
 }
 
 impl Live {
-    /// Nothing seen yet. What counts as a violation follows from the header's configuration and the options.
+    /// Starts a live check. The header's configuration and the options determine what counts as a violation.
     pub fn new(header: &Header, options: &Options, bounds: LiveOptions) -> Self {
         Live {
             rules: Rules::new(header, &FaultTimeline::default(), options),
@@ -146,7 +146,7 @@ impl Live {
         }
     }
 
-    /// Takes in the next event. Its position is its index.
+    /// Processes the next event. Its position is its index.
     pub fn push(&mut self, event: &Event) {
         let process = match event.process {
             Some(Process::Client(process)) => Some(process),

@@ -1,23 +1,22 @@
-//! A history event by event: what is definitely broken is known at once, and the report follows whenever it is wanted.
+//! Checks a history event by event. Definite violations are known at once, and a report is available at any time.
 //!
 //! # Two parts
-//! - [`Live`] holds a bounded state for each topic-partition and process and says what no later event can undo. Its memory
-//!   does not grow with the run, so that a verdict can run along for hours; the history itself goes to disk.
-//! - [`Stream`] keeps the history in columns as well (about 16 bytes for each polled record) and gives reports: at any time
-//!   on what there is so far, and at the end the same one as [`check`](crate::check), to the byte.
+//! - [`Live`] holds bounded state for each topic-partition and process, and reports violations that no later event can undo. Its memory
+//!   does not grow with the run, so it can check for hours; the history itself goes to disk.
+//! - [`Stream`] also keeps the history in columns (about 16 bytes for each polled record) and produces reports: at any time for the events
+//!   so far, and at the end the same one as [`check`](crate::check), to the byte.
 //!
 //! # What is definite when
 //! | at once | only at the end |
 //! |---|---|
 //! | `inconsistent-offsets`, `duplicate`, `G1a`, `precommitted-read`, `corrupt-record`, `realtime-order`, `nonmonotonic-send`, `int-nonmonotonic-send`, `int-poll-skip`, `int-nonmonotonic-poll`; with assigned consumers (as the header says) `poll-skip`, `nonmonotonic-poll`; `phantom-read` (which is called `early-read` if the send follows later) | `lost-write` and `lost-tail` (a consumer that lags may still read the record), `torn-transaction`, `truncated-log`, `stale-read`, `resurrected-write`, `unseen`, cycles, everything that is measured in time, coverage |
 //!
-//! Definite means that the events seen so far prove it, whatever follows. What follows can put it into another light: where a
-//! value turns out to stand at several offsets or at another one than its acknowledgement named, or several operations to have
-//! sent it, the report at the end lists that instead of what the order of offsets alone had shown.
+//! A violation is definite if the events so far prove it, whatever follows. Later events can still reclassify it: if a value turns out to
+//! be at several offsets, or at another offset than acknowledged, or to have been sent by several operations, the final report lists that
+//! instead of what the order of offsets alone had shown.
 //!
-//! A record that is lost usually shows at once under another name: the offset holds something else, or a poll leaves it
-//! out. [`Status::passed_over`] counts acknowledged records that ok reads went past and nobody has read yet: what is left of
-//! them at the end is lost.
+//! A lost record usually shows up at once as another anomaly: its offset holds something else, or a poll skips it. [`Status::passed_over`]
+//! counts acknowledged records that ok reads went past and that are still unread; any that remain at the end are lost.
 
 mod clients;
 mod keys;
@@ -32,7 +31,7 @@ use crate::options::Options;
 use crate::report::Report;
 use perjury_history::{Event, Header, History, HistoryBuilder};
 
-/// Takes a history event by event.
+/// Checks a history event by event, and keeps it for full reports.
 ///
 /// ```
 /// use perjury_checker::{Options, Stream, check};
@@ -59,7 +58,7 @@ impl Stream {
         Stream { builder: HistoryBuilder::new(header), live, options }
     }
 
-    /// Takes in the next event. Its position is its index.
+    /// Processes the next event. Its position is its index.
     pub fn push(&mut self, event: &Event) {
         self.live.push(event);
         self.builder.push(event);
@@ -70,12 +69,12 @@ impl Stream {
         self.live.violations()
     }
 
-    /// The bounded part alone.
+    /// The bounded live check inside it.
     pub fn live(&self) -> &Live {
         &self.live
     }
 
-    /// The report as if the history ended here. It costs what a check of the history so far costs.
+    /// The report as if the history ended here. It costs a full check of the history so far.
     pub fn report_so_far(&self) -> Report {
         check(self.builder.so_far(), &self.options)
     }

@@ -1,4 +1,4 @@
-//! What is at the offsets of one topic-partition.
+//! The values at the offsets of one topic-partition.
 
 use perjury_history::Scalar;
 use std::collections::VecDeque;

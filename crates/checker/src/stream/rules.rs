@@ -1,4 +1,4 @@
-//! The rules that are definite at once.
+//! The rules whose violations are definite at once.
 
 use super::live::Live;
 use super::places::Place;

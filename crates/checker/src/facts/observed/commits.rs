@@ -1,4 +1,5 @@
-//! The committed offset of a group in a topic-partition, as a register: what can it have held at some time?
+//! The committed offset of a group in a topic-partition, modelled as a register: which values it can have held at a given
+//! time.
 
 /// One commit that happened, or may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Members of consumer groups: what they were given, and where they began to read it.
+//! Members of consumer groups: their assignments, and where they started reading.
 
 use super::{Move, extension, moves, sought, text, to_text};
 use perjury_history::{F, History, Kind, Process, Scalar};

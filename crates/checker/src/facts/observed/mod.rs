@@ -1,5 +1,5 @@
-//! What clients say of groups, transactional ids and the ends of logs: everything that is neither a send nor a poll.
-//! `perjury_history::event` says which rows these are.
+//! What clients observed of groups, transactional ids and log offsets: every operation that is neither a send nor a poll.
+//! `perjury_history::event` documents these rows.
 
 mod commits;
 mod members;

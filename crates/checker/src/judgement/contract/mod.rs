@@ -1,8 +1,8 @@
-//! The contract: which anomalies are prohibited, by what clients and cluster were configured to promise.
+//! The contract: which anomalies are prohibited, given the configuration of clients and cluster.
 //!
-//! Every anomaly of the catalogue names a [`Clause`], the promise that it would break. A clause looks at the
-//! configuration and answers *violation*, *allowed* or *unspecified*, with the rule and its source in one sentence.
-//! Sources are the reference documentation of Apache Kafka's configurations and the KIPs that define a behaviour.
+//! Every anomaly of the catalogue has a [`Clause`], the promise that it would break. A clause reads the configuration
+//! and returns *violation*, *allowed* or *unspecified*, with the rule and its source in one sentence. Sources are the
+//! reference documentation of Apache Kafka's configurations and the KIPs that define a behaviour.
 //!
 //! [`Clause`]: crate::catalogue::Clause
 

@@ -1,10 +1,9 @@
 //! Kafka histories: every topic-partition is an append log.
 //!
-//! Each send of an operation is an append of its own with the operation's interval, and each poll a fetch. A poll that
-//! returns nothing claims nothing, because a consumer may lag behind the high watermark. `list-offsets` answers
-//! `{key: end}` or `{key: {"end": end, …}}` as the leader knows it; for a read_committed client that is the last stable offset, which bounds the
-//! log only from below. `fetch` is asked with `[key, offset]` and answers `[key, offset, [v, …]]`; no values means that
-//! the log ended there.
+//! Each send of an operation is a separate append with the operation's interval, and each poll a fetch. A poll that returns nothing claims
+//! nothing, because a consumer may lag behind the high watermark. `list-offsets` returns `{key: end}` or `{key: {"end": end, …}}` as the
+//! leader knows it; for a read_committed client that is the last stable offset, which bounds the log only from below. `fetch` takes
+//! `[key, offset]` and returns `[key, offset, [v, …]]`; no values means that the log ended there.
 
 use super::{Malformed, Object, Row, event, has_mops, is_answered, process, rows};
 use crate::calls::scalar;

@@ -1,16 +1,15 @@
 //! Locks.
 //!
 //! # Which lock
-//! Text that every acquire and release asks for is the name of its lock; what else stands there says who asks, or with which
-//! token.
+//! Text that occurs in every acquire and release is the name of the lock; anything else there identifies the client or its token.
 //!
 //! # Tokens
-//! Some locks answer with a fencing token, which grows from owner to owner. Other numbers that stand in its place, such as those of
-//! sessions, do not lie as close together as those of a counter.
+//! Some locks return a fencing token, which increases from owner to owner. Other numbers in that position, such as session ids, are
+//! not as close together as those of a counter.
 //!
 //! # Time limits
-//! A lock with a lease is free again when that has passed since it was asked for, as early as possible; or some time before its owner
-//! is told that he has it no more.
+//! A lock with a lease is freed as early as possible: when the lease time has passed since the request, or some time before its owner
+//! learns that it has lost the lock.
 
 use super::keyed::{Objects, op};
 use super::{Malformed, Object};

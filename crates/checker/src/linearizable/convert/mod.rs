@@ -1,7 +1,8 @@
-//! From the rows of a history to operations on objects.
+//! Converts the rows of a history to operations on objects.
 //!
-//! Line order is the real-time order. An operation whose outcome is unknown, or that never completed, has no return. A
-//! failed operation did not happen; what a failed compare-and-set observed depends on the recorder. Objects are told apart by key, since linearizability is local (Herlihy and Wing 1990).
+//! Line order is the real-time order. An operation whose outcome is unknown, or that never completed, has no return. A failed operation did
+//! not happen; what a failed compare-and-set observed depends on the recorder. Objects are separated by key, since linearizability is local
+//! (Herlihy and Wing 1990).
 
 pub(crate) mod codes;
 mod kafka;
