@@ -1,6 +1,6 @@
-//! Campaigns on disk: `<store>/.campaigns/<id>/` with `plan.toml` (what was asked), `plans.json` (the resolved plan of
-//! each run), `campaign.json` (how far it came; written by the executor alone) and `wanted` (what people want of it;
-//! written by anyone). Every file is replaced in one step.
+//! Campaigns on disk: `<store>/.campaigns/<id>/` with `plan.toml` (the submitted plan), `plans.json` (the resolved plan
+//! of each run), `campaign.json` (its progress; written only by the executor) and `wanted` (the requested state; written
+//! by any process). Every file is replaced atomically.
 
 use crate::matrix::{Resolved, setting_of};
 use chrono::{DateTime, Utc};
@@ -12,19 +12,19 @@ use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// No more campaigns may wait or run at a time.
+/// The most campaigns that may wait or run at a time.
 pub const UNFINISHED_MAX: usize = 64;
-/// No more runs may wait at a time, over all campaigns.
+/// The most runs that may wait at a time, across all campaigns.
 pub const QUEUED_RUNS_MAX: usize = 20_000;
 
-/// Why something cannot be done with campaigns.
+/// Why an operation on campaigns failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CampaignStoreError {
-    /// The file system or a name.
+    /// A file system error or an invalid name.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A file of a campaign does not hold what it should.
+    /// A file of a campaign has invalid content.
     #[error("{path} is not readable: {source}; delete the campaign's directory")]
     Json {
         /// The file.
@@ -32,7 +32,7 @@ pub enum CampaignStoreError {
         /// Why.
         source: serde_json::Error,
     },
-    /// There is none of this identifier.
+    /// There is no campaign with this identifier.
     #[error("there is no campaign {id}")]
     NoSuchCampaign {
         /// What was asked for.
@@ -74,7 +74,7 @@ impl CampaignState {
         }
     }
 
-    /// Whether nothing will happen to it any more.
+    /// Whether the campaign has ended for good.
     pub fn is_over(self) -> bool {
         matches!(self, CampaignState::Cancelled | CampaignState::Done | CampaignState::Interrupted)
     }
@@ -125,7 +125,7 @@ pub struct CampaignRun {
 }
 
 impl CampaignRun {
-    /// What it has in common with runs that differ in seed and repeat alone.
+    /// Its setting: what it shares with runs that differ only in seed and repeat.
     pub fn setting(&self) -> &str {
         setting_of(&self.summary)
     }
@@ -138,13 +138,13 @@ pub struct Campaign {
     pub id: String,
     /// The campaign's name.
     pub name: String,
-    /// How far it came.
+    /// Its state.
     pub state: CampaignState,
     /// When it was submitted.
     pub created: DateTime<Utc>,
-    /// Whether interrupted runs are made again.
+    /// Whether interrupted runs are repeated.
     pub rerun_interrupted: bool,
-    /// Its runs, in the order in which they are made.
+    /// Its runs, in execution order.
     pub runs: Vec<CampaignRun>,
 }
 
@@ -194,7 +194,8 @@ impl Campaign {
         counts
     }
 
-    /// How likely a run of it breaks a promise, from the runs that were judged; none over settings that are unlike.
+    /// How likely one of its runs is to break a promise, estimated from the checked runs; `None` if their settings
+    /// differ.
     pub fn estimate(&self) -> Option<Estimate> {
         let mut settings = self.runs.iter().map(CampaignRun::setting);
         let first = settings.next()?;
@@ -228,13 +229,13 @@ impl Campaign {
     }
 }
 
-/// What people want of a campaign.
+/// The state that a user requested for a campaign.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum RequestedState {
-    /// It shall continue.
+    /// The campaign continues.
     #[default]
     Run,
-    /// The run in progress ends, and no other is started.
+    /// The run in progress finishes, and no other is started.
     Pause,
     /// The run in progress is cut short, and no other is started.
     Cancel,
@@ -250,7 +251,7 @@ impl RequestedState {
     }
 }
 
-/// Held by the one process that executes campaigns of a store; given back when it is dropped or its process ends.
+/// Held by the one process that executes campaigns of a store; released when it is dropped or its process ends.
 #[derive(Debug)]
 pub struct ExecutorLock {
     _file: File,
@@ -264,10 +265,10 @@ pub struct CampaignStore {
 }
 
 impl CampaignStore {
-    /// The campaigns of this store; the folder is made if need be.
+    /// Opens the campaigns of this store, and creates their folder if needed.
     ///
     /// # Errors
-    /// [`CampaignStoreError::Store`] when it cannot be made.
+    /// [`CampaignStoreError::Store`] when it cannot be created.
     pub fn open(store: Arc<Store>) -> Result<CampaignStore, CampaignStoreError> {
         let root = store.root().join(".campaigns");
         fs::create_dir_all(&root).map_err(StoreError::io("create", &root))?;
@@ -284,7 +285,7 @@ impl CampaignStore {
         &self.root
     }
 
-    /// Becomes the executor; none when another process is.
+    /// Takes the executor lock; `None` if another process holds it.
     ///
     /// # Errors
     /// [`CampaignStoreError::Store`] when the lock file cannot be opened.
@@ -303,10 +304,10 @@ impl CampaignStore {
         }
     }
 
-    /// Hands a campaign in; it waits for the executor. It is there whole or not at all.
+    /// Submits a campaign atomically; it then waits for the executor.
     ///
     /// # Errors
-    /// [`CampaignStoreError::Full`] when too much waits already, [`CampaignStoreError::Store`] when it cannot be written.
+    /// [`CampaignStoreError::Full`] when the queue is full, [`CampaignStoreError::Store`] when it cannot be written.
     pub fn create(
         &self,
         name: &str,
@@ -408,7 +409,7 @@ impl CampaignStore {
         campaigns
     }
 
-    /// One campaign. What is wanted of it shows at once, also while nobody executes.
+    /// Loads one campaign. Its requested state shows at once, even while no executor is running.
     ///
     /// # Errors
     /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Json`].
@@ -420,7 +421,7 @@ impl CampaignStore {
         Ok(campaign)
     }
 
-    /// What was submitted.
+    /// The submitted plan file.
     ///
     /// # Errors
     /// [`CampaignStoreError::NoSuchCampaign`].
@@ -451,7 +452,7 @@ impl CampaignStore {
         self.read::<Campaign>(&campaign.id, "campaign.json").is_ok_and(|saved| saved != *campaign)
     }
 
-    /// Says what is wanted of it. A cancelled campaign stays so.
+    /// Requests a state for the campaign. A cancelled campaign stays cancelled.
     ///
     /// # Errors
     /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Store`].
@@ -467,7 +468,7 @@ impl CampaignStore {
         self.load(id)
     }
 
-    /// What is wanted of it.
+    /// The campaign's requested state.
     pub fn requested_state(&self, id: &str) -> RequestedState {
         let text = self.path(id).ok().and_then(|p| fs::read_to_string(p.join("wanted")).ok());
         match text.as_deref().map(str::trim) {

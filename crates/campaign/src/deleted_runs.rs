@@ -1,8 +1,8 @@
 //! Runs whose directories are no longer there and that statistics still count.
 //!
-//! A rule of retention deletes valid runs and keeps violations. Counted from what is left, violations would look more likely with
-//! every round. So two things tell of a run that went: `campaign.json`, which names each run of a campaign with its verdict,
-//! and `<store>/.campaigns/gone/<name>.jsonl`, to which a run is added before the rules delete it, whoever made it.
+//! Retention deletes valid runs and keeps violations, so counting only the remaining runs would inflate the violation rate. Two
+//! files therefore record deleted runs: `campaign.json`, which lists each run of a campaign with its verdict, and
+//! `<store>/.campaigns/gone/<name>.jsonl`, to which any run is added before retention deletes it.
 
 use crate::campaign_store::{CampaignRun, CampaignStore, RunState};
 use perjury_store::{DeletedRun, Index, IndexError, RunId, RunSummary, StoreError, Trend};

@@ -1,4 +1,4 @@
-//! Plan files that come along.
+//! The bundled example plans.
 
 use schemars::JsonSchema;
 use serde::Serialize;

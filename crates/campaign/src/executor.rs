@@ -1,5 +1,5 @@
-//! Who makes a run: a child process, so that a client library that crashes, or memory that runs out, ends one run and not
-//! the service.
+//! Executes each run in a child process, so that a crashing client library or a lack of memory ends one run and not the
+//! service.
 
 use async_trait::async_trait;
 use perjury_run::{Access, MachineClusters, RunPlan};
@@ -18,7 +18,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 /// How many of its last lines are kept to say why it failed.
 const LINES_KEPT: usize = 20;
 
-/// Makes one run in a directory that holds its `plan.json`.
+/// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
 pub trait Executor: Send + Sync + 'static {
     /// Makes the run and returns when nothing of it is left running. When `stop` is cancelled the run ends early. What
@@ -29,18 +29,18 @@ pub trait Executor: Send + Sync + 'static {
     async fn execute(&self, dir: &RunDir, stop: &CancellationToken) -> Result<(), String>;
 }
 
-/// Runs `perjury run` as a child. The child ends itself when its standard input is closed, so that none is left when
-/// this process dies, however it dies.
+/// Runs `perjury run` as a child. The child exits when its standard input is closed, so that none is left when this process
+/// dies, however it dies.
 #[derive(Debug, Clone)]
 pub struct ProcessExecutor {
     /// The program, usually this one.
     pub program: PathBuf,
     /// The folder that holds the runs.
     pub store: PathBuf,
-    /// The clusters of this machine. A store may come from anywhere, with campaigns in it that nobody here has seen: a plan
-    /// that names a program, a file, a variable or an address beyond theirs is refused.
+    /// The clusters of this machine. A store may come from anywhere and hold unreviewed campaigns, so a plan that uses any
+    /// other program, file, variable or address is refused.
     pub clusters: Arc<MachineClusters>,
-    /// What the user of this machine has agreed to besides.
+    /// What the user of this machine has allowed in addition.
     pub agreed: BTreeSet<Access>,
 }
 

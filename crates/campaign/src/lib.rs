@@ -1,7 +1,7 @@
 //! Campaigns: many runs from one plan file.
 //!
-//! A campaign is a plan file that expands into runs ([`CampaignPlan`]), a folder in the store ([`CampaignStore`]) and a place in
-//! the one queue ([`Queue`]), whose executor makes each run as a child process ([`ProcessExecutor`]). `perjury_run` defines a single run.
+//! A campaign is a plan file that expands into runs ([`CampaignPlan`]), a folder in the store ([`CampaignStore`]) and an entry in the
+//! single queue ([`Queue`]), whose executor starts each run as a child process ([`ProcessExecutor`]). `perjury_run` defines a single run.
 
 pub mod calibrate;
 mod campaign_store;

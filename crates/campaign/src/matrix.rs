@@ -1,4 +1,4 @@
-//! A campaign's plan file: TOML that says which runs to make, and its expansion into resolved plans.
+//! A campaign's plan file: TOML that specifies the runs, and its expansion into resolved plans.
 //!
 //! The runs are cluster × version × workload × faults × client settings × seeds × repeats. Repeats are outermost, then
 //! seeds, so that a campaign that is cancelled half-way has tried every cell.
@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// No campaign has more runs.
+/// The most runs that a campaign may have.
 pub const RUNS_MAX: usize = 10_000;
 /// Nor have its runs more faults together: the plans of all are held in memory.
 const FAULTS_MAX: usize = 1_000_000;
 /// Nor more settings together, in bytes of JSON: each run has a copy of its own.
 const SETTINGS_BYTES_MAX: usize = 32 << 20;
-/// No plan file is larger, in bytes.
+/// The largest plan file, in bytes.
 pub const PLAN_BYTES_MAX: usize = 256 * 1024;
 
 fn too_many_faults() -> PlanError {
@@ -169,7 +169,7 @@ impl PlanError {
 pub struct Resolved {
     /// The run's name.
     pub name: String,
-    /// The cell of the matrix, the seed and the repeat, for people.
+    /// The cell of the matrix, the seed and the repeat, for display.
     pub summary: String,
     /// Its seed.
     pub seed: u64,
@@ -177,7 +177,7 @@ pub struct Resolved {
     pub plan: RunPlan,
 }
 
-/// Gives the plan of an earlier run, for [`CampaignPlan::replay`]; a sentence when there is none.
+/// Returns the plan of an earlier run for [`CampaignPlan::replay`], or an error message if there is none.
 pub type PlanLookup<'a> = &'a dyn Fn(&str) -> Result<Value, String>;
 
 /// The JSON Schema of a plan file.

@@ -1,4 +1,4 @@
-//! A name that does not exist is mostly one that was mistyped: then the one that is meant is all that need be said.
+//! Suggests the nearest valid name. An unknown name is usually a typo, so the suggestion is all that the message needs.
 
 use strsim::levenshtein;
 

@@ -1,5 +1,5 @@
-//! What a campaign gave so far, by setting: the matrix of its runs, how likely each setting breaks a promise, what changed
-//! since the campaign of the same name before it, and how long the rest will take.
+//! A campaign's results so far, by setting: the matrix of its runs, how likely each setting is to break a promise, what
+//! changed since the previous campaign of the same name, and how long the rest will take.
 
 use crate::campaign_store::{Campaign, CampaignRun, RunState};
 use chrono::{DateTime, Utc};

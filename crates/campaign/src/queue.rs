@@ -1,8 +1,8 @@
 //! The queue of campaigns and its one executor.
 //!
-//! What makes it safe against a crash at any moment is an order: a run's directory is *chosen* and written into
-//! `campaign.json` before it is *made*, and what a directory came to is read from the directory. So a start after a crash
-//! finds either no directory, and the run waits again, or the one directory that counts for it.
+//! Crash safety comes from ordering: a run's directory is *chosen* and written into `campaign.json` before it is
+//! *created*, and a run's result is read from its directory. So after a crash there is either no directory, and the run
+//! is queued again, or exactly one that counts.
 
 use crate::campaign_store::{
     Campaign, CampaignRun, CampaignStore, CampaignStoreError, RequestedState, RunState,
@@ -28,10 +28,10 @@ const ATTEMPTS_MAX: usize = 3;
 /// Changes that a slow listener may fall behind by.
 const CHANGES_KEPT: usize = 256;
 
-/// Something changed that people may want to see.
+/// A change that subscribers may want to show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// A campaign was submitted, or came further; its identifier.
+    /// A campaign was submitted or made progress; holds its identifier.
     Campaign(String),
     /// A run of a campaign began or ended; `<name>/<time>`.
     Run(String),
@@ -40,9 +40,9 @@ pub enum Change {
 /// When the executor returns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Until {
-    /// When it is told to.
+    /// When it is stopped.
     Stopped,
-    /// When this campaign is over or paused, too.
+    /// Also when this campaign is over or paused.
     Over(String),
 }
 
@@ -77,7 +77,7 @@ impl Queue {
         &self.campaigns
     }
 
-    /// What changes from now on.
+    /// Subscribes to changes from now on.
     pub fn changes(&self) -> broadcast::Receiver<Change> {
         self.changes.subscribe()
     }
@@ -93,11 +93,11 @@ impl Queue {
         let _ = self.changes.send(change);
     }
 
-    /// Executes campaigns, oldest first, one run at a time, until `stop` is cancelled. Another process that executes
-    /// campaigns of this store is waited for.
+    /// Executes campaigns, oldest first, one run at a time, until `stop` is cancelled. Waits while another process
+    /// executes campaigns of this store.
     ///
     /// # Errors
-    /// [`CampaignStoreError`] when campaigns cannot be read or written: going on would lose count.
+    /// [`CampaignStoreError`] when campaigns cannot be read or written: continuing would lose track of runs.
     pub async fn work(
         &self,
         stop: &CancellationToken,

@@ -1,4 +1,4 @@
-//! Which runs go by themselves: what the service is told to keep, what plans say of their own runs, and what always stays.
+//! Automatic deletion of runs: the service's rules, the rules of each plan, and the runs that are always kept.
 
 use crate::campaign_store::CampaignStore;
 use crate::deleted_runs::note;
@@ -7,8 +7,8 @@ use chrono::{DateTime, Utc};
 use perjury_store::{Index, IndexError, Policy, Retention, RunId, RunSummary};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is kept now: `rules` for all runs, but those of the newest campaign's plan for the runs of its name (`[keep]` in the
-/// file). Runs of a campaign that is not over are held, since it may be resumed.
+/// The current policy: `rules` for all runs, except that the newest campaign's plan (`[keep]` in the file) governs the runs of
+/// its name. Runs of an unfinished campaign are held, since it may be resumed.
 pub fn policy(campaigns: &CampaignStore, rules: Retention) -> Policy {
     let mut policy = Policy::from(rules);
     let mut seen = BTreeSet::new();
@@ -29,7 +29,7 @@ pub fn policy(campaigns: &CampaignStore, rules: Retention) -> Policy {
     policy
 }
 
-/// The runs that would go now, oldest first.
+/// The runs that would be deleted now, oldest first.
 ///
 /// # Errors
 /// [`IndexError`] when the index cannot be read.
@@ -42,8 +42,8 @@ pub fn expired(
     Ok(index.store().expired(policy, &index.all()?, now))
 }
 
-/// Deletes what would go now, and says what went. A run is noted before it goes, so that trends still count it. What cannot be
-/// noted or deleted is logged and stays.
+/// Deletes the expired runs and returns them. Each is recorded first, so that trends still count it. A run that cannot be
+/// recorded or deleted is logged and kept.
 ///
 /// # Errors
 /// [`IndexError`] when the index cannot be read.

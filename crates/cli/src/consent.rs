@@ -1,4 +1,4 @@
-//! Plans from files are shown before they start anything: who wrote them is not known.
+//! Asks for consent before a plan from a file starts anything, since its author is unknown.
 
 use crate::exit::usage;
 use anyhow::Result;

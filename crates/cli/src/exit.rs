@@ -1,4 +1,4 @@
-//! The exit codes, all of them. The numbers are Jepsen's.
+//! All exit codes. The numbers are Jepsen's.
 
 use perjury_checker::Verdict;
 use std::process::ExitCode;

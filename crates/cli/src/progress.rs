@@ -1,4 +1,4 @@
-//! Work that takes long says on stderr what it is at.
+//! Progress messages on stderr for long-running work.
 
 use crate::output;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};

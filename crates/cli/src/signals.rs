@@ -1,4 +1,4 @@
-//! Signals that ask a command to end: what was begun is brought to an end, and the machine left as it was.
+//! Termination signals: a command finishes what it began, and leaves the machine as it was.
 
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};

@@ -1,7 +1,7 @@
 //! The program's side of a check on Apache Spark; the other is `perjury/spark.py` of the Python package.
 //!
-//! Tasks deal the files of a history out with `perjury shard`. Spark brings the files of each shard together, and there `perjury check
-//! --exchange` judges them while it speaks to the others through its task.
+//! Tasks split the files of a history with `perjury shard`. Spark collects the files of each shard, and `perjury check --exchange`
+//! checks them there, communicating with the other shards through its task.
 
 use crate::commands::check;
 use crate::commands::convert::Form;

@@ -1,4 +1,4 @@
-//! Stores that the command line names: what to change when one cannot be used.
+//! Opens the stores given on the command line, with advice when one cannot be used.
 
 use crate::exit::usage;
 use anyhow::Result;

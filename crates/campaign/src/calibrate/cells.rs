@@ -1,13 +1,13 @@
-//! Under what each bug is tried, and what is expected of it: the one table that the calibration is made from.
+//! The table that drives the calibration: the conditions under which each bug is tried, and the expected result.
 //!
-//! Workloads and faults come from what the testbed says that a bug needs. This table adds how the run has to look so that
-//! the bug's moment comes within a few seconds, and under which names it should appear.
+//! Workloads and faults come from the testbed's description of each bug. This table adds the run settings that trigger the
+//! bug within a few seconds, and the anomalies that it should cause.
 
 use perjury_testbed::Bug;
 use perjury_worker::plan::{FaultKind, PlannedFault, Target};
 use std::collections::BTreeMap;
 
-/// How a run of a cell looks. Times are milliseconds of the main phase.
+/// The settings of a cell's runs. Times are milliseconds of the main phase.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Shape {
     /// When each fault begins, and how long it lasts.
@@ -16,13 +16,13 @@ pub struct Shape {
     pub time_limit_ms: u64,
     /// How many clients work at a time.
     pub clients: u32,
-    /// Operations per second over all clients that are aimed at.
+    /// The target rate in operations per second, across all clients.
     pub rate: f64,
     /// The share of polls among operations.
     pub polls: f64,
     /// How many partitions the topic has. With one, all clients see what happens to its leader.
     pub partitions: i32,
-    /// How long a group that polls may wait for a record that is there, where the cluster is held to that.
+    /// How long a polling group may wait for an available record, if that is checked.
     pub delivery_ms: Option<u64>,
 }
 
@@ -93,7 +93,7 @@ const CLEAN: Shape = Shape {
 /// A topic is made, used and deleted before the fault, and so are records.
 const ADMIN: Shape = Shape { faults: &[(2_700, 2_200)], time_limit_ms: 5_400, ..CLEAN };
 
-/// One cell of the matrix: what clients do, what is done to the cluster, and to whom.
+/// One cell of the matrix: a workload, a fault and its target.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cell {
     /// The workload's name.
@@ -104,14 +104,14 @@ pub struct Cell {
     pub target: &'static str,
     /// Whether the bug shows without any fault. The fault is injected anyway: a run without one proves nothing.
     pub at_rest: bool,
-    /// How the run looks.
+    /// The settings of the run.
     pub shape: Shape,
-    /// How long its times are, in percent of the shape's.
+    /// The time scale, in percent of the shape's times.
     pub percent: u32,
 }
 
 impl Cell {
-    /// The cells in which this bug can show, the ones that say most first.
+    /// The cells in which this bug can show, the most informative first.
     #[must_use]
     pub fn of(bug: Bug) -> Vec<Cell> {
         let needs = bug.needs();
@@ -128,8 +128,8 @@ impl Cell {
         needs.workloads.iter().flat_map(|w| faults.iter().map(move |f| cell(w, f))).collect()
     }
 
-    /// The cells in which the correct testbed is tried under this workload. Faults that leave no node to answer are not
-    /// among them: such a run cannot be judged by itself.
+    /// The cells in which the correct testbed is tried under this workload. Faults that leave no node to respond are
+    /// excluded: such a run cannot be judged by itself.
     #[must_use]
     pub fn clean(workload: &'static str) -> Vec<Cell> {
         let faults = [
@@ -161,7 +161,7 @@ impl Cell {
         faults.map(cell).to_vec()
     }
 
-    /// The same, with all times scaled by this percentage, for slow or busy machines.
+    /// This cell with all times scaled by this percentage, for slow or busy machines.
     #[must_use]
     pub fn time_scaled(self, percent: u32) -> Cell {
         Cell { percent, ..self }
@@ -180,7 +180,7 @@ impl Cell {
     /// The faults of its run with this seed, which moves each by up to 200 ms.
     ///
     /// # Errors
-    /// When the cell names a fault or a target that does not exist.
+    /// If the cell's fault or target does not exist.
     pub fn schedule(&self, seed: u64) -> Result<Vec<PlannedFault>, String> {
         let partitions = u64::try_from(self.shape.partitions).unwrap_or(1).max(1);
         let moved = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
@@ -272,13 +272,13 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
     }
 }
 
-/// The anomalies under which this bug should appear: at least one of them.
+/// The anomalies that this bug should cause: at least one of them.
 #[must_use]
 pub fn expected(bug: Bug) -> &'static [&'static str] {
     signs(bug).0
 }
 
-/// The cause that a report should prove of this bug.
+/// The cause that a report should prove for this bug.
 #[must_use]
 pub fn cause(bug: Bug) -> &'static str {
     signs(bug).1

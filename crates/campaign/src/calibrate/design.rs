@@ -1,4 +1,4 @@
-//! Which runs a calibration makes.
+//! The runs of a calibration.
 
 use super::cells::Cell;
 use perjury_run::{Author, Clients, Clusters, Pair, RunPlan, Settings, Span};
@@ -39,12 +39,12 @@ pub struct Design {
     pub seeds: u64,
     /// How many runs the correct testbed gets.
     pub clean: usize,
-    /// How long runs take, in percent of what a machine needs that has nothing else to do.
+    /// The duration of runs, in percent of what an idle machine needs.
     #[serde(alias = "pace")]
     pub time_scale: u32,
 }
 
-/// Why a calibration cannot be made.
+/// Why a calibration design is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct DesignError(pub String);
@@ -54,14 +54,14 @@ pub struct DesignError(pub String);
 pub struct Trial {
     /// The bug that is switched on; none for a clean run.
     pub bug: Option<Bug>,
-    /// What is done.
+    /// Its workload, fault and target.
     pub cell: Cell,
-    /// Everything random in it.
+    /// The seed of all its random choices.
     pub seed: u64,
 }
 
 impl Trial {
-    /// What it is, in words that name it among all of its calibration.
+    /// A readable name that is unique within its calibration.
     #[must_use]
     pub fn key(&self) -> String {
         let bug = self.bug.map_or("clean", Bug::name);
@@ -72,7 +72,7 @@ impl Trial {
     /// The plan of its run.
     ///
     /// # Errors
-    /// When the cell makes no plan, which names the cell.
+    /// If the cell has no valid plan; the message identifies the cell.
     pub fn plan(&self) -> Result<RunPlan, DesignError> {
         let Cell { workload, fault, target, shape, .. } = self.cell;
         let wrong = |why: String| DesignError(format!("{} makes no plan: {why}", self.key()));
@@ -142,7 +142,7 @@ impl Design {
     /// a calibration that is cut short has tried a bit of everything.
     ///
     /// # Errors
-    /// A workload that does not exist, or more runs than anybody waits for.
+    /// If a workload does not exist, or there would be too many runs.
     pub fn trials(&self) -> Result<Vec<Trial>, DesignError> {
         let known = Design::workloads();
         if let Some(name) = self.workloads.iter().find(|name| !known.contains(&name.as_str())) {

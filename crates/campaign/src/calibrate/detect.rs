@@ -1,4 +1,4 @@
-//! When a run first showed what is wrong.
+//! Finds when a run first showed a violation.
 
 use perjury_checker::{Options, Verdict, check};
 use perjury_history::jsonl::{self, ReadOptions};
@@ -15,10 +15,10 @@ pub struct Detection {
     pub operations: u64,
 }
 
-/// Finds the shortest beginning of a history, in JSON lines, that proves a violation. Nothing if the whole does not.
+/// Finds the shortest prefix of a JSONL history that proves a violation. `None` if the whole history proves none.
 ///
-/// More events can also explain what looked wrong, so that a shorter one may prove something that is taken back later; the
-/// bisection finds a beginning that proves a violation while the one with an event less does not.
+/// Later events can explain what looked wrong, so an even shorter prefix may show a violation that is later withdrawn. The
+/// bisection finds a prefix that proves a violation while the prefix with one event less does not.
 #[must_use]
 pub fn detect(jsonl: &str) -> Option<Detection> {
     // Ends of lines: a beginning is a slice.

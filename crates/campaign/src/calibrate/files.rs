@@ -1,5 +1,5 @@
-//! Calibrations on disk: `<store>/.calibrations/<id>/` with `design.json` (what was asked), `outcomes.jsonl` (a line for
-//! each run that ended), `calibration.json` (what follows from them) and `runs/` (runs whose outcome was not as expected).
+//! Calibrations on disk: `<store>/.calibrations/<id>/` with `design.json` (the request), `outcomes.jsonl` (a line for each
+//! run that ended), `calibration.json` (their summary) and `runs/` (runs whose outcome was not as expected).
 
 use super::design::{Design, DesignError};
 use super::outcome::Outcome;
@@ -22,10 +22,10 @@ pub enum CalibrationError {
     /// The design is invalid.
     #[error(transparent)]
     Design(#[from] DesignError),
-    /// The file system.
+    /// A file system error.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A file does not hold what it should.
+    /// A file has invalid content.
     #[error("{path} is not readable: {source}; delete the calibration's directory")]
     Json {
         /// The file.
@@ -36,7 +36,7 @@ pub enum CalibrationError {
     /// Judging a run panicked.
     #[error("a part of the calibration panicked: {0}")]
     Panic(tokio::task::JoinError),
-    /// There is none of this identifier.
+    /// There is no calibration with this identifier.
     #[error("there is no calibration {0}; create one with `perjury calibrate`")]
     NoSuchCalibration(String),
 }
@@ -48,16 +48,16 @@ pub struct Calibrations {
 }
 
 impl Calibrations {
-    /// Those of this store. Nothing is made on disk before the first one.
+    /// The calibrations of this store. Nothing is written to disk before the first one is created.
     #[must_use]
     pub fn of(store: &Store) -> Self {
         Calibrations { root: store.root().join(".calibrations") }
     }
 
-    /// Makes the folder of a new one and gives its identifier, which says when it began.
+    /// Creates the folder of a new calibration and returns its identifier, which contains its start time.
     ///
     /// # Errors
-    /// [`CalibrationError::Store`] when the file system refuses.
+    /// [`CalibrationError::Store`] on a file system error.
     pub fn create(&self, design: &Design, now: DateTime<Utc>) -> Result<String, CalibrationError> {
         fs::create_dir_all(&self.root).map_err(StoreError::io("create", &self.root))?;
         let many = || "of this moment: a thousand were begun".to_owned();
@@ -85,13 +85,13 @@ impl Calibrations {
         self.ids().iter().filter_map(|id| self.load(id).ok()).collect()
     }
 
-    /// The newest that came to its end.
+    /// The newest complete calibration.
     #[must_use]
     pub fn latest(&self) -> Option<Calibration> {
         self.ids().iter().filter_map(|id| self.load(id).ok()).find(|c| c.complete)
     }
 
-    /// What follows from the runs of one.
+    /// Loads the summary of a calibration.
     ///
     /// # Errors
     /// [`CalibrationError::NoSuchCalibration`], or [`CalibrationError::Json`] for a file that is damaged.
@@ -99,7 +99,7 @@ impl Calibrations {
         self.read(id, CALIBRATION)
     }
 
-    /// What was asked of one.
+    /// Loads the design of a calibration.
     ///
     /// # Errors
     /// As [`Calibrations::load`].
@@ -107,10 +107,10 @@ impl Calibrations {
         self.read(id, DESIGN)
     }
 
-    /// Keeps what follows from its runs.
+    /// Saves the summary of a calibration.
     ///
     /// # Errors
-    /// [`CalibrationError::Store`] when the file system refuses.
+    /// [`CalibrationError::Store`] on a file system error.
     pub fn save(&self, calibration: &Calibration) -> Result<(), CalibrationError> {
         Ok(write_json(&self.path(&calibration.id)?.join(CALIBRATION), calibration)?)
     }
@@ -155,10 +155,10 @@ impl Calibrations {
         Ok(())
     }
 
-    /// The folder of one.
+    /// The folder of a calibration.
     ///
     /// # Errors
-    /// [`CalibrationError::NoSuchCalibration`] for what cannot be an identifier.
+    /// [`CalibrationError::NoSuchCalibration`] for a malformed identifier.
     pub fn path(&self, id: &str) -> Result<PathBuf, CalibrationError> {
         if is_id(id) {
             Ok(self.root.join(id))

@@ -1,13 +1,13 @@
-//! Calibration: how much of what is wrong these runs find, and how often they accuse a correct cluster.
+//! Calibration: how many known bugs the runs find, and how often they report a violation on a correct cluster.
 //!
-//! Each known bug of the testbed is switched on in clusters of its own, under the workloads and faults that can show it,
-//! with several seeds ([`Design`]). A run *finds* the bug when its verdict is *invalid*. The share of runs that find it is
-//! the recall of that cell, with its interval; runs of the correct testbed under the same workloads and faults give the
-//! false positives. Nothing is assumed of what a bug should look like: the anomalies that are expected of it
-//! ([`expected`]) are only compared with those that were found.
+//! Each known bug of the testbed is switched on in separate clusters, under the workloads and faults that can show it, with
+//! several seeds ([`Design`]). A run *finds* the bug when its verdict is *invalid*. The share of runs that find it is the
+//! recall of that cell, with its interval; runs of the correct testbed under the same workloads and faults give the false
+//! positives. No particular symptom is assumed: the anomalies that are expected of it ([`expected`]) are only compared with
+//! those that were found.
 //!
-//! Runs are made side by side, each as a child process with a store of its own ([`CalibrationRunner`]), and each outcome is
-//! appended to a file as it comes, so that a calibration that was cut short continues where it was.
+//! Runs execute in parallel, each as a child process with its own store ([`CalibrationRunner`]). Each outcome is appended
+//! to a file at once, so an interrupted calibration can be resumed.
 //!
 //! # What a calibration says of another run
 //! [`power`] states for each bug the probability that a run of a given plan finds it. Its trials are *faults*, not writes:

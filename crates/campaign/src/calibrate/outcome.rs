@@ -1,4 +1,4 @@
-//! What one run of a calibration came to: a line of `outcomes.jsonl`.
+//! The outcome of one calibration run: a line of `outcomes.jsonl`.
 
 use super::cells::cause;
 use super::design::Trial;
@@ -9,10 +9,10 @@ use perjury_testbed::Bug;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What one run came to.
+/// The outcome of one run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// Which run it is, as [`Trial::key`] says.
+    /// The run's key; see [`Trial::key`].
     pub key: String,
     /// The bug that was switched on; none for a clean run.
     pub bug: Option<Bug>,
@@ -20,7 +20,7 @@ pub struct Outcome {
     pub workload: String,
     /// The fault.
     pub fault: String,
-    /// Whom it was aimed at.
+    /// The fault's target.
     pub target: String,
     /// The seed.
     pub seed: u64,
@@ -48,7 +48,7 @@ pub struct Outcome {
     /// When the violation first showed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
-    /// How long the run took with everything, in milliseconds.
+    /// The total duration of the run, in milliseconds.
     pub wall_ms: u64,
     /// Its directory below that of the calibration, where it was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -98,7 +98,7 @@ impl Outcome {
         outcome
     }
 
-    /// Whether the run accuses the cluster.
+    /// Whether the run found a violation.
     #[must_use]
     pub fn found(&self) -> bool {
         self.verdict == "invalid"

@@ -1,4 +1,4 @@
-//! What a calibration says of the runs of another plan.
+//! Estimates from a calibration how likely another plan is to find each bug.
 
 use super::summary::{Calibration, CellResult};
 use perjury_checker::Calibrated;
@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// From here on a bug counts as one that the plan finds.
 const SURE: f64 = 0.95;
 
-/// The probability with which a run of this plan finds each known bug, with faults as independent trials: the chance of a
-/// trial, which is as many faults as a calibration run has, is the lower end of the interval of the recall that was measured, so
-/// that it grows with the calibration.
+/// The probability that a run of this plan finds each known bug, with faults as independent trials. One trial is as many faults
+/// as a calibration run has. Its chance is the lower end of the interval of the measured recall, so it rises as the calibration
+/// grows.
 ///
-/// With the `coverage` of a run that was made, faults that were not witnessed do not count. A bug that needs no fault has
-/// as many trials as calibration runs fit into the plan's time. The calibration's own rate and number of clients are taken
-/// to be the plan's.
+/// With the `coverage` of a finished run, faults that were not witnessed do not count. A bug that needs no fault has as many
+/// trials as calibration runs fit into the plan's time. The calibration's own rate and number of clients are assumed to match
+/// the plan's.
 #[must_use]
 pub fn power(
     calibration: &Calibration,

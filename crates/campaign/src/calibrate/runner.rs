@@ -1,4 +1,4 @@
-//! Makes the runs of a calibration, several at a time.
+//! Executes the runs of a calibration, several at a time.
 
 use super::design::{Design, Trial};
 use super::files::{CalibrationError, Calibrations};
@@ -21,14 +21,14 @@ const RUN_TIME_MAX: Duration = Duration::from_secs(120);
 /// How often people are told how far it is.
 const PRINT_EVERY: Duration = Duration::from_secs(2);
 
-/// Where runs are made.
+/// Executes the runs of a calibration.
 #[derive(Debug, Clone)]
 pub struct CalibrationRunner {
     /// The program, usually this one.
     pub program: PathBuf,
-    /// How many runs are made at a time. They mostly wait, so that several a core do not disturb each other.
+    /// How many runs execute at a time. They mostly wait, so several per core do not disturb each other.
     pub parallel: usize,
-    /// Whether every run is kept, and not only those that came out otherwise than they should.
+    /// Whether to keep every run, not only those with an unexpected outcome.
     pub keep: bool,
 }
 
@@ -52,11 +52,11 @@ fn progress(outcomes: &[Outcome], total: usize, before: usize, took: Duration) -
 }
 
 impl CalibrationRunner {
-    /// Makes every run of the calibration that has no outcome yet, and gives all outcomes. When `stop` is cancelled no further run is
-    /// started, and those in progress are abandoned; the calibration can be resumed later.
+    /// Executes every run of the calibration that has no outcome yet, and returns all outcomes. When `stop` is cancelled no further
+    /// run is started, and those in progress are abandoned; the calibration can be resumed later.
     ///
     /// # Errors
-    /// When the design makes no runs, or an outcome cannot be kept. A run that fails is an outcome, too.
+    /// If the design has no runs, or an outcome cannot be saved. A failed run is an outcome, not an error.
     pub async fn run(
         &self,
         calibrations: &Calibrations,

@@ -1,4 +1,4 @@
-//! What follows from the outcomes of a calibration.
+//! The summary of a calibration's outcomes.
 
 use super::cells::{Cell, cause, expected};
 use super::design::{Design, Scope};
@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The form of `calibration.json`.
+/// The schema of `calibration.json`.
 pub const SCHEMA: &str = "perjury.calibration/1";
 
 /// How many of these runs accused the cluster.
@@ -25,7 +25,7 @@ pub struct Recall {
 }
 
 impl Recall {
-    /// Of these counts.
+    /// Computes it from these counts.
     #[must_use]
     pub fn of(found: u64, runs: u64) -> Self {
         Recall { found, runs, interval: wilson(found, runs) }
@@ -209,7 +209,7 @@ pub struct Calibration {
     pub statement: String,
 }
 
-/// Puts the outcomes together. `id` and `made` are what the calibration is called and when this was asked.
+/// Summarises the outcomes. `id` is the calibration's name and `made` the time of this summary.
 #[must_use]
 pub fn summarise(
     id: &str,

@@ -1,4 +1,4 @@
-//! A calibration for people.
+//! Formats a calibration as text.
 
 use super::summary::{BugResult, Calibration, Causes, CellResult, Recall};
 use perjury_testbed::Bug;

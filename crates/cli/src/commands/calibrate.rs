@@ -1,4 +1,4 @@
-//! `perjury calibrate`: how many known bugs the runs find, and how often they accuse a correct cluster.
+//! `perjury calibrate`: how many known bugs the runs find, and how often they report a violation on a correct cluster.
 
 use super::run::Stderr;
 use crate::exit::{self, usage};

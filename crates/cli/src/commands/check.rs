@@ -1,4 +1,4 @@
-//! `perjury check`: judge a recorded history.
+//! `perjury check`: checks a recorded history.
 
 use crate::exit::usage;
 use crate::known::KnownArgs;

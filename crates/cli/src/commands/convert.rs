@@ -1,4 +1,4 @@
-//! `perjury convert`: the same history in another form.
+//! `perjury convert`: converts a history to another format.
 
 use crate::commands::check;
 use crate::exit::usage;

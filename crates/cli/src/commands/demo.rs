@@ -1,4 +1,4 @@
-//! `perjury demo`: the main job on the embedded cluster, once correct and once with a bug, then the pages.
+//! `perjury demo`: tests the embedded cluster, once correct and once with a bug, then serves the pages.
 
 use super::run::Job;
 use super::serve;

@@ -1,4 +1,4 @@
-//! `perjury evidence`: one file that a stranger opens, believes and checks again.
+//! `perjury evidence`: one file that anyone can open, trust and check again.
 
 use crate::exit::{self, usage};
 use crate::output;

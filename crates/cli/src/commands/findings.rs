@@ -1,4 +1,4 @@
-//! `perjury findings`: what broke over all runs of a store, and what became of it.
+//! `perjury findings`: the findings of all runs of a store, with their status.
 
 use crate::known::NO_CLUSTER;
 use crate::output;

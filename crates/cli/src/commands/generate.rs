@@ -1,4 +1,4 @@
-//! `perjury generate`: simulated histories whose truth is known.
+//! `perjury generate`: simulated histories with known ground truth.
 
 use crate::commands::convert::{Form, refuse_taken, save_segments};
 use crate::exit::usage;

@@ -1,4 +1,4 @@
-//! What commands that were killed have left on the machine.
+//! Cleans up what killed commands left on the machine.
 
 use perjury_cluster::undo::{self, UndoOutcome};
 use perjury_run::Console;

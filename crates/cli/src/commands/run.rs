@@ -1,4 +1,4 @@
-//! `perjury run`: form a cluster, break it while clients write and read, and judge what it promised.
+//! `perjury run`: starts a cluster, injects faults while clients write and read, and checks the history.
 
 use super::check::CheckConfigArgs;
 use super::leftovers;

@@ -1,4 +1,4 @@
-//! `perjury shrink`: the few operations of an invalid history that show why.
+//! `perjury shrink`: reduces an invalid history to the few operations that show the violation.
 
 use crate::commands::check::{self, CheckConfigArgs};
 use crate::exit::usage;

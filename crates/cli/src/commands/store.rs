@@ -1,4 +1,4 @@
-//! `perjury reindex`, `perjury prune` and `perjury replay`: what is done with runs that are there.
+//! `perjury reindex`, `perjury prune` and `perjury replay`: commands for stored runs.
 
 use super::run;
 use crate::exit::{self, usage};

@@ -1,4 +1,4 @@
-//! `perjury token`: who may use the server, and what for.
+//! `perjury token`: manages the server's access tokens.
 
 use crate::exit::usage;
 use crate::output;

@@ -1,4 +1,4 @@
-//! `perjury verify`: evidence checked from the file alone.
+//! `perjury verify`: verifies evidence using only the file itself.
 
 use crate::commands::evidence::mended;
 use crate::exit::{self, usage};
