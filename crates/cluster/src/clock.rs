@@ -1,4 +1,4 @@
-//! The monotonic time axis that every observation of this crate is put on.
+//! The monotonic clock that timestamps every observation of this crate.
 
 use std::time::{Duration, Instant};
 

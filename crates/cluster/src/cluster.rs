@@ -1,4 +1,4 @@
-//! The supervisor: forms a cluster, watches it, injects faults into it, ends it.
+//! The supervisor: starts a cluster, watches it, injects faults into it and shuts it down.
 
 use crate::clock::whole_ms;
 use crate::diagnosis::LikelyCause;
@@ -48,7 +48,7 @@ pub struct ClusterOptions {
     pub probe: Arc<dyn MetadataProbe>,
     /// How often each node is asked; at least 20 ms. Elections are measured to this precision.
     pub poll_interval: Duration,
-    /// How long a started node may take to answer before its witness says that it did not.
+    /// How long a started node may take to respond before its witness records that it did not.
     pub ready_timeout: Duration,
 }
 
@@ -71,11 +71,11 @@ impl std::fmt::Debug for ClusterOptions {
     }
 }
 
-/// A topic that did not come about.
+/// Why a topic could not be created.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TopicError {
-    /// The cluster refused it, or could not be asked.
+    /// The cluster refused it, or could not be reached.
     #[error("cannot create topic {topic}: {source}")]
     Create {
         /// The topic.
@@ -98,8 +98,7 @@ pub enum TopicError {
 
 /// A cluster under supervision.
 ///
-/// Dropping it kills what still runs, as a last resort. To end it in order, and on Ctrl-C, call
-/// [`Cluster::shutdown`].
+/// Dropping it kills what still runs, as a last resort. For a graceful shutdown, and on Ctrl-C, call [`Cluster::shutdown`].
 pub struct Cluster {
     driver: Arc<dyn Driver>,
     options: ClusterOptions,
@@ -114,7 +113,7 @@ impl std::fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// Takes a driver under supervision. Starts nothing.
+    /// Creates a supervisor for a driver. Starts nothing.
     #[must_use]
     pub fn new(driver: Arc<dyn Driver>, mut options: ClusterOptions) -> Self {
         options.poll_interval = bounded_interval(options.poll_interval);
@@ -142,8 +141,8 @@ impl Cluster {
     /// second, and keeps watching once the cluster is ready.
     ///
     /// # Errors
-    /// [`FormationError`] as soon as a process ends or cannot be started, and when `timeout` is over.
-    /// Then nothing is left running and the driver is shut down.
+    /// [`FormationError`] as soon as a process ends or cannot be started, and when `timeout` expires. Then nothing is left running
+    /// and the driver is shut down.
     pub async fn form(&self, timeout: Duration) -> Result<Formation, Box<FormationError>> {
         let mut attempts = 1;
         let outcome = loop {
@@ -276,7 +275,7 @@ impl Cluster {
         *self.observer.lock() = Some(observer);
     }
 
-    /// What the nodes together say of the cluster; at most about one poll interval old.
+    /// The merged metadata of all nodes; at most about one poll interval old.
     #[must_use]
     pub fn metadata(&self) -> ClusterMetadata {
         self.view.with(|view| view.metadata())
@@ -357,7 +356,7 @@ impl Cluster {
     /// partitions.
     ///
     /// # Errors
-    /// [`TopicError`]; the whole takes at most about `timeout`.
+    /// [`TopicError`]; the call takes at most about `timeout`.
     pub async fn create_topic(
         &self,
         topic: &NewTopic,
@@ -449,8 +448,8 @@ impl Cluster {
         futures::future::join_all(asked).await.into_iter().min().unwrap_or(0)
     }
 
-    /// Ends the cluster in order: paused nodes resume, all are stopped, the guard is dismissed. It is bounded in time and can be
-    /// repeated, and may run concurrently with an injection, which then fails.
+    /// Shuts the cluster down gracefully: resumes paused nodes, stops all nodes and dismisses the guard. It is bounded in time and
+    /// idempotent. It may run concurrently with an injection, which then fails.
     pub async fn shutdown(&self) {
         let observer = self.observer.lock().take();
         if let Some(observer) = observer {

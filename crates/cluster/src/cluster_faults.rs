@@ -1,4 +1,4 @@
-//! Faults with settings, injected into and healed in a supervised cluster.
+//! Injects and heals faults in a supervised cluster.
 
 use crate::cluster::Cluster;
 use crate::driver::{DriverError, Outcomes, to_each};
@@ -7,7 +7,7 @@ use crate::node::NodeId;
 use crate::witness::FaultWitness;
 
 impl Cluster {
-    /// Whether the driver can do this to its nodes.
+    /// Whether the driver can inject this fault.
     ///
     /// # Errors
     /// The reason why not, as a fragment that fits after "cannot inject …:".
@@ -15,13 +15,13 @@ impl Cluster {
         self.driver().supports(fault)
     }
 
-    /// Does a fault with its usual settings, as [`Cluster::apply`].
+    /// Injects a fault with its default settings; see [`Cluster::apply`].
     pub async fn inject(&self, fault: FaultKind, nodes: &[NodeId]) -> Outcomes {
         self.apply(&fault.into(), nodes).await
     }
 
-    /// Does a fault to all `nodes` at the same time, and measures the elections that follow where it
-    /// takes down leaders. Started, restarted and resumed nodes are waited for until they answer, within
+    /// Injects a fault into all `nodes` at the same time, and measures the elections that follow where it takes down
+    /// leaders. Waits for started, restarted and resumed nodes to respond, within
     /// [`ClusterOptions::ready_timeout`](crate::ClusterOptions::ready_timeout). The results come in the order of `nodes`.
     pub async fn apply(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
         if let Err(why) = self.supports(fault.kind) {
@@ -36,8 +36,8 @@ impl Cluster {
         }
     }
 
-    /// Heals a fault: undoes it, and starts the nodes that do not run then. The results come in the
-    /// order of `nodes`; a fault that heals itself has none.
+    /// Heals a fault: undoes it, and starts the nodes that are then not running. The results come in the order of
+    /// `nodes`; a fault that heals itself has none.
     pub async fn heal(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
         match (fault.kind, fault.kind.domain()) {
             (FaultKind::Kill | FaultKind::Stop, _) | (_, FaultDomain::Files) => {

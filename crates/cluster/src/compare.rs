@@ -1,4 +1,4 @@
-//! Two configurations of clusters side by side.
+//! Compares two cluster configurations.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

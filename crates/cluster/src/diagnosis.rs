@@ -1,4 +1,4 @@
-//! From what was seen of a failed start to the likely cause and what to change.
+//! Diagnoses a failed start: the likely cause and what to change.
 
 use crate::node::NodeId;
 use crate::procfs::PortOwner;
@@ -18,12 +18,12 @@ pub enum LikelyCause {
         /// Who holds it, where that could be found out.
         owner: Option<PortOwner>,
     },
-    /// The program is not there.
+    /// The program does not exist.
     ProgramMissing {
         /// Its path.
         path: String,
     },
-    /// The program is there, but may not be run.
+    /// The program exists, but is not executable.
     ProgramNotExecutable {
         /// Its path.
         path: String,
@@ -52,7 +52,7 @@ pub enum LikelyCause {
         /// The reason.
         text: String,
     },
-    /// The process ended for a reason that its output does not tell plainly.
+    /// The process ended, and its output does not show why.
     Ended {
         /// Its last line that looks like an error, or just its last line.
         text: String,
@@ -87,7 +87,7 @@ pub enum LikelyCause {
     Unclear,
 }
 
-/// What is seen of a node that does not become ready, for a driver that knows its kind of cluster.
+/// The symptoms of a node that does not become ready, for a driver to diagnose.
 #[derive(Clone, Copy, Debug)]
 pub struct Symptoms<'a> {
     /// The node.
@@ -197,7 +197,7 @@ impl LikelyCause {
     }
 }
 
-/// A port of a node and the other processes that listen on it.
+/// A port of a node and any other process that listens on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PortEvidence {
     /// The port.

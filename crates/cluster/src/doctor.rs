@@ -1,4 +1,4 @@
-//! What would keep a cluster from forming, found before anything is started.
+//! Preflight checks: problems that would keep a cluster from forming, found before anything is started.
 
 use crate::diagnosis::LikelyCause;
 use crate::procfs::{port_is_listened_on, port_owners};
@@ -26,19 +26,19 @@ pub struct Finding {
     pub what: String,
     /// What to change.
     pub fix: String,
-    /// The same in a form that a program can match on.
+    /// The cause, in a form that a program can match on.
     pub cause: LikelyCause,
 }
 
 impl Finding {
-    /// A finding that says of `cause` what the cause says of itself.
+    /// A finding that takes its description and fix from `cause`.
     #[must_use]
     pub fn new(severity: Severity, cause: LikelyCause) -> Self {
         Self { severity, what: cause.to_string(), fix: cause.fix(), cause }
     }
 }
 
-/// Where a program is: itself when its path has a slash, else the first match in `PATH`.
+/// Locates a program: the path itself if it has a slash, else the first match in `PATH`.
 #[must_use]
 pub fn find_program(program: &Path) -> Option<PathBuf> {
     if program.components().count() > 1 || program.is_absolute() {
@@ -48,7 +48,7 @@ pub fn find_program(program: &Path) -> Option<PathBuf> {
     std::env::split_paths(&path).map(|dir| dir.join(program)).find(|file| file.is_file())
 }
 
-/// Checks that a program is there and may be run.
+/// Checks that a program exists and is executable.
 #[must_use]
 pub fn check_program(program: &Path) -> Option<Finding> {
     let shown = program.display().to_string();
@@ -96,7 +96,7 @@ pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     Some(blocks.saturating_mul(size))
 }
 
-/// Checks that nobody listens on a port.
+/// Checks that a port is free.
 #[must_use]
 pub fn check_port(port: u16) -> Option<Finding> {
     if !port_is_listened_on(port) {
@@ -106,7 +106,7 @@ pub fn check_port(port: u16) -> Option<Finding> {
     Some(Finding::new(Severity::Error, LikelyCause::PortTaken { port, owner }))
 }
 
-/// How many bytes of memory the machine has to give (`MemAvailable` of `/proc/meminfo`), and the container at most.
+/// The available memory in bytes (`MemAvailable` of `/proc/meminfo`), capped by the container's limit.
 #[must_use]
 pub fn free_memory() -> Option<u64> {
     let text = std::fs::read_to_string("/proc/meminfo").ok()?;

@@ -1,4 +1,4 @@
-//! What every kind of cluster can be asked to do.
+//! The interface that every kind of cluster implements.
 
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::Finding;
@@ -12,17 +12,17 @@ use crate::witness::FaultWitness;
 use async_trait::async_trait;
 use perjury_history::note::Exit;
 
-/// A driver could not do what it was asked to.
+/// Why a driver operation failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DriverError {
     /// There is no such node.
     #[error("there is no node {0}")]
     UnknownNode(NodeId),
-    /// The node must run for this.
+    /// The node must be running for this.
     #[error("node {0} is not running")]
     NotRunning(NodeId),
-    /// The node must not run for this.
+    /// The node must be stopped for this.
     #[error("node {node} is already running as {process}")]
     AlreadyRunning {
         /// The node.
@@ -47,15 +47,15 @@ pub enum DriverError {
     /// A process could not be started.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
-    /// What is done for a fault, or to set the nodes up, failed.
+    /// A system operation for a fault or for setting up the nodes failed.
     #[error(transparent)]
     System(#[from] std::io::Error),
-    /// The driver's own settings make no sense.
+    /// The driver's settings are invalid.
     #[error("{0}")]
     Settings(String),
 }
 
-/// What came of a fault on each of its nodes.
+/// The result of a fault on each of its nodes.
 pub type Outcomes = Vec<(NodeId, Result<FaultWitness, DriverError>)>;
 
 /// Does the same to all these nodes at the same time.
@@ -72,10 +72,9 @@ where
 
 /// Starts, watches, breaks and stops one cluster.
 ///
-/// Every action on a process returns what was seen of it ([`FaultWitness`]); an action that was
-/// carried out but left no trace comes back as not witnessed, not as an error. Actions on different
-/// nodes may run at the same time, those on one node queue up. A driver reports starts, ends and
-/// warnings of its processes through [`Driver::events`].
+/// Every action on a process returns what was observed ([`FaultWitness`]); an action that was carried out but left no
+/// trace comes back as not witnessed, not as an error. Actions on different nodes may run at the same time, those on
+/// one node queue up. A driver reports starts, ends and warnings of its processes through [`Driver::events`].
 #[async_trait]
 pub trait Driver: Send + Sync {
     /// The kind of cluster, such as `testbed`.
@@ -103,7 +102,7 @@ pub trait Driver: Send + Sync {
     /// Where this driver's events go.
     fn events(&self) -> &EventBus;
 
-    /// Whether this driver can do this to a node.
+    /// Whether this driver can inject this fault.
     ///
     /// # Errors
     /// The reason why not, as a fragment that fits after "cannot inject …:".

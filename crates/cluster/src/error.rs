@@ -1,4 +1,4 @@
-//! Errors of the system that say what they are about.
+//! System errors with context.
 
 use std::fmt::Display;
 use std::io;

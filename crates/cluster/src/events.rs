@@ -1,4 +1,4 @@
-//! What is seen of a cluster while it forms, runs and breaks, as a stream of notes for its history.
+//! Observations of a cluster while it forms, runs and breaks, as a stream of notes for its history.
 
 use crate::clock::Clock;
 use crate::node::NodeId;

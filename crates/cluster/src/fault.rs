@@ -1,10 +1,10 @@
-//! How strong faults are, and what is seen of them.
+//! The settings of faults and their observed effects.
 
 pub use perjury_history::{FaultDomain, FaultKind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// How strong a fault is. What a kind does not use is ignored.
+/// The strength of a fault. Fields that a kind does not use are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct FaultSettings {
@@ -24,7 +24,7 @@ pub struct FaultSettings {
     pub tail_percent: u8,
     /// [`FaultKind::BitFlip`]: how many bits are flipped.
     pub flips: u32,
-    /// [`FaultKind::LoseTail`] and [`FaultKind::BitFlip`]: how the names of log files end.
+    /// [`FaultKind::LoseTail`] and [`FaultKind::BitFlip`]: the suffix of log file names.
     pub log_suffix: String,
     /// [`FaultKind::ClockSkew`]: by how much the clock jumps, in milliseconds.
     pub skew_ms: i64,
@@ -52,9 +52,9 @@ impl Default for FaultSettings {
 /// A fault with its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultSpec {
-    /// What is done.
+    /// The kind of fault.
     pub kind: FaultKind,
-    /// How strong it is.
+    /// Its strength.
     #[serde(default)]
     pub settings: FaultSettings,
 }
@@ -65,18 +65,18 @@ impl From<FaultKind> for FaultSpec {
     }
 }
 
-/// One observation that is independent of an injection: the same question asked before and after.
+/// One observation that is independent of an injection: the same probe before and after.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultObservation {
-    /// What was looked at, such as `tcp connect from node 1 to node 2`.
+    /// What was probed, such as `tcp connect from node 1 to node 2`.
     pub what: String,
-    /// The answer before the fault; absent when it was not asked.
+    /// The result before the fault; absent if it was not probed.
     pub before: Option<String>,
-    /// The answer after it.
+    /// The result after it.
     pub after: String,
-    /// When the last answer came: nanoseconds on the run's clock.
+    /// When the last result came: nanoseconds on the run's clock.
     pub at_ns: u64,
-    /// Whether the answers are those that the fault, and only the fault, explains.
+    /// Whether the fault, and only the fault, explains the results.
     pub shows: bool,
 }
 

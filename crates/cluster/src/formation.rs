@@ -27,7 +27,7 @@ pub struct FormationError {
     pub step: FormationStep,
     /// Milliseconds from the start of the first process until the failure was noticed.
     pub elapsed_ms: u64,
-    /// Whether the time was over, rather than a failure seen.
+    /// Whether startup timed out, as opposed to failing visibly.
     pub timed_out: bool,
     /// How its process ended, if it did.
     pub exit: Option<Exit>,

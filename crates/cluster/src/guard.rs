@@ -1,14 +1,13 @@
 //! The guard: a process that outlives its parent just long enough to kill what the parent started.
 //!
-//! A parent that is killed with SIGKILL cannot clean up. A node that reads its standard input
-//! notices the end of it, but a server of somebody else's does not read it, and a stopped process
-//! cannot notice anything. So one guard per cluster holds the other end of a pipe: when the pipe
-//! ends without the word `done`, it sends SIGKILL to every process that it was told of and that
-//! still is the same process (pid and start time). It leads its own process group, which Ctrl-C in
-//! the terminal does not reach.
+//! A parent that is killed with SIGKILL cannot clean up. A node that reads its standard input notices when it closes,
+//! but a third-party server does not read it, and a stopped process cannot notice anything. So one guard per cluster
+//! holds the other end of a pipe. If the pipe closes without the word `done`, the guard sends SIGKILL to every watched
+//! process that is still the same process (pid and start time). It leads its own process group, which Ctrl-C in the
+//! terminal does not reach.
 //!
-//! Protocol, one line each on the guard's standard input: `watch <pid> <start time in ticks>`,
-//! `forget <pid>`, `done`. The guard says `ready` on its standard output once it listens.
+//! Protocol, one line each on the guard's standard input: `watch <pid> <start time in ticks>`, `forget <pid>`, `done`.
+//! The guard prints `ready` on its standard output once it listens.
 
 use crate::error::about;
 use crate::process::without_forks;
@@ -38,7 +37,7 @@ const KILL_POLLS: u32 = 100;
 /// What a guard did.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GuardReport {
-    /// Whether the parent took leave with `done`. Then nothing was killed.
+    /// Whether the parent sent `done`. Then nothing was killed.
     pub done: bool,
     /// The processes that were killed.
     pub killed: Vec<ProcessIdentity>,
@@ -147,7 +146,7 @@ impl Guard {
     /// Starts a guard and waits until it listens.
     ///
     /// # Errors
-    /// When it cannot be started or does not say `ready` in time.
+    /// When it cannot be started or does not print `ready` in time.
     pub async fn start(command: &GuardCommand) -> io::Result<Self> {
         let program = command.program.display().to_string();
         let mut guard = Command::new(&command.program);
@@ -184,8 +183,8 @@ impl Guard {
         self.identity
     }
 
-    /// Has `process` killed if this process ends without [`Guard::done`]. Once this returns, the
-    /// command is in the pipe, where it survives the end of this process.
+    /// Makes the guard kill `process` if this process ends without [`Guard::done`]. Once this returns, the command is
+    /// in the pipe, where it survives the end of this process.
     ///
     /// # Errors
     /// When the guard has ended.
@@ -193,7 +192,7 @@ impl Guard {
         self.write(&format!("watch {} {}\n", process.pid, process.start_ticks)).await
     }
 
-    /// Takes back [`Guard::watch`], after the process has ended.
+    /// Cancels [`Guard::watch`], after the process has ended.
     ///
     /// # Errors
     /// When the guard has ended.
@@ -201,7 +200,7 @@ impl Guard {
         self.write(&format!("forget {}\n", process.pid)).await
     }
 
-    /// Dismisses the guard: it ends and kills nothing. Can be repeated.
+    /// Dismisses the guard: it ends and kills nothing. Idempotent.
     pub async fn done(&self) {
         let _ = self.write("done\n").await;
         *self.stdin.lock().await = None;

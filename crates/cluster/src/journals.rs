@@ -1,8 +1,8 @@
-//! Where the undo journals of this machine are.
+//! The registry of this machine's undo journals.
 //!
-//! Each journal is entered in one folder before anything is written into it. So every next start finds what a run in another
-//! store, a doctor or a trial of privileges left behind when it was killed. The folder is readable by this user alone, and
-//! no other user's entries are believed.
+//! Each journal is registered in one folder before anything is written to it. So the next start finds what a killed run in
+//! another store, a doctor or a privilege check left behind. Only this user can read the folder, and other users' entries
+//! are not trusted.
 
 use crate::procfs::ProcessIdentity;
 use nix::unistd::geteuid;

@@ -1,9 +1,8 @@
 //! Drivers that start, watch, break and stop clusters as processes.
 //!
-//! A cluster is a set of operating-system processes that speak the Kafka protocol. Whatever they
-//! are, they are started, watched, killed and paused by the same code: a [`Driver`] knows how one
-//! kind of cluster is configured, [`LocalProcesses`] does with its processes what all kinds have in
-//! common, and a [`Cluster`] supervises one driver.
+//! A cluster is a set of operating-system processes that speak the Kafka protocol. Whatever they are, they are started,
+//! watched, killed and paused by the same code: a [`Driver`] knows how one kind of cluster is configured,
+//! [`LocalProcesses`] manages the processes of every kind, and a [`Cluster`] supervises one driver.
 //!
 //! ```text
 //!  Cluster  form, inject, elections, shutdown
@@ -19,10 +18,10 @@
 //! ```
 //!
 //! Invariants:
-//! - A process is known by pid and start time, and never ended by its name.
-//! - A fault is believed only on a sight that is independent of its injection ([`FaultWitness`]).
-//! - What is seen is stamped by one monotonic clock whose origin the caller gives ([`Clock`]).
-//! - There is no randomness in here: choices come in as numbers.
+//! - A process is identified by pid and start time, and never killed by name.
+//! - A fault counts only if an observation independent of its injection confirms it ([`FaultWitness`]).
+//! - Observations are timestamped by one monotonic clock whose origin the caller sets ([`Clock`]).
+//! - There is no randomness here: the caller passes random choices as numbers.
 //! - Every wait has a bound.
 
 mod clock;

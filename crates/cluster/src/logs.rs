@@ -162,9 +162,9 @@ fn shape(line: &str) -> String {
 /// The facts that a log line carries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogFact {
-    /// A step of the node's life, such as `ready`.
+    /// A lifecycle event of the node, such as `ready`.
     Milestone(&'static str),
-    /// What became of the node's replica of a topic-partition: topic, partition, and what happened.
+    /// A change to the node's replica of a topic-partition: topic, partition, and what happened.
     Replica(String, i32, ReplicaStep),
     /// The node deletes its logs of this topic, which it does not know.
     TopicDiscarded(String),
@@ -193,7 +193,7 @@ impl LogCapture {
         Self { reader: None, node, dir, ring: Arc::default(), events, limiter }
     }
 
-    /// The same that also reports what this reader finds.
+    /// Also reports the facts that this reader finds.
     #[must_use]
     pub fn with_reader(self, reader: Option<LineReader>) -> Self {
         Self { reader, ..self }

@@ -1,4 +1,4 @@
-//! How a node is named.
+//! Node identifiers.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Where the nodes of a local cluster live, which decides what can be done to them.
+//! Where the nodes of a local cluster run, which determines the possible faults.
 
 use crate::fault::{FaultDomain, FaultKind};
 use serde::{Deserialize, Serialize};
@@ -9,13 +9,13 @@ pub const DISK_MIB: u32 = 512;
 /// What a kind of node supports for faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeCapabilities {
-    /// It finds the others at the links of a proxy, which can then split them.
+    /// It reaches the other nodes through proxy links, so the proxy can partition them.
     pub peer_links: bool,
-    /// It goes by a wall clock that can be moved. Others need libfaketime for that.
+    /// It has a built-in adjustable wall clock. Other nodes need libfaketime.
     pub own_clock: bool,
 }
 
-/// Where nodes live. By default on the host: one network, one disk, one clock for all.
+/// Where nodes run. By default on the host: one network, one disk, one clock for all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct Placement {
@@ -31,8 +31,8 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// The least that these faults need. Splits of the network take namespaces where `root` allows
-    /// them, and the proxy elsewhere.
+    /// The minimal placement for these faults. Network partitions use namespaces if `root` allows them, and otherwise
+    /// the proxy.
     #[must_use]
     pub fn for_faults(faults: &[FaultKind], root: bool) -> Self {
         let any = |domain: FaultDomain| faults.iter().any(|fault| fault.domain() == domain);
@@ -47,8 +47,8 @@ impl Placement {
         }
     }
 
-    /// Whether nodes in this place can have this fault. `peer_links` says whether the driver can
-    /// put the proxy between its nodes.
+    /// Whether this placement supports this fault. `peer_links` says whether the driver can put the proxy between its
+    /// nodes.
     ///
     /// # Errors
     /// The reason why not, and what to do.

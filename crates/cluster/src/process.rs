@@ -53,7 +53,7 @@ pub struct ProcessSpec {
 pub struct SpawnError {
     /// The program.
     pub program: PathBuf,
-    /// What the kernel or the file system said.
+    /// The error of the kernel or the file system.
     #[source]
     pub source: std::io::Error,
 }

@@ -1,4 +1,4 @@
-//! Folders for what is tried on this machine.
+//! Scratch folders for trials on this machine.
 
 use crate::error::about;
 use crate::journals;
@@ -26,10 +26,10 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Makes a folder for `what`, such as `trial`.
+    /// Creates a folder for `what`, such as `trial`.
     ///
     /// # Errors
-    /// When it cannot be written down; then none is made.
+    /// If it cannot be recorded in the journal; then no folder is created.
     pub fn new(what: &str) -> io::Result<Self> {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
         // Whoever could guess the name would make the folder first, with links to files that are then written over.
@@ -53,7 +53,7 @@ impl Scratch {
         &self.path
     }
 
-    /// For what is done to the machine on its account.
+    /// Its undo journal, for changes made on its behalf.
     #[must_use]
     pub fn journal(&self) -> Arc<UndoJournal> {
         Arc::clone(&self.journal)

@@ -12,11 +12,11 @@ use std::io;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProcessSignal {
-    /// SIGTERM: end in order.
+    /// SIGTERM: exit gracefully.
     Terminate,
     /// SIGKILL: end at once, as a crash does.
     Kill,
-    /// SIGSTOP: stand still, keeping memory and sockets.
+    /// SIGSTOP: pause, keeping memory and sockets.
     Stop,
     /// SIGCONT: continue.
     Continue,
@@ -33,7 +33,7 @@ impl ProcessSignal {
     }
 }
 
-/// What became of a signal.
+/// The result of sending a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
     /// It went to the process and, if that leads a process group, to the whole group.

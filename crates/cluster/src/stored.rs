@@ -1,5 +1,5 @@
-//! What a node's segment files say of producers that raised their epoch. Brokers log nothing about that; only the headers of the
-//! batches show it (Kafka documentation, message format).
+//! Reads from a node's segment files which producers raised their epoch. Brokers do not log that; only the batch headers show it
+//! (Kafka documentation, message format).
 
 use perjury_history::StoredEpoch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,8 @@ const HEADER_BYTES: usize = 61;
 const UNCOUNTED_BYTES: i64 = 12;
 const TRANSACTIONAL: i64 = 0x10;
 
-/// The epochs in the logs of a topic below `data`, of each idempotent producer that has written in a raised one. Transactional
-/// producers raise theirs as a matter of course and are left out, as is what cannot be read.
+/// The epochs in the logs of a topic under `data`, for each idempotent producer that has written in a raised epoch.
+/// Transactional producers raise theirs routinely and are skipped, as is unreadable data.
 #[must_use]
 pub fn epochs(data: &Path, topic: &str, partitions: i32) -> Vec<StoredEpoch> {
     let mut all = Vec::new();

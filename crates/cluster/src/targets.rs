@@ -45,7 +45,7 @@ const ROLES: [(&str, Target); 7] = [
 ];
 
 impl Target {
-    /// Whom a fault of this kind hits, where a plan aims at this target.
+    /// The target that a fault of this kind actually hits, if a plan aims at this one.
     #[must_use]
     pub fn of(self, fault: FaultKind) -> Target {
         match fault {
@@ -55,8 +55,9 @@ impl Target {
         }
     }
 
-    /// The nodes among `nodes` that have the role according to `metadata`, ascending and at least one. What is led and
-    /// followed is partition `partition` of `topic`; `pick`, modulo their number, chooses where one of several is meant.
+    /// The nodes among `nodes` that have the role according to `metadata`, ascending and at least one. Leaders and
+    /// followers are those of partition `partition` of `topic`; `pick`, modulo their number, chooses among several
+    /// candidates.
     ///
     /// # Errors
     /// Why no node has it.

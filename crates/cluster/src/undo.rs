@@ -1,12 +1,10 @@
-//! The undo journal: what was done to this machine and not yet taken back.
+//! The undo journal: changes to this machine that have not been undone yet.
 //!
-//! Each entry is appended before (a fault) or right after (a started process, whose pid is not
-//! known before) it takes effect, and marked when it is taken back. After a crash [`replay`] takes
-//! back the rest: it lets stopped processes continue and kills left-over ones, each only if pid, start
-//! time and boot still match, and removes rules, mounts, files and namespaces, whose names no other
-//! run shares. The journal is written but not forced to the disk: a crash of this
-//! process keeps it in the page cache, and a crash of the machine ends every process in it anyway.
-//! Where each journal is is in one place of the machine, so that every next start finds it.
+//! Each entry is appended before it takes effect (a fault) or right after (a started process, whose pid is not known before),
+//! and marked when it is undone. After a crash [`replay`] undoes the rest. It resumes stopped processes and kills left-over
+//! ones, but only if pid, start time and boot still match. It also removes rules, mounts, files and namespaces, whose names no
+//! other run shares. The journal is not synced: a crash of this process leaves it in the page cache, and a crash of the machine
+//! ends all its processes anyway. All journals are registered in one place on the machine, so the next start finds them.
 
 use crate::error::about;
 use crate::journals;
@@ -38,7 +36,7 @@ enum Line {
     Undone { undone: u64 },
 }
 
-/// Something that has to be taken back.
+/// A change that must be undone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoEntry {
     /// Number of the entry within its journal, ascending from 1.
@@ -51,11 +49,11 @@ pub struct UndoEntry {
     /// The node it was done for; absent for what all nodes share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
-    /// The process that did it and will take it back unless it dies.
+    /// The process that made the change and will undo it unless it dies.
     pub by: ProcessIdentity,
 }
 
-/// What became of an entry at a replay.
+/// The result of replaying an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undone {
     /// The entry.
@@ -72,13 +70,13 @@ pub enum UndoOutcome {
     Resumed,
     /// The process was killed.
     Killed,
-    /// The thing that was made, mounted or set is gone.
+    /// What was created, mounted or set has been removed.
     Removed,
     /// It had ended or was removed already, or the machine was restarted since.
     NothingLeft,
-    /// The process that did it still runs and will take it back; the entry stays open.
+    /// The process that made the change still runs and will undo it; the entry stays open.
     InUse,
-    /// It could not be taken back; the entry stays open.
+    /// It could not be undone; the entry stays open.
     Failed(String),
 }
 
@@ -98,8 +96,7 @@ pub struct UndoJournal {
 }
 
 impl UndoJournal {
-    /// Opens the journal at `path`, made when missing, to append to it, and enters it among those of
-    /// this machine.
+    /// Opens the journal at `path` for appending, creates it if missing, and registers it on this machine.
     ///
     /// # Errors
     /// When it cannot be read or written.
@@ -133,7 +130,7 @@ impl UndoJournal {
         &self.path
     }
 
-    /// Writes down an action and returns its number, for [`UndoJournal::undone`].
+    /// Records an action and returns its number, for [`UndoJournal::undone`].
     ///
     /// # Errors
     /// When it cannot be written; then the action must not be done.
@@ -147,7 +144,7 @@ impl UndoJournal {
         Ok(seq)
     }
 
-    /// Marks an action as taken back.
+    /// Marks an action as undone.
     ///
     /// # Errors
     /// When it cannot be written; a later replay then finds nothing left of it.
@@ -205,7 +202,7 @@ fn read(path: &Path) -> io::Result<Contents> {
     Ok(Contents { open: open.into_values().collect(), last, torn })
 }
 
-/// The entries of the journal at `path` that were not taken back; none when there is no journal.
+/// The entries of the journal at `path` that have not been undone; none when there is no journal.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -213,9 +210,8 @@ pub fn pending(path: &Path) -> io::Result<Vec<UndoEntry>> {
     Ok(read(path)?.open)
 }
 
-/// Takes back what the journal at `path` has open: stopped processes are resumed, then left-over ones are killed. Each entry is
-/// marked, so that a second replay finds nothing. What another process did that
-/// still runs is left alone: that is a cluster in use.
+/// Undoes the open entries of the journal at `path`: resumes stopped processes, then kills left-over ones. Each entry is
+/// marked, so a second replay finds nothing. Entries of a process that still runs are left alone: that cluster is in use.
 ///
 /// # Errors
 /// When the journal cannot be read or written.
@@ -335,10 +331,9 @@ fn undo_entry(entry: &UndoEntry, journal: &UndoJournal) -> UndoOutcome {
     }
 }
 
-/// Takes back what any process of this user that was killed has left on this machine: replays the
-/// journal of every run in a store, `<store>/<name>/<time>/undo.jsonl`, and every other that was
-/// opened here. A journal that cannot be read is passed over with a warning, since it may be of a run
-/// that is being removed. Gives what was done, with the journal, for each that had something open.
+/// Undoes what this user's killed processes have left on this machine. Replays the journal of every run in a store,
+/// `<store>/<name>/<time>/undo.jsonl`, and every other registered journal. An unreadable journal is skipped with a warning,
+/// since its run may be in the middle of being removed. Returns each journal that had open entries, with what was done.
 #[must_use]
 pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
     let folders = |dir: &Path| {

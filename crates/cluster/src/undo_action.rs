@@ -1,4 +1,4 @@
-//! What is done to the machine, by what has to be taken back, and how that is done.
+//! The kinds of changes to the machine, and how each is undone.
 
 use crate::error::about;
 use crate::procfs::ProcessIdentity;
@@ -14,63 +14,61 @@ pub(crate) const RULES: &str = "perjury";
 const UNMOUNT_TRIES: u32 = 20;
 const UNMOUNT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Something that was done and has to be taken back. The order of the variants is the order in
-/// which they are taken back: a process that waits for a frozen disk cannot be killed, a mount is busy while a process uses it, and a
-/// namespace exists as long as any process in it. A link goes before
-/// its namespace, which may keep it for as long as closed connections have data to deliver.
+/// A change that must be undone. Changes are undone in the order of the variants: a process that waits for a frozen disk cannot be
+/// killed, a mount is busy while a process uses it, and a namespace exists as long as any process in it. A link is deleted before its
+/// namespace, which could otherwise keep it while closed connections have data to deliver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "action")]
 #[non_exhaustive]
 pub enum UndoAction {
-    /// A process was stopped by SIGSTOP; SIGCONT takes it back.
+    /// A process was stopped by SIGSTOP; SIGCONT undoes it.
     Stopped {
         /// The process.
         process: ProcessIdentity,
     },
-    /// A file system was frozen; thawing takes it back.
+    /// A file system was frozen; thawing undoes it.
     Frozen {
         /// Where it is mounted.
         path: PathBuf,
     },
-    /// A process was started; SIGKILL takes it back.
+    /// A process was started; SIGKILL undoes it.
     Started {
         /// The process.
         process: ProcessIdentity,
     },
-    /// Packet rules were set within a namespace; deleting their table takes it back.
+    /// Packet rules were set within a namespace; deleting their table undoes it.
     Rules {
         /// The namespace.
         namespace: String,
     },
-    /// The bandwidth of a device was limited; deleting the queueing discipline takes it back.
+    /// The bandwidth of a device was limited; deleting the queueing discipline undoes it.
     Shaped {
         /// The namespace of the device; absent for the host's own.
         namespace: Option<String>,
         /// The device.
         device: String,
     },
-    /// A file system was mounted; unmounting takes it back.
+    /// A file system was mounted; unmounting undoes it.
     Mounted {
         /// Where.
         path: PathBuf,
     },
-    /// A file was made that nobody else knows; removing it takes it back.
+    /// A private file was created; removing it undoes that.
     File {
         /// The file.
         path: PathBuf,
     },
-    /// A bridge (or another device) was made; deleting takes it back.
+    /// A bridge (or another device) was created; deleting it undoes that.
     Device {
         /// Its name.
         name: String,
     },
-    /// A network namespace was made; deleting takes it back.
+    /// A network namespace was created; deleting it undoes that.
     Namespace {
         /// Its name.
         name: String,
     },
-    /// A folder was made for something that was tried; removing it with all that is in it takes it
-    /// back.
+    /// A scratch folder was created; removing it with its contents undoes that.
     Folder {
         /// The folder.
         path: PathBuf,
@@ -78,7 +76,7 @@ pub enum UndoAction {
 }
 
 impl UndoAction {
-    /// The process that it was done to, if it was done to one.
+    /// The affected process, if any.
     #[must_use]
     pub fn process(&self) -> Option<ProcessIdentity> {
         match self {

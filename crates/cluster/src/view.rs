@@ -1,4 +1,4 @@
-//! One picture of the cluster from the metadata of all its nodes.
+//! One view of the cluster, merged from the metadata of all its nodes.
 //!
 //! Nodes learn of a change one after the other, so at any moment their metadata disagree. For a
 //! partition the highest leader epoch wins (KIP-101): it only ascends, and a node that is behind
@@ -46,7 +46,7 @@ struct Pending {
     up_ns: Option<u64>,
 }
 
-/// The merged picture, with the elections that are waited for.
+/// The merged view, with the elections that are pending.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterView {
     views: BTreeMap<NodeId, NodeView>,
@@ -59,12 +59,12 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// From now on the controller in the nodes' metadata means nothing.
+    /// Ignores the controller in the nodes' metadata from now on.
     pub fn ignore_controller(&mut self) {
         self.no_controller = true;
     }
 
-    /// Takes in what `from` answered at `at_ns` and returns what changed in the merged picture.
+    /// Merges the response of `from` at `at_ns`, and returns what changed in the view.
     pub fn observe(
         &mut self,
         at_ns: u64,
@@ -122,9 +122,8 @@ impl ClusterView {
         (before != id).then_some(Observation::TopicRecreated { topic, id })
     }
 
-    /// Says that a fault is about to hit `node`: its answers do not count from now on, and the
-    /// partitions that it leads need a new leader. The election's time starts only with
-    /// [`ClusterView::set_fault_time`].
+    /// Records that a fault is about to hit `node`: its answers do not count from now on, and the partitions that it
+    /// leads need a new leader. The election's time starts only with [`ClusterView::set_fault_time`].
     pub fn node_goes_down(&mut self, node: NodeId) {
         self.down.insert(node);
         self.views.remove(&node);
@@ -142,8 +141,8 @@ impl ClusterView {
         }
     }
 
-    /// Says when the signal of the fault on `node` was sent, or that none was (`None`): then its
-    /// partitions wait for nothing. Returns the elections that this completes.
+    /// Records when the signal of the fault on `node` was sent, or that none was (`None`): then its partitions expect
+    /// no election. Returns the elections that this completes.
     pub fn set_fault_time(&mut self, node: NodeId, fault_ns: Option<u64>) -> Vec<Observation> {
         let fresh = |p: &Pending| p.victim == node && p.fault_ns.is_none();
         let Some(fault_ns) = fault_ns else {
@@ -159,7 +158,7 @@ impl ClusterView {
         self.complete_elections()
     }
 
-    /// Says that `node` was restarted or resumed: its answers count again.
+    /// Records that `node` was restarted or resumed: its answers count again.
     pub fn node_comes_up(&mut self, node: NodeId, at_ns: u64) {
         self.down.remove(&node);
         for pending in self.pending.values_mut().filter(|p| p.victim == node) {
@@ -167,7 +166,7 @@ impl ClusterView {
         }
     }
 
-    /// Says that `node`'s process has ended without a fault of ours.
+    /// Records that `node`'s process has ended without an injected fault.
     pub fn node_ended(&mut self, node: NodeId) {
         self.views.remove(&node);
     }

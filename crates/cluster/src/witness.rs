@@ -1,9 +1,9 @@
-//! What was seen of a fault, apart from the code that injected it.
+//! Observations of a fault that are independent of the code that injected it.
 //!
-//! A fault counts only if something independent of its injection shows that it bit: `/proc` says
-//! that the process is gone, stopped or another one, and its port refuses or does not answer. What
-//! the other nodes then say of it is recorded beside that. [`FaultWitness::judge`] decides from the
-//! recorded facts alone, so a reader of a history can decide again.
+//! A fault counts only if something independent of its injection shows that it took effect: `/proc` says that the
+//! process is gone, stopped or another one, and its port refuses or does not answer. The other nodes' view of it is
+//! recorded too. [`FaultWitness::judge`] decides from the recorded facts alone, so a reader of a history can decide
+//! again.
 
 pub(crate) use crate::fault::FaultKind;
 use crate::fault::FaultObservation;
@@ -15,13 +15,13 @@ use serde::{Deserialize, Deserializer, Serialize};
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// How a node's Kafka port took a connection.
+/// The result of connecting to a node's Kafka port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PortState {
     /// The kernel refused: nothing listens.
     Refused,
-    /// The connection came about. The kernel does that for a stopped process too.
+    /// The connection was accepted. The kernel does that for a stopped process too.
     Accepted,
     /// Nothing happened in time.
     TimedOut,
@@ -36,13 +36,13 @@ pub struct PortObservation {
     pub address: String,
     /// When: nanoseconds on the run's clock.
     pub at_ns: u64,
-    /// How it took a TCP connection.
+    /// The result of a TCP connection attempt.
     pub state: PortState,
     /// Whether it answered an ApiVersions request; absent when none was sent.
     pub answered: Option<bool>,
 }
 
-/// What another node said of the cluster after the fault.
+/// Another node's view of the cluster after the fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerView {
     /// The node that was asked.
@@ -51,7 +51,7 @@ pub struct PeerView {
     pub at_ns: u64,
     /// Whether its metadata lists the node that the fault hit among the brokers.
     pub lists_node: Option<bool>,
-    /// How many partitions its metadata has that node lead.
+    /// How many partitions that node leads, according to its metadata.
     pub leads: Option<usize>,
     /// The controller in its metadata.
     pub controller: Option<NodeId>,
@@ -63,12 +63,12 @@ pub struct PeerView {
 /// does not apply or was not observed is absent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultWitness {
-    /// What was asked for.
+    /// The requested fault.
     #[serde(deserialize_with = "any_kind")]
     pub fault: FaultKind,
     /// On which node.
     pub node: NodeId,
-    /// When it was asked for.
+    /// When it was requested.
     pub asked_ns: u64,
     /// When the (first) signal was sent.
     pub signal_ns: Option<u64>,
@@ -90,7 +90,7 @@ pub struct FaultWitness {
     pub port: Option<PortObservation>,
     /// What the other live nodes said afterwards, ordered by node.
     pub peers: Vec<PeerView>,
-    /// What was seen of a fault that is not a signal, in the order of looking.
+    /// The observations of a fault that is not a signal, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sights: Vec<FaultObservation>,
     /// Whether the facts show that the fault took effect.
@@ -109,7 +109,7 @@ fn any_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<FaultKind, D::
 }
 
 impl FaultWitness {
-    /// A witness that has seen nothing yet.
+    /// A witness without observations.
     #[must_use]
     pub fn new(fault: FaultKind, node: NodeId, asked_ns: u64) -> Self {
         Self {

@@ -1,7 +1,7 @@
-//! Clusters that were not started here: found by their addresses, broken by commands if at all.
+//! External clusters: found by their addresses, with faults only through user commands.
 //!
-//! Faults are refused unless the cluster is said to be the user's own and a command for the fault is given. Whether a
-//! command had an effect is seen from the outside alone: by what the node's Kafka port does.
+//! Faults are refused unless the user declares ownership of the cluster and supplies a command for the fault. A
+//! command's effect is observed only from outside, at the node's Kafka port.
 
 use crate::diagnosis::LikelyCause;
 use crate::doctor::{Finding, Severity};
@@ -46,12 +46,12 @@ impl std::fmt::Debug for ExternalDriver {
 }
 
 impl ExternalDriver {
-    /// Finds the nodes of a running cluster by the first of `bootstrap` (`host:port,…`) that answers. `layout` gives
-    /// commands for faults. A cluster that has just been started may answer before it knows its brokers, so that these
-    /// are waited for.
+    /// Finds the nodes of a running cluster by the first of `bootstrap` (`host:port,…`) that answers. `layout` supplies
+    /// commands for faults. A cluster that has just been started may answer before it knows its brokers, so this waits
+    /// for them.
     ///
     /// # Errors
-    /// [`DriverError::Settings`] when none answers or names a broker in time, with what became of each.
+    /// [`DriverError::Settings`] when none responds or lists a broker in time, with the result for each.
     pub async fn attach(
         bootstrap: &str,
         layout: Option<&CommandLayout>,
@@ -90,7 +90,7 @@ impl ExternalDriver {
         }
     }
 
-    /// A cluster whose nodes are described by a layout file, and whose start is a command too.
+    /// A cluster whose nodes are described by a layout file and started by commands.
     ///
     /// # Errors
     /// [`DriverError::Settings`] when the layout has no usable nodes.

@@ -1,4 +1,4 @@
-//! Clusters that commands of the user's own start and break: shell commands, or ssh to several machines.
+//! Clusters that the user's own commands start and break: shell commands, or ssh to several machines.
 //!
 //! The nodes are described by a TOML file:
 //!
@@ -33,17 +33,17 @@ const COMMAND_LIMIT: Duration = Duration::from_secs(60);
 #[serde(rename_all = "lowercase")]
 pub(super) enum Action {
     Start,
-    /// Ends the node in order.
+    /// Stops the node gracefully.
     Stop,
-    /// Ends the node at once.
+    /// Kills the node.
     Kill,
-    /// Stops the node without ending it.
+    /// Pauses the node.
     Pause,
-    /// Lets a paused node continue.
+    /// Resumes a paused node.
     Resume,
     /// Cuts the node off from the others.
     Partition,
-    /// Ends a partition.
+    /// Heals a partition.
     Heal,
 }
 
@@ -82,14 +82,14 @@ impl Commands {
     }
 }
 
-/// A node of a cluster that others started.
+/// A node of an external cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ExternalNode {
     /// Its number, which must be its Kafka broker id.
     pub id: NodeId,
     /// Where clients reach it: `host:port`.
     pub address: String,
-    /// What can be done to it.
+    /// Its commands.
     #[serde(skip)]
     pub commands: Commands,
 }

@@ -52,7 +52,7 @@ struct Kept {
     locks: Mutex<Vec<TcpSocket>>,
 }
 
-/// Where a kind of cluster puts its files and gets its addresses.
+/// Provides the files and addresses of a cluster's nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'a> {
     local: &'a LocalProcesses,
@@ -71,8 +71,8 @@ impl Place<'_> {
         Ok(std::path::absolute(&dir).map_err(failed)?)
     }
 
-    /// The data folder of a node. One that an earlier preparation of this run made holds a cluster with other ports and
-    /// is emptied; one that was there before is left as it is.
+    /// The data folder of a node. If an earlier preparation of this run created it, it holds a cluster with other ports
+    /// and is emptied. A folder that existed before is left as it is.
     ///
     /// # Errors
     /// [`DriverError::System`].
@@ -89,7 +89,7 @@ impl Place<'_> {
         Ok(std::path::absolute(&dir).map_err(failed)?)
     }
 
-    /// Writes a file of a node into its folder and gives its absolute path.
+    /// Writes a file of a node into its folder and returns its absolute path.
     ///
     /// # Errors
     /// [`DriverError::System`].
@@ -106,11 +106,11 @@ impl Place<'_> {
         self.local.bind_address(node)
     }
 
-    /// The address that node `from` has to be given for a listener of node `to`: the listener's own, or that of the link
-    /// of the proxy before it.
+    /// The address at which node `from` reaches a listener of node `to`: the listener's own, or that of the proxy link in
+    /// front of it.
     ///
     /// # Errors
-    /// [`DriverError::System`] when no port can be had.
+    /// [`DriverError::System`] when no port is available.
     pub fn peer_address(
         &self,
         from: NodeId,
@@ -120,8 +120,8 @@ impl Place<'_> {
         self.local.peer_address(from, to, listener)
     }
 
-    /// An address for each of several listeners of every node. A node with a network of its own gets `ports` there; on
-    /// the host all get free ports of 127.0.0.1 that stay this cluster's own until it is shut down.
+    /// An address for each of several listeners of every node. A node with its own network gets `ports` there; on the host
+    /// all get free ports of 127.0.0.1 that stay reserved for this cluster until it is shut down.
     ///
     /// # Errors
     /// [`DriverError::System`].
@@ -142,7 +142,7 @@ impl Place<'_> {
     }
 }
 
-/// How one kind of cluster is configured, started and understood.
+/// How one kind of cluster is configured, started and diagnosed.
 #[async_trait]
 pub trait NodeSpec: Send + Sync + fmt::Debug {
     /// The kind of cluster, such as `kafka`.
@@ -218,7 +218,7 @@ pub struct LocalDriver {
 }
 
 impl LocalDriver {
-    /// Room for the processes of these nodes. Starts nothing.
+    /// Creates a driver for these nodes. Starts nothing.
     #[must_use]
     pub fn new(spec: Arc<dyn NodeSpec>, mut context: RunContext) -> Self {
         context.line_reader = spec.line_reader();

@@ -1,4 +1,4 @@
-//! One folder for each kind of cluster, and what those of local processes have in common.
+//! One folder for each kind of cluster, and the shared code for local processes.
 
 mod local;
 mod ports;

@@ -1,4 +1,4 @@
-//! Free ports that stay one cluster's own, also while its nodes are down.
+//! Free ports that stay reserved for one cluster, even while its nodes are down.
 
 use crate::process::without_forks;
 use std::io;

@@ -15,8 +15,8 @@ use std::path::PathBuf;
 pub struct Tansu {
     /// The program `tansu`.
     pub program: PathBuf,
-    /// Where records are kept, such as `memory://tansu/`; a SQLite file in the node's folder when absent, so that
-    /// something outlives a kill.
+    /// Where records are kept, such as `memory://tansu/`; a SQLite file in the node's folder when absent, so that data
+    /// survives a kill.
     pub storage: Option<String>,
 }
 

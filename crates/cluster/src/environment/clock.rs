@@ -1,8 +1,7 @@
-//! A wall clock of a node's own: a file says by how much it is off, in the form of libfaketime. The monotonic clock stays
-//! what it is.
+//! A separate wall clock for a node: a file in libfaketime's format holds its offset. The monotonic clock is unaffected.
 //!
-//! Nodes of the embedded cluster read that file themselves, and log when their clock has jumped. Before other programs the
-//! library is loaded.
+//! Nodes of the embedded cluster read that file themselves, and log when their clock has jumped. For other programs the
+//! library is preloaded.
 
 use crate::node::NodeId;
 use crate::process::ProcessSpec;

@@ -1,4 +1,4 @@
-//! A disk of a node's own: a file with a file system in it that can be full, slow and broken.
+//! A separate disk for a node: a file system in an image file, which can be made full, slow or broken.
 
 use crate::doctor::free_bytes;
 use crate::error::about;
@@ -42,11 +42,10 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Makes a disk of `mib` MiB in the file `disk.img` of `dir`, mounted at `disk` next to it.
-    /// Blocks.
+    /// Creates a disk of `mib` MiB in the file `disk.img` of `dir`, mounted at `disk` next to it. Blocks.
     ///
     /// # Errors
-    /// What a tool, the file system or the undo journal said; nothing is left mounted then.
+    /// The error of a tool, the file system or the undo journal; nothing is left mounted then.
     pub fn create(
         node: NodeId,
         dir: &Path,
@@ -86,10 +85,10 @@ impl Disk {
         self.mount.join("data")
     }
 
-    /// Takes all the room that is left. Blocks.
+    /// Fills the disk. Blocks.
     ///
     /// # Errors
-    /// When the ballast cannot be made.
+    /// If the filler file cannot be created.
     pub fn fill(&self) -> io::Result<()> {
         let path = self.mount.join(BALLAST);
         let failed = about(path.display());
@@ -107,10 +106,10 @@ impl Disk {
         Ok(())
     }
 
-    /// Gives the room back. Blocks.
+    /// Frees the space again. Blocks.
     ///
     /// # Errors
-    /// What the file system said.
+    /// Any file system error.
     pub fn drain(&self) -> io::Result<()> {
         let path = self.mount.join(BALLAST);
         match fs::remove_file(&path) {
@@ -127,10 +126,10 @@ impl Disk {
         free_bytes(&self.mount).unwrap_or(0)
     }
 
-    /// Lets every write fail from now on, as after an error of the device. Blocks.
+    /// Makes every write fail from now on, as after an error of the device. Blocks.
     ///
     /// # Errors
-    /// What the tool said.
+    /// The tool's error.
     pub fn fail(&self) -> io::Result<()> {
         // `abort` is ext4's own way to try out what follows an error of the device.
         tool::run("mount", &["-o", "remount,abort", &self.mount.to_string_lossy()], "")?;
@@ -140,7 +139,7 @@ impl Disk {
     /// Remounts a failed disk. No process may use it. Blocks.
     ///
     /// # Errors
-    /// What the tool said, or the undo journal.
+    /// The error of the tool or of the undo journal.
     pub fn repair(&self) -> io::Result<()> {
         self.undo_log.undo(&self.mounted());
         // It ends with 1 when it has repaired something; what it could not repair, mounting names.
@@ -148,7 +147,7 @@ impl Disk {
         self.mount()
     }
 
-    /// Lets everything that waits for the disk wait up to `stop` again and again. Blocks shortly.
+    /// Repeatedly stalls all disk access for up to `stop`. Blocks briefly.
     ///
     /// # Errors
     /// When the undo journal cannot be written, or when the file system cannot be stopped.
@@ -176,7 +175,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Ends that. Blocks for at most one stop.
+    /// Ends the slowdown. Blocks for at most one stall.
     pub fn end_slowdown(&self) {
         let Some(slowdown) = self.slowdown.lock().take() else { return };
         slowdown.stop.store(true, Ordering::Relaxed);
@@ -186,17 +185,17 @@ impl Disk {
         self.undo_log.undo(&UndoAction::Frozen { path: self.mount.clone() });
     }
 
-    /// Unmounts and removes the disk with all that is on it. Can be repeated. Blocks.
+    /// Unmounts and removes the disk with all that is on it. Idempotent. Blocks.
     pub fn remove(&self) {
         self.end_slowdown();
         self.undo_log.undo_all();
         let _ = fs::remove_dir(&self.mount);
     }
 
-    /// Writes a small file and forces it to the disk. Blocks. Gives how long it took.
+    /// Writes and syncs a small file, and returns how long that took. Blocks.
     ///
     /// # Errors
-    /// What the file system said.
+    /// Any file system error.
     pub fn probe(&self) -> io::Result<Duration> {
         let began = Instant::now();
         let path = self.mount.join(PROBE);

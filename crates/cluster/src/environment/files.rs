@@ -1,4 +1,4 @@
-//! Damage to the log files of a node that does not run. What is damaged is copied before.
+//! Damages the log files of a stopped node. The originals are copied first.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};

@@ -1,4 +1,4 @@
-//! What the nodes of a local cluster live on, and what is done to that.
+//! The environment of a local cluster's nodes, and the faults that affect it.
 
 pub(crate) mod clock;
 mod disk;

@@ -1,4 +1,4 @@
-//! Moving the wall clocks of nodes, and seeing that they moved.
+//! Shifts the wall clocks of nodes, and verifies that they moved.
 
 use super::LocalProcesses;
 use super::inject::{blocking, sight};

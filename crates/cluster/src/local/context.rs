@@ -24,22 +24,22 @@ pub struct RunContext {
     pub run_dir: PathBuf,
     /// Where events go; its clock stamps everything.
     pub events: EventBus,
-    /// How to start the guard. Without one, nothing is left after SIGKILL of this process only for
-    /// nodes that end with their standard input, and pausing is refused.
+    /// How to start the guard. Without one, only nodes that exit when their standard input closes are cleaned up after
+    /// a SIGKILL of this process, and pausing is refused.
     pub guard: Option<GuardCommand>,
-    /// How the other nodes are asked what they think of a fault.
+    /// How the other nodes are asked for their view of a fault.
     pub probe: Arc<dyn MetadataProbe>,
-    /// How long a SIGTERM is given before SIGKILL follows.
+    /// How long to wait after SIGTERM before sending SIGKILL.
     pub stop_timeout: Duration,
     /// Extracts facts from the nodes' logs.
     pub line_reader: Option<LineReader>,
-    /// Where the nodes live, which decides what can be done to them.
+    /// Where the nodes run, which determines the possible faults.
     pub placement: Placement,
     /// What the nodes support for faults.
     pub abilities: NodeCapabilities,
     /// Environment variables that nodes do not inherit, since they hold secrets.
     pub withheld: BTreeSet<String>,
-    /// Folders below a node's data whose log files a loss of power leaves as they are.
+    /// Folders under a node's data whose log files a power loss leaves intact.
     pub forced_logs: &'static [&'static str],
 }
 
@@ -61,13 +61,13 @@ impl RunContext {
         }
     }
 
-    /// The same with a guard.
+    /// Sets the guard.
     #[must_use]
     pub fn with_guard(self, guard: GuardCommand) -> Self {
         Self { guard: Some(guard), ..self }
     }
 
-    /// The same with nodes that live elsewhere than on the host.
+    /// Sets where the nodes run, if not directly on the host.
     #[must_use]
     pub fn with_placement(self, placement: Placement) -> Self {
         Self { placement, ..self }

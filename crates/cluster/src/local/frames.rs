@@ -1,4 +1,4 @@
-//! Faults of single frames and of whole links to clients, through the proxy.
+//! Faults of single frames and of whole client links, through the proxy.
 
 use super::LocalProcesses;
 use super::inject::{sight, unsupported};

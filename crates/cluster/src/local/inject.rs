@@ -24,8 +24,8 @@ impl LocalProcesses {
         }
     }
 
-    /// Heals such a fault. A node whose disk failed is stopped on the way, and has to be started
-    /// then. The results come in the order of `nodes`.
+    /// Heals such a fault. A node whose disk failed is stopped in the process, and must be started again. The results
+    /// come in the order of `nodes`.
     pub async fn heal(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
         match fault.kind.domain() {
             FaultDomain::Network => self.heal_network(fault, nodes).await,

@@ -73,7 +73,7 @@ pub struct LocalProcesses {
 }
 
 impl LocalProcesses {
-    /// Room for the processes of `nodes`. Starts nothing.
+    /// Creates the process table for `nodes`. Starts nothing.
     #[must_use]
     pub fn new(context: RunContext, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let slot = |node| {
@@ -136,7 +136,7 @@ impl LocalProcesses {
         }
     }
 
-    /// Where a node itself listens for clients, past any proxy.
+    /// Where a node itself listens for clients, bypassing any proxy.
     #[must_use]
     pub fn direct_address(&self, node: NodeId) -> Option<String> {
         self.slots.get(&node)?.address()

@@ -1,4 +1,4 @@
-//! Splits, loss and bandwidth, through namespaces or the proxy.
+//! Network partitions, packet loss and bandwidth limits, through namespaces or the proxy.
 
 use super::LocalProcesses;
 use super::inject::{blocking, sight, unsupported};
@@ -23,7 +23,7 @@ const SILENCE: Duration = Duration::from_millis(400);
 /// How long a link is given to answer a request that it must carry, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// What each cut's connection said.
+/// The result of a connection attempt on each blocked path.
 type Connections = BTreeMap<BlockedPath, String>;
 
 /// What was seen, each with the nodes that it is about.

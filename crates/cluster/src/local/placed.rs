@@ -1,4 +1,4 @@
-//! Where the nodes of [`LocalProcesses`] are found: addresses, data folders, what they live on.
+//! The addresses, data folders and environment of the nodes of [`LocalProcesses`].
 
 use super::LocalProcesses;
 use super::inject::blocking;
@@ -31,7 +31,7 @@ impl LocalProcesses {
         self.current_environment().ok_or(DriverError::NotPrepared)
     }
 
-    /// Whether nodes that live where these do can have a fault.
+    /// Whether the placement of these nodes supports a fault.
     ///
     /// # Errors
     /// The reason why not, and what to do.
@@ -50,18 +50,17 @@ impl LocalProcesses {
         self.current_environment().map_or(loopback, |environment| environment.bind_address(node))
     }
 
-    /// Whether every node has all ports for itself, so that none has to be looked for.
+    /// Whether every node has its own port space, so that no free ports need to be found.
     #[must_use]
     pub fn has_own_ports(&self) -> bool {
         self.context().placement.namespaces
     }
 
-    /// The address that node `from` has to be given for a listener of node `to`: the listener's own,
-    /// or that of the link before it. Must be called within a tokio runtime, after
-    /// [`LocalProcesses::arm`].
+    /// The address at which node `from` reaches a listener of node `to`: the listener's own, or that of the proxy link in
+    /// front of it. Must be called within a tokio runtime, after [`LocalProcesses::arm`].
     ///
     /// # Errors
-    /// [`DriverError::System`] when no port can be had.
+    /// [`DriverError::System`] when no port is available.
     pub fn peer_address(
         &self,
         from: NodeId,
@@ -84,8 +83,8 @@ impl LocalProcesses {
         own.unwrap_or_else(|| self.context().node_dir(node).join("data"))
     }
 
-    /// Says where a node listens for clients (`host:port`), and puts the proxy before it where there
-    /// is one. Must be called within a tokio runtime.
+    /// Sets where a node listens for clients (`host:port`), and puts the proxy in front of it if there is one. Must be
+    /// called within a tokio runtime.
     pub fn set_address(&self, node: NodeId, address: String) {
         let environment = self.current_environment();
         let proxy = environment.as_ref().and_then(|environment| environment.proxy.as_ref());
@@ -108,13 +107,13 @@ impl LocalProcesses {
         }
     }
 
-    /// The proxy before the nodes, where there is one.
+    /// The proxy in front of the nodes, if any.
     #[must_use]
     pub fn proxy(&self) -> Option<Arc<crate::proxy::Proxy>> {
         self.current_environment()?.proxy.clone()
     }
 
-    /// The namespaces of the nodes, where they have such.
+    /// The namespaces of the nodes, if any.
     #[must_use]
     pub fn namespaces(&self) -> Option<Arc<crate::net::Namespaces>> {
         self.current_environment()?.namespaces.clone()

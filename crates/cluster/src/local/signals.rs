@@ -1,4 +1,4 @@
-//! What is done to nodes by signals, and what is seen of it.
+//! Faults by signals, and their observed effects.
 
 use super::inject::unsupported;
 use super::{LocalProcesses, Slot, mark_undone};

@@ -1,4 +1,4 @@
-//! Looking at the network from within a namespace.
+//! Probes the network from within a namespace.
 
 use crate::witness::PortState;
 use nix::sched::{CloneFlags, setns};

@@ -1,4 +1,4 @@
-//! Faults of the network as root: each node in a network namespace of its own.
+//! Network faults that need root: each node runs in its own network namespace.
 //!
 //! ```text
 //!  host: clients, observer ── bridge pjT (10.x.y.254) ──┬── pjTn1 ═ eth0 (10.x.y.1) in namespace pjTn1
@@ -6,9 +6,8 @@
 //!                                                       └── …
 //! ```
 //!
-//! `T` is a tag that no other run shares. Splits and loss are packet rules within the namespaces
-//! (nftables), bandwidth is a token bucket on both ends of the pair. Each thing is written to the
-//! undo journal before it is made.
+//! `T` is a tag that no other run shares. Partitions and loss are packet rules within the namespaces (nftables), bandwidth is
+//! a token bucket on both ends of the pair. Each change is written to the undo journal first.
 
 mod inside;
 mod rules;
@@ -65,10 +64,10 @@ pub struct Namespaces {
 }
 
 impl Namespaces {
-    /// Makes a bridge, and a namespace for each node that is connected to it. Blocks.
+    /// Creates a bridge, and a namespace for each node that is connected to it. Blocks.
     ///
     /// # Errors
-    /// What a tool of the system said, or the undo journal; what was made until then is removed.
+    /// The error of a system tool or of the undo journal; anything created until then is removed.
     pub fn create(nodes: &[NodeId], journal: Arc<UndoJournal>) -> io::Result<Self> {
         let tag = tag();
         let (network, lock) = free_network()?;
@@ -151,10 +150,10 @@ impl Namespaces {
         }
     }
 
-    /// Lets exactly these cuts be in force. Blocks.
+    /// Blocks exactly these paths. The call blocks.
     ///
     /// # Errors
-    /// The same; then some namespaces may have their new rules already.
+    /// The error of a system tool or of the undo journal; some namespaces may already have their new rules.
     pub fn cut(&self, cuts: &BTreeSet<BlockedPath>) -> io::Result<()> {
         self.change(|node, rules| {
             let here = |cut: &&BlockedPath| match cut.to {
@@ -165,10 +164,10 @@ impl Namespaces {
         })
     }
 
-    /// Loses a share of the packets that arrive at these nodes; 0 for none. Blocks.
+    /// Drops a fraction of the packets that arrive at these nodes; 0 for none. Blocks.
     ///
     /// # Errors
-    /// The same.
+    /// The error of a system tool or of the undo journal.
     pub fn lose(&self, nodes: &[NodeId], percent: u8) -> io::Result<()> {
         self.change(|node, rules| {
             if nodes.contains(&node) {
@@ -225,13 +224,13 @@ impl Namespaces {
         all
     }
 
-    /// How many packets the rules that lose at random have dropped. Blocks.
+    /// How many packets the random-loss rules have dropped. Blocks.
     #[must_use]
     pub fn lost(&self) -> u64 {
         self.dropped().get(rules::LOSS).copied().unwrap_or(0)
     }
 
-    /// How many TCP segments the kernels of these namespaces, and of no other, sent again.
+    /// How many TCP segments were retransmitted in these namespaces.
     #[must_use]
     pub fn retransmissions(&self) -> u64 {
         self.places.values().filter_map(|place| inside::retransmissions(&place.namespace)).sum()
@@ -240,7 +239,7 @@ impl Namespaces {
     /// Limits what these nodes send and receive. Blocks.
     ///
     /// # Errors
-    /// The same.
+    /// The error of a system tool or of the undo journal.
     pub fn shape(&self, nodes: &[NodeId], kbit: u32) -> io::Result<()> {
         for (node, place) in self.places.iter().filter(|(node, _)| nodes.contains(node)) {
             for action in ends(place) {
@@ -257,7 +256,7 @@ impl Namespaces {
         Ok(())
     }
 
-    /// Takes the limits away again. Blocks.
+    /// Removes the limits. Blocks.
     pub fn unshape(&self, nodes: &[NodeId]) {
         for (_, place) in self.places.iter().filter(|(node, _)| nodes.contains(node)) {
             ends(place).iter().for_each(|action| self.undo_log.undo(action));
@@ -287,7 +286,7 @@ impl Namespaces {
         inside::connect(namespace, to, CONNECT_BOUND)
     }
 
-    /// Removes everything. Can be repeated. Blocks.
+    /// Removes everything. Idempotent. Blocks.
     pub fn remove(&self) {
         self.undo_log.undo_all();
     }

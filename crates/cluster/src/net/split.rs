@@ -1,4 +1,4 @@
-//! Which member no longer hears which: every network split as a set of directed cuts.
+//! Network partitions as sets of blocked directed paths.
 
 use crate::fault::FaultKind;
 use crate::node::NodeId;
@@ -44,11 +44,11 @@ fn between(from: NodeId, to: NodeId) -> BlockedPath {
     BlockedPath { from: Member::Node(from), to: Member::Node(to) }
 }
 
-/// The cuts of a split. Empty when `kind` is no split or `victims` are all nodes.
+/// The blocked paths of a partition. Empty if `kind` is not a partition or `victims` are all nodes.
 ///
-/// [`FaultKind::Halves`] takes the first victim into a minority of ⌊(n−1)/2⌋ nodes, or of one.
-/// [`FaultKind::Ring`] is Jepsen's `majorities-ring`: each node hears the majority that begins with
-/// itself in a ring, so that with three nodes every link is cut one way.
+/// [`FaultKind::Halves`] puts the first victim into a minority of ⌊(n−1)/2⌋ nodes, or of one. [`FaultKind::Ring`] is
+/// Jepsen's `majorities-ring`: each node receives from the majority that starts with itself in a ring, so that with
+/// three nodes every link is cut one way.
 #[must_use]
 pub fn cuts(kind: FaultKind, victims: &[NodeId], nodes: &[NodeId]) -> BTreeSet<BlockedPath> {
     let is_victim = |node: &NodeId| victims.contains(node);

@@ -1,4 +1,4 @@
-//! Asking brokers about their cluster over the Kafka protocol, apart from the clients under test.
+//! Queries brokers about their cluster over the Kafka protocol, independently of the clients under test.
 //!
 //! The requests go over plain TCP with a deadline each, without librdkafka: an observer must not
 //! share the retries, caches and back-off of the clients whose view it is compared with.
@@ -79,7 +79,7 @@ pub async fn delete_topic(address: &str, name: &str, timeout: Duration) -> Resul
     Connection::open(address, deadline).await?.delete_topic(name, deadline).await
 }
 
-/// Where the drivers and the observer get a node's view of the cluster from.
+/// The source of a node's view of the cluster, for the drivers and the observer.
 #[async_trait]
 pub trait MetadataProbe: Send + Sync {
     /// The metadata that the node at `address` (`host:port`) has of its cluster, all topics.
@@ -131,7 +131,7 @@ pub struct KafkaProbe {
 }
 
 impl KafkaProbe {
-    /// A probe whose questions take at most `timeout` each.
+    /// A probe whose requests take at most `timeout` each.
     #[must_use]
     pub fn new(timeout: Duration) -> Self {
         Self { timeout, slots: Mutex::default() }

@@ -1,7 +1,7 @@
-//! Offsets, asked of brokers directly: where logs end, and commits in the name of any member.
+//! Direct offset requests to brokers: log end offsets, and commits on behalf of any member.
 //!
-//! An application's client hides what is wanted here: which leader epoch an answer had, and what a broker says to a
-//! member that it should not know any more.
+//! An application's client hides what is needed here: the leader epoch of a response, and how a broker treats a member
+//! that it should no longer know.
 
 use super::types::ProbeError;
 use super::wire::{Connection, topic_name};
@@ -29,7 +29,7 @@ pub struct EndOffset {
     pub leader_epoch: Option<i32>,
 }
 
-/// A commit of one offset in the name of a member.
+/// A commit of one offset on behalf of a member.
 #[derive(Clone, Copy, Debug)]
 pub struct GroupCommit<'a> {
     /// The group.
@@ -45,9 +45,9 @@ pub struct GroupCommit<'a> {
 }
 
 impl Connection {
-    /// The ends of partitions that this broker leads, each with the leader epoch that the asker knows (KIP-320), or -1.
-    /// `committed` asks for the last stable offset instead of the high watermark. Gives for each partition that was
-    /// answered its end, or Kafka's error code.
+    /// Queries the end offsets of partitions that this broker leads, each with the leader epoch that the caller knows
+    /// (KIP-320), or -1. `committed` asks for the last stable offset instead of the high watermark. Returns the end or
+    /// Kafka's error code for each partition in the response.
     ///
     /// # Errors
     /// [`ProbeError`].

@@ -1,4 +1,4 @@
-//! What brokers say of their cluster, and why they could not be understood.
+//! Cluster metadata as brokers report it, and the errors of probes.
 
 use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
@@ -91,11 +91,11 @@ pub struct NewTopic {
     pub configs: BTreeMap<String, String>,
 }
 
-/// A question to a broker without a usable answer.
+/// Why a request to a broker got no usable response.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProbeError {
-    /// No connection came about.
+    /// The connection failed.
     #[error("cannot connect to {address}: {source}")]
     Connect {
         /// The broker asked.
@@ -104,7 +104,7 @@ pub enum ProbeError {
         #[source]
         source: std::io::Error,
     },
-    /// The time for the exchange was over.
+    /// The request timed out.
     #[error("{address} did not finish {what} in time")]
     Timeout {
         /// The broker asked.
@@ -127,7 +127,7 @@ pub enum ProbeError {
         /// The broker asked.
         address: String,
     },
-    /// The answer is not in the form of the protocol.
+    /// The response does not conform to the protocol.
     #[error("{address} sent a malformed answer: {detail}")]
     Malformed {
         /// The broker asked.
@@ -135,7 +135,7 @@ pub enum ProbeError {
         /// What is wrong with it.
         detail: String,
     },
-    /// A client that was asked to ask did not get an answer.
+    /// A client library that made the request got no response.
     #[error("{address}: {detail}")]
     Client {
         /// The broker asked.

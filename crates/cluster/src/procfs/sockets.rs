@@ -32,8 +32,7 @@ impl SocketEntry {
     }
 }
 
-/// Parses the text of `/proc/net/tcp` or `/proc/net/tcp6`. The header line and lines of another
-/// form are passed over.
+/// Parses the text of `/proc/net/tcp` or `/proc/net/tcp6`. The header line and lines of another form are skipped.
 #[must_use]
 pub fn parse_tcp_table(text: &str) -> Vec<SocketEntry> {
     text.lines().filter_map(parse_line).collect()
@@ -112,8 +111,8 @@ pub fn port_is_listened_on(port: u16) -> bool {
     listeners("self").iter().any(|entry| entry.local.port() == port)
 }
 
-/// The processes that listen on TCP `port` in this network namespace, ordered by pid. A listener
-/// whose owner may not be looked at (another user's process, without root) is not in the list.
+/// The processes that listen on TCP `port` in this network namespace, ordered by pid. A listener whose owner cannot be
+/// inspected (another user's process, without root) is not in the list.
 #[must_use]
 pub fn port_owners(port: u16) -> Vec<PortOwner> {
     let inodes: BTreeSet<u64> = listeners("self")

@@ -1,4 +1,4 @@
-//! One link: a port of ours before a port of a node.
+//! One link: a proxy port in front of a port of a node.
 
 use super::frame::Frame;
 use super::pump;
@@ -19,22 +19,22 @@ const CONNECT_BOUND: Duration = Duration::from_secs(5);
 /// The most connections that one link carries; more are refused.
 const MAX_CONNECTIONS: usize = 4096;
 
-/// What a link does to all that passes.
+/// The conditions that a link applies to all traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkConditions {
     /// Nothing passes from the client to the node.
     pub hold_up: bool,
     /// Nothing passes from the node to the client.
     pub hold_down: bool,
-    /// Everything comes later by this, each way.
+    /// The delay in each direction.
     pub delay: Duration,
-    /// The delay is between nothing and `delay`, another one for each connection.
+    /// Each connection gets a different delay between zero and `delay`.
     pub uneven: bool,
     /// Kilobits per second, for each connection and direction; no limit when 0.
     pub kbit: u32,
 }
 
-/// What a link has seen. Frames on links between nodes are pieces of bytes as they came.
+/// A link's traffic counters. On links between nodes, a frame is a chunk of bytes as it arrived.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkCounts {
     /// Frames read from clients.
@@ -179,30 +179,30 @@ impl Link {
         self.address
     }
 
-    /// What the link does to all that passes.
+    /// The conditions that the link applies to all traffic.
     #[must_use]
     pub fn conditions(&self) -> LinkConditions {
         *self.state.conditions.borrow()
     }
 
-    /// Changes that, also for what is in progress already.
+    /// Changes the conditions, also for traffic in flight.
     pub fn change_conditions(&self, change: impl FnOnce(&mut LinkConditions)) {
         self.state.conditions.send_modify(change);
     }
 
-    /// Adds a rule for frames; it comes after those that are there.
+    /// Appends a rule for frames.
     pub fn add_rule(&self, rule: FrameRule) {
         self.state.rules.lock().add(rule);
     }
 
-    /// Removes one rule like this one, if there is one, and lets go what it holds.
+    /// Removes one rule equal to this one, if there is one, and releases the frames that it holds.
     pub fn remove_rule(&self, rule: FrameRule) {
         self.state.rules.lock().remove(rule);
         // Whoever waits for the end of a rule looks again when the weather was touched.
         self.state.conditions.send_modify(|_| {});
     }
 
-    /// What was seen so far.
+    /// The traffic counters so far.
     #[must_use]
     pub fn counts(&self) -> LinkCounts {
         *self.state.counts.lock()

@@ -1,14 +1,13 @@
-//! Faults of the network without root: a TCP proxy per link that knows Kafka's frames.
+//! Network faults without root: a TCP proxy per link that parses Kafka's frames.
 //!
 //! ```text
 //!  client ──► link of node n ──► node n          frames, addresses rewritten, rules per API
 //!  node a ──► link from a to b ──► node b        bytes, where the driver can tell a another address
 //! ```
 //!
-//! Clients are told the links' addresses instead of the nodes': in Metadata, FindCoordinator and
-//! DescribeCluster. The newer versions of Produce and Fetch that name nodes too are not offered.
-//! Everything else passes byte for byte. What a cut link is given waits, as segments that TCP sends
-//! again do, and continues when the link heals.
+//! The proxy replaces the nodes' addresses with those of the links in Metadata, FindCoordinator and DescribeCluster. It
+//! does not offer the newer versions of Produce and Fetch that also contain node addresses. Everything else passes byte
+//! for byte. Data on a blocked link waits, like retransmitted TCP segments, and continues when the link heals.
 
 mod frame;
 mod link;
@@ -53,7 +52,7 @@ impl Proxy {
     /// tokio runtime.
     ///
     /// # Errors
-    /// When no port can be had.
+    /// If no port is available.
     pub fn client_link(&self, node: NodeId, upstream: SocketAddr) -> io::Result<SocketAddr> {
         let ends = (Member::Clients, node, upstream);
         let mut links = self.links.lock();
@@ -76,7 +75,7 @@ impl Proxy {
     /// runtime.
     ///
     /// # Errors
-    /// When no port can be had.
+    /// If no port is available.
     pub fn peer_link(
         &self,
         from: NodeId,
@@ -106,7 +105,7 @@ impl Proxy {
         found.map(|(_, link)| Arc::clone(link)).collect()
     }
 
-    /// Lets exactly these cuts be in force.
+    /// Blocks exactly these paths.
     pub fn cut(&self, cuts: &BTreeSet<BlockedPath>) {
         for ((from, to, _), link) in &*self.links.lock() {
             let (from, to) = (*from, Member::Node(*to));
@@ -117,7 +116,7 @@ impl Proxy {
         }
     }
 
-    /// Delays everything between clients and these nodes; [`Duration::ZERO`] for not at all.
+    /// Delays everything between clients and these nodes; [`Duration::ZERO`] for no delay.
     pub fn delay(&self, nodes: &[NodeId], delay: Duration, uneven: bool) {
         for link in self.each(|from, to| from == Member::Clients && nodes.contains(&to)) {
             link.change_conditions(|conditions| {
@@ -126,7 +125,7 @@ impl Proxy {
         }
     }
 
-    /// Limits every connection to these nodes; 0 for not at all.
+    /// Limits every connection to these nodes; 0 for no limit.
     pub fn limit(&self, nodes: &[NodeId], kbit: u32) {
         let near = |from: Member, to: NodeId| {
             nodes.contains(&to) || nodes.iter().any(|node| from == Member::Node(*node))

@@ -1,4 +1,4 @@
-//! One connection through a link: two streams of frames, each read, decided about and written.
+//! One connection through a link: two streams of frames, each read, matched against the rules and written.
 
 use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
@@ -35,7 +35,7 @@ struct Outgoing {
 enum Awaited {
     /// From the node, and meant for the client.
     Answer(RequestHead),
-    /// From the node, to a request that the client asked only once.
+    /// From the node, in response to a duplicate that the client did not send.
     Second(RequestHead),
     /// Forged, and waiting for its turn.
     Forged(Frame),

@@ -1,5 +1,5 @@
-//! Changing messages on their way: addresses that would lead clients past the proxy, and what some
-//! faults make of a message.
+//! Rewrites messages in transit: addresses that would let clients bypass the proxy, and the changes that some faults
+//! make.
 
 use super::frame::{Frame, RequestHead};
 use bytes::{Bytes, BytesMut};

@@ -12,17 +12,17 @@ pub enum Direction {
     Down,
 }
 
-/// What is done to a frame. A stream cannot lose a piece from its middle, so what is dropped takes
-/// its connection with it, as when a connection breaks at that moment.
+/// What is done to a frame. A stream cannot lose a piece from its middle, so dropping a frame also closes its
+/// connection, as if the connection broke at that moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameAction {
     /// It is not forwarded, and the connection ends.
     Drop,
     /// It, and what follows on its connection, waits until the rule is gone.
     Hold,
-    /// It, and what follows on its connection, comes later by this.
+    /// It, and what follows on its connection, is delayed by this long.
     Delay(Duration),
-    /// A request is forwarded twice, and the second answer is kept back.
+    /// A request is forwarded twice, and the second answer is withheld.
     Duplicate,
     /// A Produce request is answered and not forwarded.
     Forge,

@@ -1,4 +1,4 @@
-//! What is wrong with what the nodes are told, before any of them is started.
+//! Checks the nodes' configuration before any of them is started.
 
 use super::diagnostics::{READ_VARIABLES, not_read};
 use super::layout::{NodeSettings, port_of};
@@ -6,7 +6,7 @@ use crate::diagnosis::LikelyCause;
 use crate::doctor::{Finding, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Looks at every node by itself and then at all of them together.
+/// Checks each node separately, then all of them together.
 #[must_use]
 pub fn cross_check(nodes: &[NodeSettings]) -> Vec<Finding> {
     let mut findings = Vec::new();

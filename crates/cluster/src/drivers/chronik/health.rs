@@ -1,4 +1,4 @@
-//! One question to a node's admin endpoint, `GET /admin/health`.
+//! One request to a node's admin endpoint, `GET /admin/health`.
 
 use serde::Deserialize;
 use std::io;

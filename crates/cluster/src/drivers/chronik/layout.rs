@@ -1,4 +1,4 @@
-//! What each node of a cluster is told: by its arguments, its environment and its configuration file.
+//! The configuration of each node: its arguments, its environment and its configuration file.
 
 use crate::driver::DriverError;
 use crate::node::NodeId;
@@ -65,7 +65,7 @@ pub struct NodeFile {
     pub peers: Vec<Peer>,
 }
 
-/// How one node is started, as somebody wrote it down.
+/// How one node is started, as written in a layout file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GivenNode {
@@ -79,7 +79,7 @@ pub struct GivenNode {
     pub env: BTreeMap<String, String>,
 }
 
-/// The nodes of a cluster, as somebody wrote them down.
+/// The nodes of a cluster, as written in a layout file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Layout {
@@ -89,7 +89,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Reads a layout. Configuration files in it that are named by a relative path are in the same folder.
+    /// Reads a layout. Relative paths of configuration files are resolved against its folder.
     ///
     /// # Errors
     /// [`DriverError::Settings`], which names the file and the line.
@@ -165,7 +165,7 @@ impl NodeSettings {
         self.file.as_ref()?.as_ref().ok()
     }
 
-    /// The number that the server takes itself to have.
+    /// The node id that the server will use.
     #[must_use]
     pub fn own_id(&self) -> Option<u64> {
         let variable = self.env.get("CHRONIK_NODE_ID").map(String::as_str);

@@ -36,18 +36,18 @@ const HELP_LIMIT: Duration = Duration::from_secs(20);
 pub enum Profile {
     /// One file for each node, `start --config FILE`.
     Files,
-    /// Variables and the subcommand `standalone`, as versions before 2 read them.
+    /// Environment variables and the subcommand `standalone`, as in versions before 2.
     Variables,
     /// As a layout file says.
     Given(Layout),
 }
 
-/// What a cluster of chronik-server is made of.
+/// The options of a chronik-server cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChronikOptions {
     /// The server's program.
     pub program: PathBuf,
-    /// The number of nodes; they get the ids 1 to this. A layout decides by itself.
+    /// The number of nodes, with ids from 1. A layout overrides it.
     pub nodes: usize,
     /// How they are configured.
     pub profile: Profile,

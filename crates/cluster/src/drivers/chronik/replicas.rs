@@ -1,4 +1,4 @@
-//! What chronik-server's log lines say of its replicas, at level INFO. They name no leader epochs and no truncations.
+//! Parses replica events from chronik-server's INFO log lines. They contain no leader epochs and no truncations.
 
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;

@@ -15,8 +15,8 @@ const LOG4J_VERSION: &str = "2.25.5";
 /// How many of Maven's last lines an error carries.
 const TAIL_LINES: usize = 8;
 
-/// Where things that are fetched once are kept: `$PERJURY_CACHE`, else `$XDG_CACHE_HOME/perjury`, else
-/// `~/.cache/perjury`, else a folder in the temporary one.
+/// The download cache: `$PERJURY_CACHE`, else `$XDG_CACHE_HOME/perjury`, else `~/.cache/perjury`, else a folder in the
+/// temporary directory.
 #[must_use]
 pub fn cache_dir() -> PathBuf {
     let var = |name| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
@@ -58,7 +58,7 @@ pub fn java() -> io::Result<PathBuf> {
 /// Fetches the jars of a version if they are missing, reports progress to `say`, and returns their folder.
 ///
 /// # Errors
-/// When the version is none, Maven is not installed or fails, or the cache cannot be written.
+/// When the version is invalid, Maven is not installed or fails, or the cache cannot be written.
 pub async fn install(
     version: &str,
     cache: &Path,
@@ -95,10 +95,10 @@ pub async fn install(
     moved.map(|()| libs)
 }
 
-/// Refuses what is no version: a part of a path is made of it.
+/// Rejects an invalid version, since it becomes part of a path.
 ///
 /// # Errors
-/// What a version looks like.
+/// A message that describes a valid version.
 pub fn check_version(version: &str) -> io::Result<()> {
     if is_version(version) {
         return Ok(());

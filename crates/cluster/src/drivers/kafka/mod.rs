@@ -38,7 +38,7 @@ const CONTROLLER_PORT: u16 = 9093;
 /// What a node's JVM takes in all, in MiB.
 const NODE_MEMORY_MIB: u64 = 200;
 
-/// What a cluster of Apache Kafka is made of.
+/// The options of an Apache Kafka cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KafkaOptions {
     /// The version, for the history.
@@ -47,9 +47,9 @@ pub struct KafkaOptions {
     pub libs: PathBuf,
     /// The Java program.
     pub java: PathBuf,
-    /// The number of nodes; they get the ids 1 to this.
+    /// The number of nodes, with ids from 1.
     pub nodes: usize,
-    /// Further lines of `server.properties`; they win over the driver's.
+    /// Further lines of `server.properties`; they override the driver's.
     pub settings: BTreeMap<String, String>,
     /// The JVM's flags.
     pub jvm: Vec<String>,

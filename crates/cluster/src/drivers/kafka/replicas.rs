@@ -1,5 +1,4 @@
-//! What the log lines of Apache Kafka's brokers say of their replicas, at level INFO of `state.change.logger`, `UnifiedLog`
-//! and `LogManager`.
+//! Parses replica events from the INFO log lines of Apache Kafka's `state.change.logger`, `UnifiedLog` and `LogManager`.
 
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;

@@ -30,7 +30,7 @@ const RAFT_PORT: u16 = 9093;
 const RESERVED: [&str; 7] =
     ["node_id", "data_dir", "kafka_addr", "raft_addr", "peers", "bugs", "exit_on_stdin_eof"];
 
-/// What a testbed cluster is made of.
+/// The options of a testbed cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TestbedOptions {
     /// The program that runs a node.
@@ -39,13 +39,13 @@ pub struct TestbedOptions {
     pub args_prefix: Vec<String>,
     /// Environment variables for the nodes. They are left out of descriptions.
     pub env: BTreeMap<String, String>,
-    /// The number of nodes; they get the ids 1 to this.
+    /// The number of nodes, with ids from 1.
     pub nodes: usize,
     /// The bugs to switch on, by their kebab-case names.
     pub bugs: Vec<String>,
     /// Further fields of the nodes' configuration, such as `timings`.
     pub settings: Map<String, Value>,
-    /// The Kafka and Raft port of each node, when they must not be chosen.
+    /// Fixed Kafka and Raft ports for each node; chosen automatically if absent.
     pub ports: Option<Vec<(u16, u16)>>,
     /// The version that is reported for it.
     pub version: String,

@@ -1,4 +1,4 @@
-//! What the embedded testbed's log lines say of its replicas.
+//! Parses replica events from the embedded testbed's log lines.
 
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;
