@@ -1,5 +1,5 @@
 //! Makes the crate compile before the pages are built: rust-embed wants the folder to exist. The page that is written then
-//! says how to build the right one, and carries the data all the same.
+//! says how to build the right one, and still carries the data.
 
 use std::path::Path;
 

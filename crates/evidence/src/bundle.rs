@@ -1,4 +1,4 @@
-//! Bundles: everything that a stranger needs to believe a report, in one zip file.
+//! Bundles: everything that a recipient needs to trust a report, in one zip file.
 
 use crate::container::{extend, members, pack};
 use crate::data::{self, Page};
@@ -25,7 +25,7 @@ pub(crate) const SHRUNK: &str = "shrunk.jsonl";
 pub(crate) const REPORT: &str = "report.json";
 pub(crate) const PAGE: &str = "report.html";
 
-/// What a bundle says of one of its files.
+/// The manifest entry of one file in a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ManifestEntry {
@@ -43,7 +43,7 @@ pub struct ManifestEntry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// Name and version of the bundle's shape.
+    /// Name and version of the bundle's schema.
     pub schema: String,
     /// The program that made it.
     pub tool: String,
@@ -55,7 +55,7 @@ pub struct Manifest {
     pub redacted: Vec<String>,
     /// How the history was judged.
     pub judged: CheckArguments,
-    /// What came out.
+    /// The result of the check.
     pub outcome: Outcome,
     /// The SHA-256 of the data inside `report.html`.
     pub html_data_sha256: String,
@@ -63,14 +63,14 @@ pub struct Manifest {
     pub members: Vec<ManifestEntry>,
 }
 
-/// A bundle that was made.
+/// A finished bundle.
 #[derive(Debug, Clone)]
 pub struct Bundle {
     /// The zip file.
     pub bytes: Vec<u8>,
     /// Its manifest.
     pub manifest: Manifest,
-    /// The report inside, as it was made of the redacted history.
+    /// The report inside, made from the redacted history.
     pub report: Report,
     /// What the texts inside say of the run.
     pub origin: Origin,
@@ -78,9 +78,10 @@ pub struct Bundle {
     pub file_name: String,
 }
 
-/// Makes the evidence bundle of a run or history: the same bytes whenever it is made of the same files.
+/// Creates the evidence bundle of a run or history. The same files always produce the same bytes.
 ///
-/// Secrets are removed in any case. What else `wanted` redacts keeps verdict and anomalies, or the bundle is not made.
+/// Secrets are always removed. Any further redaction in `wanted` must preserve the verdict and the anomalies; otherwise
+/// no bundle is created.
 ///
 /// # Errors
 /// When the anomaly is not there, redaction would change the verdict, a part is too large, or a file cannot be read.
@@ -131,7 +132,7 @@ pub fn bundle(
     Ok(Bundle { bytes, manifest, report: prepared.report, origin, file_name })
 }
 
-/// The one-file report of a run or history alone, at most five megabytes, and a name for it.
+/// Creates only the one-file report of a run or history, at most five megabytes, and a name for it.
 ///
 /// # Errors
 /// As [`bundle`].
@@ -153,7 +154,7 @@ impl Manifest {
     }
 }
 
-/// The file name of the bundle that is made of a run of this report when nothing special is asked for.
+/// The file name of this run's bundle with default options.
 pub fn bundle_name(run: &str, report: &Report) -> String {
     named(run, report.worst().map(|(name, _)| name), "zip")
 }

@@ -1,8 +1,8 @@
-//! The zip file itself: written the same way every time, and read so strictly that no byte of it goes unexplained.
+//! The zip container: written deterministically, and read so strictly that every byte is accounted for.
 //!
-//! A zip file says most things twice (before each member and in the directory at its end) and has room for what nobody
-//! asked for: comments, extra fields, gaps, members that only one of the two lists names. So what was read is written again,
-//! and both must be the same bytes: a flipped byte anywhere in the file is found and the member named.
+//! A zip file stores most metadata twice (before each member and in the directory at its end) and can hide unwanted data:
+//! comments, extra fields, gaps, members in only one of the two lists. So the reader writes the file again and requires
+//! identical bytes. This detects a flipped byte anywhere in the file and identifies its member.
 
 use crate::error::EvidenceError;
 use flate2::{Decompress, FlushDecompress, Status};

@@ -1,4 +1,4 @@
-//! The data of a one-file report: what the server would answer, whole or in windows, so that the file stays small.
+//! The data of a one-file report: the server's responses, whole or in windows, so that the file stays small.
 
 use crate::error::EvidenceError;
 use crate::hash::sha256;

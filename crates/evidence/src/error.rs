@@ -1,10 +1,10 @@
 //! What can go wrong with evidence.
 
-/// Why a bundle could not be made or read. What a verification finds is no error: see [`crate::Verification`].
+/// Why a bundle could not be made or read. A failed verification is not an error: see [`crate::Verification`].
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum EvidenceError {
-    /// The store cannot give the run, or the file system refused.
+    /// The run cannot be loaded from the store, or a file system operation failed.
     #[error(transparent)]
     Store(#[from] perjury_store::StoreError),
     /// The history is malformed.
@@ -16,7 +16,7 @@ pub enum EvidenceError {
     /// The run has no history.
     #[error("run {0} has no history.jsonl, so there is no evidence to pack")]
     NoHistory(String),
-    /// The anomaly that was asked for was not found in the run.
+    /// The requested anomaly was not found in the run.
     #[error("run {run} shows no {anomaly}; it shows {}", if found.is_empty() { "no anomaly".into() } else { found.join(", ") })]
     NoSuchAnomaly {
         /// The run.
@@ -61,7 +61,7 @@ pub enum EvidenceError {
         "the report page inside this binary has no place for data: run cargo xtask web, then build perjury again"
     )]
     PageBroken,
-    /// A key is not one.
+    /// A key is invalid.
     #[error("{name} is not an ed25519 key: {why}; create one with `perjury keygen`")]
     BadKey {
         /// Where it came from.

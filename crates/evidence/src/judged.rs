@@ -1,4 +1,4 @@
-//! What is claimed of a history, and whether checking it again says the same.
+//! The claimed result of a history, for comparison with a new check.
 
 use perjury_checker::Report;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// What this report says.
+    /// The outcome of this report.
     pub fn of(report: &Report) -> Outcome {
         let count = |a: &perjury_checker::report::Anomaly| (a.count, a.violations);
         Outcome {

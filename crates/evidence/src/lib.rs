@@ -1,13 +1,14 @@
 //! Evidence for bug tickets: bundles that anyone can open, trust and check again.
 //!
-//! - [`bundle()`] makes a zip file of a run: one-file report, history whole and shrunk, plan, seed, schedule, versions,
-//!   configurations, log slices, commands, and a manifest with the SHA-256 of everything; [`report_page`] makes the one-file
-//!   report alone. Secrets are removed always, values, hosts and keys on request; the verdict stays.
-//! - [`verify`] checks either from the file alone: hashes, signature, and the verdict drawn again from the contained
-//!   history. Whatever differs is named: the file of the bundle, the part of the page, the operation.
+//! - [`bundle()`] creates a zip file of a run: one-file report, history whole and shrunk, plan, seed, schedule, versions,
+//!   configurations, log slices, commands, and a manifest with the SHA-256 of everything; [`report_page`] creates only the
+//!   one-file report. Secrets are always removed; values, hosts and keys are redacted on request, without changing the
+//!   verdict.
+//! - [`verify`] checks either using only the file: hashes, signature, and the verdict recomputed from the contained history.
+//!   It reports exactly what differs: the file of the bundle, the part of the page, the operation.
 //! - [`ticket`] turns a report into requests to bug trackers.
 //!
-//! All input is untrusted: archives are read within limits, and no byte of one goes unexplained.
+//! All input is untrusted: archives are read within limits, and every byte of one is accounted for.
 //!
 //! ```no_run
 //! use perjury_evidence::{Source, EvidenceOptions, bundle, verify};

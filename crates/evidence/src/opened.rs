@@ -1,4 +1,4 @@
-//! Bundles as they come in: read within limits, without trusting them.
+//! Reads untrusted bundles within limits.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest};
 use crate::container::{BUNDLE_BYTES_MAX, Member, members};
@@ -62,7 +62,7 @@ impl OpenedBundle {
         serde_json::from_slice(&plan).map_err(bad)
     }
 
-    /// What the bundle says of itself.
+    /// The bundle's manifest.
     ///
     /// # Errors
     /// As [`OpenedBundle::content`].

@@ -1,5 +1,5 @@
-//! A source made fit to be given away: without secrets, redacted where wanted, judged, and cut down to what an anomaly
-//! needs. Everything in a bundle comes from here, so nothing of the original can slip past.
+//! A source prepared for sharing: without secrets, redacted on request, checked, and reduced to what an anomaly needs.
+//! Everything in a bundle comes from here, so no original data can leak.
 
 use crate::error::EvidenceError;
 use crate::redact::{Cleaner, Dictionary, Redaction};
@@ -26,7 +26,7 @@ const CONFIG_BYTES_MAX: u64 = 256 << 10;
 /// How many files of nodes a bundle holds at most.
 const CONFIGS_MAX: usize = 100;
 
-/// What a bundle shall show, and how.
+/// What a bundle shows, and how.
 #[derive(Debug, Clone, Default)]
 pub struct EvidenceOptions {
     /// The anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.

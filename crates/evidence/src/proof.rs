@@ -1,4 +1,4 @@
-//! The history inside a one-file report, from which the verdict is drawn again.
+//! The history inside a one-file report, from which the verdict is recomputed.
 
 use crate::hash::sha256;
 use crate::prepared::Prepared;

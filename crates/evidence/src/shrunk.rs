@@ -1,4 +1,4 @@
-//! The few operations that show the anomaly, beside the whole history.
+//! The shrunk history that shows the anomaly, included next to the whole one.
 
 use crate::prepared::Focus;
 use perjury_checker::{Options, Progress, Report, shrink};

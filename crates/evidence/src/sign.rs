@@ -33,7 +33,7 @@ impl SecretKey {
     /// A new key from the system's source of randomness.
     ///
     /// # Errors
-    /// [`EvidenceError::BadKey`] when the system gives no random bytes.
+    /// [`EvidenceError::BadKey`] when the system provides no random bytes.
     pub fn generate() -> Result<SecretKey, EvidenceError> {
         let mut seed = [0u8; 32];
         rand::rngs::OsRng.try_fill_bytes(&mut seed).map_err(|e| EvidenceError::BadKey {

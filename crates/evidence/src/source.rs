@@ -1,4 +1,4 @@
-//! What is to be proved: a recorded run, or a history from elsewhere.
+//! The source of evidence: a recorded run, or an imported history.
 
 use crate::CheckArguments;
 use crate::container::MEMBER_BYTES_MAX;
@@ -63,7 +63,7 @@ impl Source {
     /// A history file of any format that is recognised.
     ///
     /// # Errors
-    /// When it cannot be read, is no history, or is larger than a bundle may hold.
+    /// When it cannot be read, is not a history, or is larger than a bundle may hold.
     pub fn history(path: &Path) -> Result<Source, EvidenceError> {
         let text = read(path)?;
         let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());

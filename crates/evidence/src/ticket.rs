@@ -1,4 +1,4 @@
-//! Reports as requests to bug trackers: what is sent, as data. Sending is the caller's.
+//! Turns reports into requests to bug trackers. The caller sends them.
 //!
 //! | tracker | issue | attachment |
 //! |---|---|---|
@@ -86,7 +86,7 @@ impl FromStr for Tracker {
     }
 }
 
-/// Why no request can be made, or an answer not be understood.
+/// Why a request cannot be built, or a response cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TicketError {
@@ -98,7 +98,7 @@ pub enum TicketError {
         /// What is wrong and what to do.
         why: &'static str,
     },
-    /// The project's name has another form.
+    /// The project's name is malformed.
     #[error("{project:?} is not a project of {tracker}: give {form}")]
     BadProject {
         /// What was given.
@@ -108,7 +108,7 @@ pub enum TicketError {
         /// The form that it wants.
         form: &'static str,
     },
-    /// The tracker answered something else than a new issue.
+    /// The tracker's response is not a new issue.
     #[error("the response from {tracker} names no new issue: {answer}")]
     BadAnswer {
         /// The tracker.
@@ -160,7 +160,7 @@ pub struct Request {
 pub struct Created {
     /// Its number or key.
     pub id: String,
-    /// Its address for people.
+    /// Its web address.
     pub url: String,
 }
 
@@ -174,7 +174,7 @@ pub struct Ticket {
 }
 
 impl Ticket {
-    /// The ticket of a bundle, which is named with its SHA-256: the recipient knows that it is the right one.
+    /// The ticket for a bundle. It quotes the bundle's SHA-256, so the recipient can tell that it is the right one.
     pub fn new(tracker: Tracker, bundle: &Bundle) -> Ticket {
         let origin = Origin {
             bundle: Some(bundle.file_name.clone()),
@@ -193,8 +193,8 @@ impl Ticket {
 }
 
 impl Target {
-    /// A project of a tracker. `url` is the tracker's address: for GitHub that of its API. An address without TLS is taken
-    /// for this machine alone, since the token would travel in clear text.
+    /// A project of a tracker. `url` is the tracker's address: for GitHub that of its API. An address without TLS is accepted
+    /// only for this machine, since the token would travel in clear text.
     ///
     /// # Errors
     /// [`TicketError::BadUrl`] or [`TicketError::BadProject`].
@@ -277,7 +277,7 @@ impl Target {
         Request { method: "POST", url, headers, body: Body::Json(body) }
     }
 
-    /// The issue that the tracker's answer names.
+    /// Parses the created issue from the tracker's response.
     ///
     /// # Errors
     /// [`TicketError::BadAnswer`].

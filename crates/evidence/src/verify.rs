@@ -1,4 +1,4 @@
-//! Verification from the file alone: hashes, signature, and the verdict drawn again.
+//! Verification using only the file: hashes, signature, and the recomputed verdict.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest, PAGE, REPORT, SCHEMA, SHRUNK, SIGNATURE};
 use crate::container::{Member, members};
@@ -13,7 +13,7 @@ use perjury_history::{History, jsonl};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Something that is not as it was when the evidence was made.
+/// Something that changed since the evidence was created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Mismatch {
     /// The file of the bundle, the part of the page, or the operation.
@@ -22,7 +22,7 @@ pub struct Mismatch {
     pub what: String,
 }
 
-/// What was judged again.
+/// Which history was checked again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rechecked {
@@ -48,18 +48,18 @@ pub struct Verification {
     pub checked: usize,
     /// What the evidence claims.
     pub claimed: Option<Outcome>,
-    /// What the contained history gives.
+    /// The result of checking the contained history.
     pub found: Option<Outcome>,
-    /// Of how much of the history.
+    /// How much of the history was checked.
     pub rechecked: Rechecked,
-    /// The public key of a signature that fits.
+    /// The public key of a valid signature.
     pub signed_by: Option<String>,
     /// Everything that is wrong; empty when the evidence is verified.
     pub breaches: Vec<Mismatch>,
 }
 
 impl Verification {
-    /// Whether the evidence is what it was when it was made, and its history gives the verdict that it claims.
+    /// Whether the evidence is unchanged, and its history produces the verdict that it claims.
     pub fn is_verified(&self) -> bool {
         self.breaches.is_empty() && self.rechecked != Rechecked::Nothing
     }

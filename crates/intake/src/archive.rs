@@ -1,8 +1,8 @@
 //! Archives: which of their members hold the history.
 //!
-//! An archive of a run directory holds the files that [`formats::candidates`] names; the one nearest to the root is taken, the
-//! best of its folder. etcd's robustness tests keep the operations of each client in a folder of its own. An archive of anything
-//! else is taken if it holds one file, or nothing but logs of clients.
+//! An archive of a run directory holds the files that [`formats::candidates`] lists; the one nearest to the root is used, and
+//! within a folder the preferred one. etcd's robustness tests keep each client's operations in a separate folder. Any other
+//! archive is accepted if it holds one file, or only client logs.
 
 use crate::unpack::Room;
 use crate::{InputFile, IntakeError};
@@ -133,10 +133,10 @@ impl<R: Seek> Seek for Metered<R> {
     }
 }
 
-/// Opens a zip archive from anybody: reading its list of members takes a bounded amount of work.
+/// Opens an untrusted zip archive: reading its list of members takes a bounded amount of work.
 ///
 /// # Errors
-/// Why it is no zip archive.
+/// Why it is not a zip archive.
 pub fn open_zip<R: Read + Seek>(file: R) -> Result<ZipArchive<impl Read + Seek>, String> {
     // The crate takes in the whole list of members before it says how many there are.
     let left = Rc::new(Cell::new(DIRECTORY_BYTES_MAX));

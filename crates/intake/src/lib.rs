@@ -1,9 +1,8 @@
-//! Opens histories in the forms that people have: a file, packed or not, a run directory or an archive of one, or the logs of several
+//! Opens histories in all common forms: a plain or compressed file, a run directory or an archive of one, or the logs of several
 //! clients.
 //!
-//! [`read`] opens any of them. What is packed (gzip, zstd) or archived (zip, tar) is unpacked into files without a name, which
-//! are gone when they are closed; no name in an archive becomes a path here. Nothing that a file says about sizes is
-//! believed: what comes out is counted, and ends at a limit.
+//! [`read`] opens any of them. Compressed (gzip, zstd) and archived (zip, tar) data is unpacked into anonymous temporary files; no
+//! name in an archive becomes a path here. Declared sizes are not trusted: the output is counted and limited.
 
 mod archive;
 mod segments;
@@ -24,10 +23,10 @@ const UNPACKED_BYTES_MAX: u64 = 4 << 30;
 /// So much of a file shows what format it has, in bytes: logs begin with long lists of settings.
 const FIRST_BYTES: usize = 1 << 20;
 
-/// Why there is no history.
+/// Why a history cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum IntakeError {
-    /// A file cannot be opened, or its content not be kept while it is unpacked.
+    /// A file cannot be opened, or its unpacked content cannot be stored.
     #[error("cannot read {name}: {source}")]
     Io {
         /// The file.
@@ -35,7 +34,7 @@ pub enum IntakeError {
         /// What the system said.
         source: io::Error,
     },
-    /// It is packed, and what packs it is damaged.
+    /// The compressed file or archive is damaged.
     #[error("cannot unpack {name}: {why}. Unpack it yourself, or use the original")]
     Damaged {
         /// The file, or the archive and its member.
@@ -43,7 +42,7 @@ pub enum IntakeError {
         /// What is wrong.
         why: String,
     },
-    /// It is packed, and far more comes out than a history has.
+    /// It unpacks to far more than a history can hold.
     #[error("{name} unpacks to far more than a history should. If it is one, unpack it yourself")]
     TooLarge {
         /// The file, or the archive and its member.
@@ -57,12 +56,12 @@ pub enum IntakeError {
         /// What is there, and what to do.
         what: String,
     },
-    /// The content is no history.
+    /// The content is not a history.
     #[error(transparent)]
     Read(#[from] ReadError),
 }
 
-/// A file with the name by which messages know it.
+/// A file with its name for messages.
 #[derive(Debug)]
 pub struct InputFile {
     /// The name: a path, or that of an archive and its member.
@@ -91,7 +90,7 @@ pub fn read(
     Ok((history, first))
 }
 
-/// Opens the plain files that these paths mean. Also returns the path of the first, if it is in a folder.
+/// Opens the plain files that these paths refer to. Also returns the path of the first, if it is in a folder.
 ///
 /// # Errors
 /// As [`read`].
@@ -110,7 +109,7 @@ pub fn open(paths: &[PathBuf], scratch: &Path) -> Result<(Vec<InputFile>, PathBu
     Ok((files, first.unwrap_or_default()))
 }
 
-/// Reads the history that comes out of a stream, such as standard input.
+/// Reads a history from a stream, such as standard input.
 ///
 /// # Errors
 /// As [`read`].
@@ -138,7 +137,7 @@ pub fn read_stream(
     read_files(unpack::plain(InputFile { name: name.into(), file }, scratch)?, format)
 }
 
-/// Reads the history of plain files, such as [`open`] gives. Several are the parts of a history in their order, or the logs of
+/// Reads the history of plain files, such as [`open`] returns. Several are the parts of a history in their order, or the logs of
 /// clients of one run.
 ///
 /// # Errors

@@ -1,6 +1,6 @@
-//! The history of a run directory: `history.jsonl`, and the segments in which everything before it stands.
+//! The history of a run directory: `history.jsonl`, and the segments that hold all earlier events.
 //!
-//! The recorder may be at work meanwhile: what is read is what had been recorded when `history.jsonl` was opened.
+//! The recorder may still be writing: the result is what had been recorded when `history.jsonl` was opened.
 
 use crate::IntakeError;
 use perjury_history::parts::{SEGMENTS, segment_names};
@@ -18,14 +18,14 @@ const AHEAD_MAX: usize = 4;
 /// Reads the whole history of the run whose `history.jsonl` has this path. `name` is for messages.
 ///
 /// # Errors
-/// Names file and line of what cannot be read.
+/// Reports the file and line that cannot be read.
 pub fn read_run(path: &Path, name: &str) -> Result<History, IntakeError> {
     let file = File::open(path).map_err(|source| IntakeError::Io { name: name.into(), source })?;
     join_segments(lines(file, name)?, path, name)
 }
 
-/// Puts the segments of a run before what its `history.jsonl` holds, the file with this path. Without them that is a part, and
-/// stays one.
+/// Prepends a run's segments to `last`, the content of its `history.jsonl` at this path. If the segments are missing, the
+/// result remains a part.
 ///
 /// # Errors
 /// As [`read_run`].
@@ -51,7 +51,7 @@ pub fn join_segments(last: History, path: &Path, name: &str) -> Result<History, 
     Ok(parts.finish())
 }
 
-/// Reads the segment of this number alone.
+/// Reads only the segment with this number.
 ///
 /// # Errors
 /// As [`read_run`].

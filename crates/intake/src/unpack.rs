@@ -1,4 +1,4 @@
-//! Packed files become plain ones.
+//! Decompresses files.
 
 use crate::{InputFile, IntakeError, UNPACKED_BYTES_MAX, archive};
 use encoding_rs_io::DecodeReaderBytes;
@@ -23,7 +23,7 @@ pub(crate) enum Packing {
     Zstd,
     Zip,
     Tar,
-    /// UTF-16 with its mark, in which PowerShell keeps what a program printed.
+    /// UTF-16 with a byte-order mark, as PowerShell saves a program's output.
     Utf16,
 }
 

@@ -1,7 +1,7 @@
-//! What settings and plans make this machine use: programs, files, environment variables and addresses.
+//! The resources of this machine that settings and plans use: programs, files, environment variables and addresses.
 //!
-//! Whoever names one of them decides what runs here. So they come from the command line of this machine's user or from its
-//! own `clusters.toml`, never from the network, and a plan from elsewhere is shown before it is run.
+//! Choosing one of them decides what runs here. So they come from this machine's command line or its `clusters.toml`, never
+//! from the network, and a plan from elsewhere is shown before it is run.
 
 use crate::plan::{ClusterPlan, RunPlan};
 use crate::settings::Settings;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Something of this machine or its network that settings name.
+/// A resource of this machine or its network that settings refer to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Access {
     /// What it is, such as `program`.
@@ -161,7 +161,7 @@ impl Settings {
 }
 
 impl RunPlan {
-    /// What the plan names of this machine or its network.
+    /// The resources of this machine or its network that the plan uses.
     #[must_use]
     pub fn accesses(&self) -> BTreeSet<Access> {
         let RunPlan {

@@ -1,4 +1,4 @@
-//! The history of a long run is judged in memory as long as it fits there, and from disk otherwise.
+//! Checks the history of a long run in memory if it fits, and from disk otherwise.
 
 use crate::execute::Console;
 use bytesize::ByteSize;

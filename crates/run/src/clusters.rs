@@ -1,4 +1,4 @@
-//! The clusters that this machine offers by name: `clusters.toml`, written by whoever administers it.
+//! The named clusters of this machine: `clusters.toml`, written by its administrator.
 //!
 //! ```toml
 //! [staging]
@@ -44,7 +44,7 @@ pub struct Clusters {
 pub enum Author {
     /// The user of this machine, who may start any program anyway.
     User,
-    /// Somebody who reaches the server: programs, files, environment variables and addresses come from [`Clusters`] alone.
+    /// A client of the server: programs, files, environment variables and addresses come only from [`Clusters`].
     Network,
 }
 
@@ -58,11 +58,11 @@ pub struct ResolveContext<'a> {
 }
 
 impl Clusters {
-    /// The clusters of this machine: the file that `PERJURY_CLUSTERS` names, or `perjury/clusters.toml` in the user's
+    /// The clusters of this machine: the file in `PERJURY_CLUSTERS`, or `perjury/clusters.toml` in the user's
     /// configuration folder. Without such a file there are none.
     ///
     /// # Errors
-    /// [`ClustersError`] when the file exists but is invalid, or when the variable names none.
+    /// [`ClustersError`] when the file exists but is invalid, or when the variable points to no file.
     pub fn of_this_machine() -> Result<Clusters, ClustersError> {
         let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         if let Some(path) = variable(VARIABLE) {
@@ -115,7 +115,7 @@ impl Clusters {
         Ok(Clusters { path: path.to_owned(), described })
     }
 
-    /// Settings that this author wrote are resolved against these clusters.
+    /// A context that resolves this author's settings against these clusters.
     #[must_use]
     pub fn for_author(&self, author: Author) -> ResolveContext<'_> {
         ResolveContext { clusters: self, author }
@@ -126,7 +126,7 @@ impl Clusters {
         self.described.iter().map(|(name, settings)| (name.as_str(), settings.cluster_meant()))
     }
 
-    /// The file that describes them, whether it is there or not; empty where nothing says which it is.
+    /// The file that describes them, whether it exists or not; empty if no path is known.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -136,11 +136,11 @@ impl Clusters {
         self.described.get(name)
     }
 
-    /// Refuses a plan that names something of this machine which neither the user has `agreed` to nor the machine's own
-    /// description of its cluster names.
+    /// Refuses a plan that uses a resource of this machine, unless the user has `agreed` to it or the machine's own
+    /// description of the cluster lists it.
     ///
     /// # Errors
-    /// A sentence that names it and says what to do.
+    /// A message that identifies the resource and says what to do.
     pub fn admit(&self, plan: &RunPlan, agreed: &BTreeSet<Access>) -> Result<(), String> {
         let driver = plan.cluster.driver.as_str();
         let mut allowed = agreed.clone();

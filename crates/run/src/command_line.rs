@@ -1,4 +1,4 @@
-//! The command line that makes the same run again.
+//! The command line that repeats a run.
 
 use crate::clusters::{Author, Clusters};
 use crate::plan::RunPlan;
@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 /// What a reader wants to see of a run.
 const ALWAYS_SAID: [&str; 3] = ["cluster", "workload", "nemesis"];
 
-/// The words of `perjury run` that resolve to this plan on a machine like this one, quoted for a shell. Nothing if options cannot
-/// express all of it, or if they would contain a secret: then the plan file is what makes the run again.
+/// The arguments of `perjury run` that resolve to this plan on a machine like this one, quoted for a shell. `None` if options
+/// cannot express all of it, or would contain a secret: then only the plan file can repeat the run.
 #[must_use]
 pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
     let as_json = json!(plan);

@@ -1,4 +1,4 @@
-//! What follows from the kind of cluster and from the faults where nothing else is said.
+//! Defaults that depend on the kind of cluster and on the faults.
 
 use perjury_cluster::Placement;
 use perjury_cluster::privileges::namespaces;

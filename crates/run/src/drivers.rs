@@ -1,4 +1,4 @@
-//! From a plan's cluster to its driver.
+//! Creates the driver for a plan's cluster.
 
 use crate::execute::{Console, RunError};
 use crate::plan::ClusterPlan;
@@ -28,7 +28,7 @@ const SECURED_PROBE_LIMIT: Duration = Duration::from_secs(5);
 /// How long a node of a JVM may take to answer after it was started, on a busy machine.
 const SLOW_START: Duration = Duration::from_secs(60);
 
-/// Fetches what the cluster of a plan needs and is not on this machine yet. progress goes to `console`.
+/// Fetches what the cluster of a plan needs and is not on this machine yet. Progress goes to `console`.
 ///
 /// # Errors
 /// [`RunError::Preflight`] when it cannot be fetched.
@@ -42,7 +42,7 @@ pub async fn fetch(plan: &ClusterPlan, console: &dyn Console) -> Result<(), RunE
     Ok(())
 }
 
-/// Makes the driver of a plan. Nothing is started, and nothing is [`fetch`]ed.
+/// Creates the driver of a plan. Nothing is started, and nothing is [`fetch`]ed.
 ///
 /// `this` is the running `perjury`, which is also the testbed's node.
 ///

@@ -37,13 +37,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// Receives the progress of a run. Lines are for people and have no fixed form.
+/// Receives the progress of a run. Lines are for display and have no fixed form.
 pub trait Console: Sync {
-    /// Tells one line.
+    /// Prints one line.
     fn print(&self, text: &str);
 }
 
-/// Why a run gave no report.
+/// Why a run produced no report.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RunError {
@@ -73,11 +73,11 @@ const LAST_READS: Duration = Duration::from_secs(45);
 /// A run that has its report.
 #[derive(Debug)]
 pub struct Finished {
-    /// Where everything is.
+    /// The run's directory.
     pub dir: RunDir,
     /// The report, as `report.json` holds it.
     pub report: Report,
-    /// Why it is not kept there, such as on a disk that has become full.
+    /// Why the report could not be saved, for example on a full disk.
     pub unsaved: Option<StoreError>,
     /// How long each part took, in milliseconds.
     pub timings: Value,
@@ -115,8 +115,8 @@ impl Interruption {
 /// Runs a plan: forms the cluster, records, shuts down, checks and stores.
 ///
 /// `this` is the running `perjury`, which is also the testbed's node and the guard. When `stop` asks for it the run
-/// ends early, and what was recorded is checked. `into` is a directory that was made for this run and holds its plan;
-/// without it a new one is made.
+/// ends early, and what was recorded is checked. `into` is a directory that was created for this run and holds its
+/// plan; without it a new one is created.
 ///
 /// # Errors
 /// Only when there is nothing to report: a bad plan, a store that cannot be written, a history that cannot be read. A

@@ -1,8 +1,8 @@
 //! The named plan `raft-failover`: 100 messages to one partition, all read back; then 1,000 messages, with the leader of
 //! the partition killed in the middle and started again later.
 //!
-//! What it measures follows from the history alone, so that a later `perjury check` says the same: the note `goals` says
-//! what was aimed at, and the checker holds the figures against it.
+//! Its measurements depend only on the history, so a later `perjury check` agrees: the note `goals` records the targets,
+//! and the checker compares the figures with them.
 
 use crate::execute::{Console, Interruption};
 use perjury_cluster::{Cluster, NodeId};

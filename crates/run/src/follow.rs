@@ -1,7 +1,7 @@
-//! Follows a history that grows: the recorder appends, and a verdict runs along in bounded memory.
+//! Follows a growing history: the recorder appends, and a live check runs in bounded memory.
 //!
-//! The file is the only thing between the run and whoever watches it, so that watching works for any run that grows in
-//! the store, and a watcher that dies takes nothing with it.
+//! The file is the only link between a run and its watchers. So watching works for any growing run in the store, and a
+//! watcher that dies does not affect the run.
 
 use perjury_checker::{Live, LiveOptions, Options};
 use perjury_history::jsonl::{self, ReadOptions};
@@ -36,9 +36,10 @@ pub struct Follower {
 /// The part of the history that is being read.
 #[derive(Debug)]
 enum Part {
-    /// It is appended to, or was when it was opened: so many bytes were read. It stays readable when it goes.
+    /// A file that is being appended to, or was when it was opened, and how many bytes were read. It stays readable
+    /// after it is removed.
     Lines(File, u64),
-    /// It was closed long ago: so many events were forwarded.
+    /// A closed segment, and how many of its events were forwarded.
     Segment(Box<History>, usize),
 }
 
@@ -49,7 +50,7 @@ impl Follower {
         Follower { path: path.into(), ..Follower::default() }
     }
 
-    /// The verdict that runs along; none before the header was read.
+    /// The live check; `None` before the header was read.
     #[must_use]
     pub fn live(&self) -> Option<&Live> {
         self.live.as_ref()
@@ -67,8 +68,8 @@ impl Follower {
         self.unreadable
     }
 
-    /// Reads what was appended, at most 16 MiB of it, and hands each event to `each`. Says whether all was read. A line
-    /// that is not whole yet is read the next time.
+    /// Reads what was appended, at most 16 MiB of it, and passes each event to `each`. Returns whether all was read. An
+    /// incomplete line is read the next time.
     ///
     /// # Errors
     /// When the file is there and cannot be read.

@@ -1,4 +1,4 @@
-//! Forming a cluster while telling how far each node has come.
+//! Forms a cluster and reports the progress of each node.
 
 use crate::execute::Console;
 use perjury_cluster::{Cluster, Formation, FormationError, Observation};
@@ -40,7 +40,7 @@ pub async fn form(
     }
 }
 
-/// How far a node has come, in one line.
+/// The progress of a node, in one line.
 #[must_use]
 pub fn line(node: &NodeProgress) -> String {
     let mut parts = vec![format!("node {}", node.node)];

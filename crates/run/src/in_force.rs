@@ -1,7 +1,7 @@
-//! The settings that are in force, as the cluster itself describes them, and what retention does by them.
+//! The settings in force, as the cluster itself reports them, and their effect on retention.
 //!
-//! What was asked for and what a cluster does are two things: brokers have defaults, topics have settings of their own, and
-//! somebody may change them in the middle, and change them back. The contract follows what was in force, so that it is in the
+//! The requested settings may differ from the actual ones: brokers have defaults, topics have their own settings, and somebody
+//! may change them during the run, and change them back. The contract follows the settings in force, so they are recorded in the
 //! history.
 
 use crate::execute::Console;

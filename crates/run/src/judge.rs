@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// How long a search may take by default.
 const SEARCH_TIME: Duration = Duration::from_secs(60);
 
-/// What calibration runs say of a plan, with what its run covered.
+/// The calibration's estimate for a plan, given the coverage of its run.
 pub type Calibration = Arc<dyn Fn(&WorkerPlan, &Coverage) -> Option<Calibrated> + Send + Sync>;
 
 /// How histories are judged.
@@ -25,7 +25,7 @@ pub struct CheckConfig {
     pub arguments: Vec<String>,
     /// How long a search for a linearization may take; then the answer is *unknown*.
     pub search_time: Duration,
-    /// What is known of how much a run finds; nothing where there is no calibration.
+    /// Estimates how many known bugs a run finds; `None` without a calibration.
     pub calibration: Option<Calibration>,
 }
 
@@ -82,7 +82,7 @@ impl CheckConfig {
         check_within(history, &self.options_for(&history.header), &mut self.budget())
     }
 
-    /// What the searches of a check that begins now may take.
+    /// The search budget for a check that starts now.
     #[must_use]
     pub fn budget(&self) -> impl Budget + use<> {
         let limits = Limits::new(self.options.search_steps, self.options.search_bytes);
@@ -100,7 +100,7 @@ impl CheckConfig {
     }
 }
 
-/// The same report with one more reason for which it cannot be *valid*.
+/// Adds a reason why the report cannot be *valid*.
 #[must_use]
 pub fn with_reason(mut report: Report, code: &str, message: &str) -> Report {
     report.verdict = report.verdict.and(Verdict::Unknown);

@@ -1,8 +1,8 @@
 //! One run, from its settings to its report: settings → plan → cluster → worker → check → store.
 //!
-//! [`Settings`] are what people give, on the command line or in a plan file; [`Settings::resolve`] makes a [`RunPlan`] of them,
-//! and [`run`] carries it out. Whatever fails on the way, the cluster is shut down, the history that is on disk is checked, and
-//! the run directory says what happened.
+//! [`Settings`] come from the command line or a plan file. [`Settings::resolve`] turns them into a [`RunPlan`], and [`run`]
+//! executes it. Whatever fails, the cluster is shut down, the history on disk is checked, and the run directory records what
+//! happened.
 
 mod access;
 mod check_memory;

@@ -1,4 +1,4 @@
-//! The verdict that runs along with a run: each violation is told when it is definite, and ends the run if that is wanted.
+//! The live check of a run: reports each violation once it is definite, and ends the run if requested.
 
 use crate::execute::Console;
 use crate::follow::Follower;

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// By what a change of the file is noticed; none while there is no file.
+/// Detects changes of the file; `None` while there is no file.
 type Stamp = Option<(SystemTime, u64)>;
 
-/// The clusters of this machine as their file says now. Which file it is never changes.
+/// The clusters of this machine, kept up to date with their file. The file's path never changes.
 #[derive(Debug, Default)]
 pub struct MachineClusters(Mutex<Known>);
 
@@ -22,13 +22,13 @@ struct Known {
 }
 
 impl MachineClusters {
-    /// These, until their file changes.
+    /// Starts with these clusters, until their file changes.
     pub fn new(clusters: Clusters) -> MachineClusters {
         let stamp = stamp(clusters.path());
         MachineClusters(Mutex::new(Known { clusters: Arc::new(clusters), problem: None, stamp }))
     }
 
-    /// The clusters that there are now. An invalid file changes nothing.
+    /// The current clusters. An invalid file changes nothing.
     pub fn now(&self) -> Arc<Clusters> {
         self.look().0
     }

@@ -1,4 +1,4 @@
-//! The plan of one run: the cluster, and everything that operations and faults follow from.
+//! The plan of one run: the cluster, and everything that determines operations and faults.
 
 use perjury_checker::Options;
 use perjury_cluster::Placement;
@@ -33,7 +33,7 @@ pub struct ClusterPlan {
     /// The style in which nodes are configured, where the driver has several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<String>,
-    /// `host:port,…` of a cluster that runs already.
+    /// `host:port,…` of an existing cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap: Option<String>,
     /// A file that describes the nodes: their commands, or their configuration as it is.
@@ -42,13 +42,13 @@ pub struct ClusterPlan {
     /// Whether faults may be injected into a cluster that was not started here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub own: bool,
-    /// What the topics' names begin with, in a cluster that runs already.
+    /// The prefix for topics created on an existing cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_prefix: Option<String>,
     /// The name under which the machine's `clusters.toml` describes this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub described_as: Option<String>,
-    /// Where the nodes live, which decides what can be done to them.
+    /// Where the nodes run, which determines the possible faults.
     #[serde(default)]
     pub placement: Placement,
     /// How long the cluster may take to form, in milliseconds.
@@ -97,10 +97,10 @@ impl ClusterPlan {
         }
     }
 
-    /// Names what is wrong with it, if anything is.
+    /// Validates the cluster plan.
     ///
     /// # Errors
-    /// One sentence that names the setting and what it may be.
+    /// A message with the invalid setting and its allowed values.
     pub fn validate(&self) -> Result<(), String> {
         if !DRIVERS.contains(&self.driver.as_str()) {
             return Err(format!(
@@ -139,12 +139,12 @@ impl ClusterPlan {
     }
 }
 
-/// The resolved plan of one run, as `plan.json` holds it. The same plan asks the same operations and faults again.
+/// The resolved plan of one run, as `plan.json` holds it. The same plan generates the same operations and faults again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunPlan {
     /// The run's name: the folder in the store.
     pub name: String,
-    /// The named plan whose steps are gone through instead of the schedule, such as `raft-failover`.
+    /// The named plan whose steps run instead of the schedule, such as `raft-failover`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenario: Option<Scenario>,
     /// The cluster.
@@ -152,8 +152,8 @@ pub struct RunPlan {
     /// Operations and faults.
     #[serde(flatten)]
     pub worker: WorkerPlan,
-    /// What times the cluster is held to, in milliseconds: `gap_ms`, `election_ms`, `recovery_ms`, `stuck_ms`, `delivery_ms`.
-    /// Exceeding one is a violation; where none is given, nothing was promised.
+    /// Availability budgets, in milliseconds: `gap_ms`, `election_ms`, `recovery_ms`, `stuck_ms`, `delivery_ms`. Exceeding one is a
+    /// violation; without one, nothing was promised.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub budgets: BTreeMap<String, u64>,
     /// Whether clients and faults end with the first violation that no later event can undo. What was acknowledged until then is still
@@ -163,14 +163,14 @@ pub struct RunPlan {
     /// The options of the check on which the verdict depends, such as `--ignore=unseen`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub check_options: Vec<String>,
-    /// By which option the settings were given on which promises depend, by the fields of the history's configuration.
+    /// For each field of the history's configuration, the option that set it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<String, String>,
 }
 
 /// The budgets that exist.
 const BUDGETS: [&str; 5] = ["gap_ms", "election_ms", "recovery_ms", "stuck_ms", "delivery_ms"];
-/// Named plans whose steps wait for each other, so that no schedule can say them.
+/// Named plans whose steps wait for each other, which no schedule can express.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Scenario {
@@ -194,8 +194,8 @@ impl RunPlan {
         config
     }
 
-    /// How long the run takes when nothing is amiss, in milliseconds: clients work for the time limit; besides, the cluster
-    /// forms, comes back after the last fault, and is read to the end.
+    /// The expected duration of the run in milliseconds: the time limit, plus the time to form the cluster, recover from the last
+    /// fault and read to the end.
     pub fn expected_ms(&self) -> u64 {
         let besides = match self.cluster.driver.as_str() {
             "kafka" | "command" => 60_000,
@@ -205,10 +205,10 @@ impl RunPlan {
         self.worker.time_limit_ms + besides
     }
 
-    /// Names what is wrong with the plan, if anything is.
+    /// Validates the plan.
     ///
     /// # Errors
-    /// One sentence that names the setting and what it may be.
+    /// A message with the invalid setting and its allowed values.
     pub fn validate(&self) -> Result<(), String> {
         perjury_store::RunId::new(&self.name, "time")
             .map_err(|error| format!("{:?} is not a valid run name: {}", self.name, error.why))?;

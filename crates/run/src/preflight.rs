@@ -1,5 +1,5 @@
-//! What can be said of a plan's faults before anything starts: those that cannot be injected are refused, and those for which
-//! there is no time are named.
+//! Preflight checks of a plan's faults: those that cannot be injected are refused, and those that do not fit into the time
+//! limit are reported.
 
 use crate::plan::RunPlan;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -75,8 +75,8 @@ pub(crate) fn few_descriptors(plan: &RunPlan) -> Option<String> {
     ))
 }
 
-/// Which kinds of faults the plan asks for and has no time for, in a sentence with a time limit that would do. A run that
-/// lacks one of them is never valid, which one likes to know before it is made.
+/// A message that lists the requested kinds of faults that do not fit into the time limit, and suggests one that would do. A
+/// run that lacks one of them is never valid, so users should know in advance.
 #[must_use]
 pub fn never_injected(plan: &RunPlan) -> Option<String> {
     let missing = |worker: &WorkerPlan| -> Vec<FaultKind> {

@@ -1,4 +1,4 @@
-//! From settings to the plan of a run. Every default of a run stands here.
+//! Resolves settings to the plan of a run. Every default of a run is defined here.
 
 use crate::clusters::{Author, ResolveContext};
 use crate::defaults::{Timing, placement};
@@ -35,10 +35,10 @@ fn variable_of_program(driver: &str) -> Option<&'static str> {
 }
 
 impl Settings {
-    /// The plan of a run of this name and seed. Without a name it is called after its cluster and its workload.
+    /// The plan of a run of this name and seed. Without a name it is named after its cluster and its workload.
     ///
     /// # Errors
-    /// One sentence that names the setting and what it may be.
+    /// A message with the invalid setting and its allowed values.
     pub fn resolve(
         &self,
         name: Option<&str>,

@@ -1,4 +1,4 @@
-//! What becomes of a run whose writer is gone.
+//! Salvages a run whose writer has died.
 
 use crate::judge::{CheckConfig, with_reason};
 use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
@@ -17,8 +17,8 @@ pub struct RunEnd {
     pub problem: Option<String>,
 }
 
-/// Brings a run directory to an end whose writer is gone: what it left is checked and marked. A directory that its writer
-/// had brought to an end is only read. Doing it twice changes nothing.
+/// Finishes a run directory whose writer has died: checks and marks what it left. A directory that its writer had
+/// finished is only read. Idempotent.
 ///
 /// # Errors
 /// [`StoreError`] when the directory cannot be read or written.

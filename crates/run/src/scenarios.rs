@@ -1,7 +1,7 @@
-//! Runs that have a name: `perjury run --plan NAME`, and `named_plan` in a plan file.
+//! Named runs: `perjury run --plan NAME`, and `named_plan` in a plan file.
 //!
-//! Beside `raft-failover`, whose steps wait for each other, these are schedules of overlapping faults: sequences that make
-//! Apache Kafka lose acknowledged records where its configuration allows that.
+//! Except for `raft-failover`, whose steps wait for each other, these are schedules of overlapping faults: sequences that
+//! make Apache Kafka lose acknowledged records where its configuration allows that.
 
 use crate::plan::{RunPlan, Scenario};
 use crate::settings::Settings;
@@ -10,12 +10,12 @@ use perjury_history::Acks;
 use perjury_worker::plan::{FaultKind, Shape, Target};
 use std::time::Duration;
 
-/// A run that has a name.
+/// A named run.
 #[derive(Debug, Clone, Copy)]
 pub struct NamedRun {
     /// Its name.
     pub name: &'static str,
-    /// What it does, for people.
+    /// A description of what it does.
     pub summary: &'static str,
     settings: fn() -> Settings,
 }

@@ -1,5 +1,5 @@
-//! The settings of a run, as far as they are given: the options of `perjury run`, and in the same words the tables of a
-//! plan file. [`crate::resolve`] makes a plan of them.
+//! The explicit settings of a run: the options of `perjury run`, and the tables of a plan file with the same names.
+//! [`crate::resolve`] turns them into a plan.
 
 use crate::values::{Clients, Pair, Span, table};
 use perjury_history::{Acks, IsolationLevel};
@@ -238,7 +238,7 @@ impl Settings {
         self.cluster.as_deref().unwrap_or(usual)
     }
 
-    /// These settings, with those of `over` in their place where both say something. Tables are joined.
+    /// These settings, overridden by those that `over` sets. Tables are merged.
     #[must_use]
     pub fn with(&self, over: &Settings) -> Settings {
         let mut both = self.given();

@@ -1,4 +1,5 @@
-//! Where the settings come from on which promises depend: a plan is the same whether one was an option, a property or in a file.
+//! Records the source of each setting that promises depend on. A plan is the same whether a setting came from an option, a
+//! property or a file.
 
 use crate::settings::Settings;
 use perjury_history::Configuration;

@@ -1,8 +1,8 @@
-//! Ending a run before its time.
+//! Stops a run early.
 
 use tokio_util::sync::CancellationToken;
 
-/// How a run is asked to end before its time: at first in order, then at once.
+/// A request to stop a run early: first gracefully, then immediately.
 #[derive(Debug, Clone, Default)]
 pub struct Stop {
     /// Clients and faults end, and what was acknowledged is read back.
@@ -12,7 +12,7 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// Asks for the end in order; asked again, for the end at once.
+    /// Requests a graceful stop; a second call requests an immediate one.
     pub fn ask(&self) {
         if self.early.is_cancelled() {
             self.now.cancel();

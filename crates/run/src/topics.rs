@@ -1,4 +1,4 @@
-//! What a run leaves in a cluster that was there before it.
+//! The topics that a run leaves in an existing cluster.
 
 use crate::drivers;
 use crate::execute::Console;

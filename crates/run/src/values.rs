@@ -25,7 +25,7 @@ fn written(value: Value) -> Result<String, String> {
 pub struct Span(pub Duration);
 
 impl Span {
-    /// So many milliseconds.
+    /// A span of this many milliseconds.
     #[must_use]
     pub const fn of_millis(ms: u64) -> Span {
         Span(Duration::from_millis(ms))
@@ -53,13 +53,13 @@ impl fmt::Display for Span {
     }
 }
 
-/// How many clients: a number, or `3n` for three a node.
+/// How many clients: a number, or `3n` for three per node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "Value")]
 pub enum Clients {
-    /// So many.
+    /// A total number.
     Number(u32),
-    /// So many for each node.
+    /// A number per node.
     PerNode(u32),
 }
 

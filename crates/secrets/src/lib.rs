@@ -1,14 +1,14 @@
-//! Takes passwords, tokens and private keys out of everything that is written to a file.
+//! Removes passwords, tokens and private keys from everything that is written to a file.
 //!
 //! Client properties, node configurations, error messages and logs pass through here on their way to disk: plan, header,
-//! captured output of nodes, evidence bundles. Two things find a secret:
+//! captured output of nodes, evidence bundles. A secret is recognised in two ways:
 //! - its *name*: `sasl.password`, `ssl.key.pem`, `sasl.jaas.config` and whatever else names a secret in Kafka's, librdkafka's
-//!   and HTTP's settings ([`is_secret_name`]). Values under such names are removed, and remembered: wherever else the same
-//!   text appears, it goes too;
+//!   and HTTP's settings ([`is_secret_name`]). Values under such names are removed, and remembered: the same text is also
+//!   removed wherever else it appears;
 //! - its *shape* in running text: `password="…"`, `Authorization: Bearer …`, a PEM private key, a URL with a password, a
 //!   token with a well-known prefix.
 //!
-//! What is removed leaves [`REMOVED`] behind, so that a reader knows that something was there. Pure: no I/O.
+//! Each removed secret is replaced by [`REMOVED`], so a reader knows that something was there. Pure: no I/O.
 #![warn(clippy::disallowed_methods)]
 
 use regex::{Captures, Regex};
@@ -96,7 +96,7 @@ static SHAPES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     SHAPES.iter().filter_map(|shape| Regex::new(shape).ok()).collect()
 });
 
-/// Whether a value says where a secret is to be had, such as `env:NAME`, and is none itself: a plan that keeps it can be
+/// Whether a value is a reference to a secret, such as `env:NAME`, and not a secret itself. A plan that keeps it can be
 /// replayed.
 #[must_use]
 pub fn is_reference(value: &str) -> bool {
@@ -123,14 +123,14 @@ const KAFKA_APIS: &str = "\
     brokerregistration brokerheartbeat unregisterbroker describetransactions listtransactions allocateproducerids \
     consumergroupheartbeat consumergroupdescribe";
 
-/// What is known to be secret, and takes it out of text and JSON.
+/// The known secrets; removes them from text and JSON.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Secrets {
     known: BTreeSet<String>,
 }
 
 impl Secrets {
-    /// Nothing is known yet: only names and shapes give secrets away.
+    /// Starts without known secrets: only names and shapes identify them.
     pub fn new() -> Secrets {
         Secrets::default()
     }
@@ -198,8 +198,8 @@ impl Secrets {
         out
     }
 
-    /// Takes secrets out of JSON: values under secret names whole, all other texts as [`Secrets::text`] does. Null and
-    /// empty texts stay: that nothing was set is no secret.
+    /// Removes secrets from JSON: whole values under secret names, and from all other strings as [`Secrets::text`] does. Null
+    /// and empty strings stay: an unset value is not a secret.
     pub fn json(&self, value: &mut Value) {
         match value {
             Value::String(text) => {

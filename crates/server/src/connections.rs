@@ -1,8 +1,8 @@
-//! Connections: whoever keeps the server waiting makes room for others.
+//! Connection limits: slow clients make room for others.
 //!
-//! A client may open connections and send nothing, send a request a byte at a time, or never read its answer. Each of these
-//! ends after a while. Where more connections come than there is room for, the one goes that has waited longest among those
-//! of the address that has most: a new one always gets in, and nobody is put out while the server works for him.
+//! A client may open connections and send nothing, send a request a byte at a time, or never read its response. Each of these
+//! times out. When there are too many connections, the server closes the longest-waiting one of the address that has the most. So
+//! a new connection always gets in, and none is closed while the server is working on its request.
 
 use axum::Router;
 use axum::body::{Body, HttpBody};
@@ -33,14 +33,14 @@ const NO_DESCRIPTOR: Duration = Duration::from_millis(50);
 /// How long answers in progress may take once the server ends.
 const FAREWELL: Duration = Duration::from_secs(30);
 
-/// How long clients may keep the server waiting, and how many may be there.
+/// Timeouts for slow clients, and the connection limit.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Until the head of the next request is there, from the end of the one before.
+    /// The time from the end of one request until the head of the next has arrived.
     pub head: Duration,
-    /// Until the body is there; a large one has longer.
+    /// The time until the body has arrived; a large one gets longer.
     pub body: Duration,
-    /// Until some more of an answer is taken.
+    /// The time until the client reads more of a response.
     pub answer: Duration,
     /// Connections at the same time.
     pub connections: usize,

@@ -1,6 +1,6 @@
-//! The one error of the API: a status, a code for programs, a sentence for people, and what to do.
+//! The API's single error type: a status, a machine-readable code, a message, and what to do.
 //!
-//! Beside errors there is one answer that is not what was asked for: *not yet* (202), with how far it is.
+//! Besides errors, it covers one other response: *not yet* (202), with the progress.
 
 use crate::histories::LoadError;
 use crate::long::Preparing;
@@ -52,7 +52,7 @@ pub(crate) struct PreparingAnswer {
     preparing: PreparingProgress,
 }
 
-/// An answer that is not what was asked for: an [`ErrorAnswer`], or with status 202 a [`PreparingAnswer`].
+/// A response other than the requested one: an [`ErrorAnswer`], or with status 202 a [`PreparingAnswer`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiError {
     status: StatusCode,

@@ -1,4 +1,4 @@
-//! ETags of JSON answers: whoever has the same answer already is told so in a few bytes.
+//! ETags for JSON responses: a client that already has the same response gets a short reply.
 
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;

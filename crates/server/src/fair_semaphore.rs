@@ -1,4 +1,4 @@
-//! What all who ask share: nobody takes more than half of it.
+//! A semaphore shared by all clients, of which no client gets more than half.
 
 use crate::access::rate::ClientKey;
 use parking_lot::Mutex;

@@ -1,4 +1,4 @@
-//! Histories, kept for the next request: short ones parsed whole, of long ones an index and a few blocks.
+//! The cache of histories: short ones fully parsed, long ones as an index and a few blocks.
 
 use crate::long::{LongHistories, Preparing};
 use parking_lot::Mutex;
@@ -22,10 +22,10 @@ pub(crate) enum LoadError {
     /// There is none.
     #[error("the run has no history.jsonl")]
     Missing,
-    /// It is not a history; the sentence names line and column.
+    /// It is not a history; the message has line and column.
     #[error("{0}")]
     Unreadable(String),
-    /// The index of a long history is being made.
+    /// The index of a long history is being built.
     #[error("the index of the history is being built")]
     Preparing(Preparing),
     /// The file system or a thread failed.

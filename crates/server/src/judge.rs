@@ -1,5 +1,5 @@
-//! Whatever takes a whole history into memory is done by a process of its own: whatever a file makes it do, it ends that
-//! process and nothing else.
+//! Work that loads a whole history into memory runs in a separate process, so a malicious file can crash only that
+//! process.
 
 use crate::access::Caller;
 use crate::error::ApiError;

@@ -1,5 +1,5 @@
 //! What each node did over the time of a run in progress: whether it answered, how many partitions it led, and the faults that
-//! struck it.
+//! hit it.
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,11 +1,11 @@
 //! The HTTP server: an API under `/api/v1` and the pages that use it.
 //!
-//! Run directories are the truth; the index makes lists of them quick, and campaigns go through the one queue of
-//! `perjury_campaign`. Histories are parsed once, on a thread that may block, and kept for the next request; what is sent
-//! is always a window of bounded size. Everything that came from a broker or a client is passed on as JSON text, and the
-//! pages never put it into markup.
+//! Run directories are the source of truth; the index speeds up lists of them, and campaigns go through the single queue of
+//! `perjury_campaign`. Histories are parsed once, on a thread that may block, and kept for the next request; what is sent is always
+//! a window of bounded size. Everything that came from a broker or a client is passed on as JSON text, and the pages never put it
+//! into markup.
 //!
-//! Every route is registered with its description, so that `/openapi.json` names them all; `/docs` shows it.
+//! Every route is registered with its description, so that `/openapi.json` lists them all; `/docs` shows it.
 
 mod access;
 mod assets;
@@ -61,7 +61,7 @@ const CONCURRENCY_MAX: usize = 64;
 const UPLOADS_MAX: usize = 16;
 /// How many may watch events at the same time.
 const STREAMS_MAX: usize = 64;
-/// The default memory limit for checking an uploaded history. One of the largest takes half of it.
+/// The default memory limit for checking an uploaded history. The largest uploads take half of it.
 pub const UPLOAD_MIB: u64 = 2048;
 /// How long a request waits for the index of a long history before it answers how far that is.
 const INDEX_PATIENCE: Duration = Duration::from_secs(2);
@@ -100,8 +100,8 @@ pub struct AppState {
 }
 
 impl AppState {
-    /// State over this store, whose campaigns this executor makes. Requests are answered whatever `Host` they name, and
-    /// nobody is let in without a token.
+    /// Creates the state for this store, whose campaigns this executor runs. Requests with any `Host` are served, and all need a
+    /// token.
     ///
     /// # Errors
     /// [`ServeError`] when the index, the campaigns or the tokens of the store cannot be opened.
@@ -136,8 +136,8 @@ impl AppState {
         })
     }
 
-    /// Answers only requests that name this machine itself, so that no web page elsewhere can have its own name resolve
-    /// to loopback and read along (DNS rebinding).
+    /// Serves only requests whose `Host` is this machine, so that a remote web page cannot resolve its own name to loopback and
+    /// read the responses (DNS rebinding).
     #[must_use]
     pub fn only_loopback_hosts(mut self) -> AppState {
         let hosts = ["localhost", "127.0.0.1", "[::1]"].map(str::to_owned);
@@ -152,23 +152,23 @@ impl AppState {
         self
     }
 
-    /// Plans may name these clusters. Programs, files, variables and addresses come from them alone, never from a request.
+    /// Plans may use these clusters. Programs, files, variables and addresses come only from them, never from a request.
     #[must_use]
     pub fn with_clusters(mut self, clusters: Arc<MachineClusters>) -> AppState {
         self.clusters = clusters;
         self
     }
 
-    /// Runs that these rules do not keep are deleted now and then: never one with a violation, one that is pinned, in progress
-    /// or unjudged, or one of a campaign that is not over.
+    /// Periodically deletes the runs that these rules do not keep. Runs with violations, pinned runs, unfinished or unchecked runs
+    /// and runs of active campaigns are never deleted.
     #[must_use]
     pub fn with_retention(mut self, rules: Retention) -> AppState {
         self.keeping = Arc::new(RetentionState::new(rules));
         self
     }
 
-    /// Histories of at least this size are read one block at a time, instead of being loaded into memory. A request that
-    /// would wait longer than `patience` for the index of one is answered with how far it is (202).
+    /// Histories of at least this size are read one block at a time, instead of being loaded into memory. A request that would wait
+    /// longer than `patience` for the index of one gets the progress instead (202).
     #[must_use]
     pub fn with_paging(mut self, bytes: u64, patience: Duration) -> AppState {
         self.histories = Arc::new(Histories::new(bytes, patience));
@@ -182,7 +182,7 @@ impl AppState {
         self
     }
 
-    /// The queue of campaigns. [`Server::run`] works it off.
+    /// The queue of campaigns. [`Server::run`] executes it.
     pub fn queue(&self) -> &Arc<Queue> {
         &self.queue
     }
@@ -209,7 +209,7 @@ pub enum ServeError {
     /// The tokens cannot be read.
     #[error(transparent)]
     Tokens(#[from] TokenError),
-    /// The address cannot be listened on.
+    /// The address cannot be bound.
     #[error("cannot listen on {bind}: {source}; {}", advice(source))]
     Bind {
         /// The address.
@@ -237,7 +237,7 @@ fn advice(error: &std::io::Error) -> &'static str {
     }
 }
 
-/// A server that listens and does not answer yet.
+/// A server that is bound but not serving yet.
 #[derive(Debug)]
 pub struct Server {
     listener: TcpListener,
@@ -246,8 +246,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Opens the store and listens on the address; port 0 takes a free one. Campaigns are made by the executor. On a
-    /// loopback address only requests that name this machine are answered. A token is needed everywhere.
+    /// Opens the store and listens on the address; port 0 takes a free one. The executor runs the campaigns. On a loopback address,
+    /// only requests whose `Host` is this machine are served. A token is needed everywhere.
     ///
     /// # Errors
     /// [`ServeError`] when the store cannot be opened or the address not be listened on.
@@ -290,7 +290,7 @@ impl Server {
         self.local
     }
 
-    /// Other limits on what clients may do to it.
+    /// Sets the connection limits.
     #[must_use]
     pub fn with_limits(mut self, limits: Limits) -> Server {
         self.state.limits = limits;
@@ -307,7 +307,7 @@ impl Server {
     /// As [`AppState::without_token`].
     ///
     /// # Errors
-    /// [`ServeError::OpenBeyondLoopback`] where others than this machine reach it.
+    /// [`ServeError::OpenBeyondLoopback`] if other machines can reach the server.
     pub fn without_token(mut self) -> Result<Server, ServeError> {
         if !self.local.ip().is_loopback() {
             return Err(ServeError::OpenBeyondLoopback(self.local));
@@ -326,8 +326,8 @@ impl Server {
         format!("{root}login?token={}", self.state.tokens.passing().secret)
     }
 
-    /// Answers and works off campaigns until `shutdown` completes; then cuts the run in progress short, has it checked, and
-    /// finishes the requests in progress.
+    /// Serves requests and executes campaigns until `shutdown` completes. Then stops and checks the run in progress, and finishes
+    /// the requests in progress.
     ///
     /// # Errors
     /// [`ServeError::Campaigns`] when campaigns cannot be written.

@@ -1,7 +1,7 @@
-//! Runs in progress, as far as their histories tell: the recorder appends, and this reads what was appended.
+//! Follows runs in progress by reading what the recorder appends to their histories.
 //!
-//! A run says nothing of itself but its history, so that watching costs it nothing and works for any run that grows in
-//! the store, whoever writes it.
+//! A run publishes nothing but its history. So watching costs it nothing, and works for any growing run in the store,
+//! whichever process writes it.
 
 use crate::lanes::{FaultSpan, Lane, Lanes, NodeState};
 use perjury_checker::{LiveViolation, Verdict};

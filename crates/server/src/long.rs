@@ -1,8 +1,8 @@
 //! Long histories, of which windows are read from disk through an index.
 //!
-//! An index that is not there yet is made by a task of its own: a request waits for it a moment and is then told how far it
-//! is, so that no request is cut off and none makes it a second time. A history that still grows is read as far as it had come
-//! a while ago; how long ago depends on how long that index took, so that following a run costs a small part of a core.
+//! A missing index is built by a separate task. A request waits briefly and then gets the progress, so no request is cut off
+//! and none builds the index again. A growing history is read up to a recent point. How recent depends on how long its index
+//! took, so that following a run costs a small part of a core.
 
 use crate::histories::{LoadError, Stamp};
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ pub(crate) struct Preparing {
     pub(crate) bytes: u64,
 }
 
-/// What becomes of an index: nothing yet, the windows and how long they took to make, or why there are none.
+/// The state of an index: not ready, the windows and how long they took to build, or the error.
 type Made = Option<Result<(Arc<Paged>, Duration), LoadError>>;
 
 #[derive(Debug, Clone)]

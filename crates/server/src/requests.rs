@@ -1,4 +1,4 @@
-//! Requests take part in what all share once they are there in whole: none holds a place while its client is awaited.
+//! A request takes a shared slot only once it has fully arrived, so none holds a slot while waiting for its client.
 
 use crate::AppState;
 use crate::access::{Caller, Requirement, need};

@@ -1,6 +1,6 @@
-//! The description of the API: every route with what it takes, and the schema of everything that it answers.
+//! The description of the API: every route with its parameters, and the schema of every response.
 //!
-//! utoipa describes the routes. What they answer is described by schemars, which reads serde's attributes as serde does:
+//! utoipa describes the routes. Their responses are described by schemars, which reads serde's attributes as serde does:
 //! what is always written is required, and what may be left out is never null.
 
 use crate::error::{ErrorAnswer, PreparingAnswer};
@@ -120,7 +120,7 @@ fn as_written(schema: &mut Schema) {
 /// The description of the API, OpenAPI 3.1.
 ///
 /// # Errors
-/// None that a description could cause: it is made of plain maps and texts.
+/// None in practice: the description consists of plain maps and strings.
 pub fn openapi() -> serde_json::Result<Value> {
     let mut described = Description::openapi().nest("/api/v1", crate::api().into_openapi());
     described.merge(crate::others().into_openapi());

@@ -1,4 +1,4 @@
-//! What every answer carries, and who is answered at all.
+//! The security headers of every response, and which requests are served at all.
 
 use crate::AppState;
 use crate::error::ApiError;

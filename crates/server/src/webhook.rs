@@ -1,5 +1,5 @@
-//! Tells an address that the administrator chose when a run breaks a promise: once while it is in progress, and once with its
-//! verdict. Runs know nothing of it.
+//! Notifies the administrator's webhook when a run breaks a promise: once while it is in progress, and once with its verdict.
+//! Runs are unaware of it.
 
 use crate::AppState;
 use crate::live::Tail;

@@ -1,4 +1,4 @@
-//! Which original has which pseudonym.
+//! Maps originals to pseudonyms.
 
 use crate::redact::Redaction;
 use perjury_history::{Event, History, Mop, Payload, Process, Scalar};

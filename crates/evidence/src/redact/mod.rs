@@ -2,9 +2,9 @@
 //! history is judged as the original is.
 //!
 //! Values become numbers or `value-1`, …; hosts, addresses and absolute paths `node-1`, … and `<path>`; topics `topic-a`, …
-//! with their partition numbers kept, and record keys `key-1`, …. Numbers are given in the order of first appearance, so
-//! that they say nothing of the original. Structured places (records, keys, settings) are replaced exactly; running text
-//! (log lines, messages of errors) by whole words of at least three characters.
+//! with their partition numbers kept, and record keys `key-1`, …. Numbers are assigned in the order of first appearance, so
+//! that they reveal nothing about the original. Structured fields (records, keys, settings) are replaced exactly; running
+//! text (log lines, messages of errors) by whole words of at least three characters.
 
 mod dictionary;
 mod text;

@@ -1,4 +1,4 @@
-//! Secrets and redacted words taken out of histories, text and JSON.
+//! Removes secrets and redacted words from histories, text and JSON.
 
 use crate::redact::dictionary::Dictionary;
 use aho_corasick::{AhoCorasick, MatchKind};

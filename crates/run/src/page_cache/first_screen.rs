@@ -1,5 +1,5 @@
-//! What the first screen of a report page shows of a long history, kept beside it: the timeline and the operations that
-//! the report names. With it the page opens without reading the history.
+//! The cached first screen of a long history's report page: the timeline and the operations that the report mentions. With it the
+//! page opens without reading the history.
 
 use super::windows::windows;
 use perjury_checker::Report;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 
-/// A shorter history, in bytes, is read faster than anybody notices.
+/// The size in bytes below which a history is read without noticeable delay.
 pub const LONG_HISTORY_BYTES: u64 = 32 << 20;
 /// How many points of the timeline are kept. A page asks for no more at first.
 const POINTS: usize = 5000;
@@ -19,8 +19,8 @@ const POINTS: usize = 5000;
 const OPERATIONS_MAX: usize = 3000;
 const RECORDS_MAX: usize = 200;
 
-/// Keeps the first screen of a history that has at least this many bytes, or is long once it is parsed, and the index from which its
-/// windows are read. What cannot be kept is only slower to see.
+/// Caches the first screen and the window index of a history that has at least this many bytes, or is large once parsed. If caching
+/// fails, the page is only slower.
 pub fn keep_first_screen(dir: &RunDir, history: &History, report: &Report, bytes_min: u64) {
     let Ok(Some(bytes)) = dir.history_bytes() else { return };
     if bytes < bytes_min && (history.extras_weight() as u64) < bytes_min.max(LONG_HISTORY_BYTES) {

@@ -1,5 +1,5 @@
-//! The index of a long history, as it lies on disk: [`OP_BYTES`] bytes for each operation, in the order of their invocations,
-//! then the [`Head`] as JSON, and at last where the head begins and its checksum.
+//! The on-disk index of a long history: [`OP_BYTES`] bytes for each operation, in order of invocation, then the [`Head`] as
+//! JSON, and finally the head's position and checksum.
 
 use bytes::{Buf, BufMut};
 use indexmap::{IndexMap, IndexSet};

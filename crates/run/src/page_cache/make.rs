@@ -1,4 +1,4 @@
-//! Making an index: one pass over a history, of which no more than a block is held.
+//! Builds an index in one pass over a history, holding at most one block in memory.
 
 use super::index::{Block, Head, Key, Names, OP_BYTES, bit, checksum, place, put};
 use super::paged::PagedError;

@@ -1,4 +1,4 @@
-//! What is kept beside a long history so that its page opens without reading it.
+//! Caches stored next to a long history, so that its page opens without reading it.
 
 pub(crate) mod first_screen;
 mod index;

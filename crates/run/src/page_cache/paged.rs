@@ -1,10 +1,9 @@
 //! A native history on disk of which only the blocks are read that a window needs.
 //!
-//! An *index* beside the history tells of each operation when it began and ended, whose it was and which keys it touches, where
-//! each *block* of lines stands, and which offsets of each key the block holds. Charts and lists read stretches of the index;
-//! operations, records and logs are parsed from the few blocks that hold them. What is in memory at any time is the directory
-//! of the blocks, a handful of parsed blocks and the answer, whatever the length of the history. The answers are those of the
-//! whole history in memory.
+//! An *index* next to the history records each operation's start, end, process and keys, the position of each *block* of lines, and which
+//! offsets of each key a block holds. Charts and lists read ranges of the index; operations, records and logs are parsed from the few
+//! blocks that hold them. Memory holds only the block directory, a few parsed blocks and the result, whatever the length of the history.
+//! Results are the same as with the whole history in memory.
 
 use super::index::{Block, Head, OP_BYTES, bit, checksum, place, take};
 use super::make::make;
@@ -41,11 +40,11 @@ struct Parsed {
     bytes: usize,
 }
 
-/// Why a window cannot be had.
+/// Why a window cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PagedError {
-    /// The history is none; the sentence names line and column.
+    /// The history is malformed; the message has line and column.
     #[error(transparent)]
     History(ReadError),
     /// A segment of the history cannot be read.
@@ -54,7 +53,7 @@ pub enum PagedError {
     /// A file cannot be read or written.
     #[error("the index of the history: {0}")]
     Io(#[from] io::Error),
-    /// The index is not what was written.
+    /// The index is damaged.
     #[error("the index of the history is damaged ({0}); delete it, and it is rebuilt")]
     Damaged(String),
 }

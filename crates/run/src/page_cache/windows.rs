@@ -1,5 +1,4 @@
-//! Where the index of a long history stands: `windows.idx` in the run directory, made when it is not there or of another
-//! history.
+//! The index file of a long history: `windows.idx` in the run directory, rebuilt if it is missing or belongs to another history.
 
 use super::paged::{Paged, PagedError};
 use perjury_store::RunDir;
@@ -10,13 +9,13 @@ use std::sync::atomic::AtomicU64;
 /// About how many bytes of lines a block has: so many are parsed in some milliseconds.
 const BLOCK_BYTES: usize = 1 << 20;
 
-/// The windows of a run's history. The index is made if it is not there, which takes about as long as reading the history once and no
-/// more memory than a block of it; in a directory that cannot be written, it is made in a file without a name. `read` grows
-/// with what is read of the history meanwhile.
+/// Opens the windows of a run's history. A missing index is built, which takes about as long as reading the history once and one
+/// block of memory. In a read-only directory it is built in an anonymous temporary file. `read` counts how much of the history has
+/// been read meanwhile.
 ///
 /// # Errors
-/// [`PagedError::History`] with line and column when the history is none, [`PagedError::Io`] when it or the index cannot be
-/// read or written.
+/// [`PagedError::History`] with line and column when the history is malformed, [`PagedError::Io`] when it or the index cannot be read
+/// or written.
 pub fn windows(run: &RunDir, read: &AtomicU64) -> Result<Paged, PagedError> {
     if let Ok(index) = File::open(run.windows_path())
         && let Some(paged) = Paged::open(run, index)?

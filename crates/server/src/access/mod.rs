@@ -1,11 +1,11 @@
-//! Who may do what.
+//! Access control.
 //!
-//! Three roles, each with all that the one before may: *read* sees runs, *run* starts and steers them, *admin* deletes
-//! them. Who asks is known by a token in `Authorization`, or by a session cookie that a token or a share link was exchanged
-//! for. Only a server that was told so (`--no-token`) takes whoever is on this machine for an admin.
+//! There are three roles, each including the one before: *read* views runs, *run* starts and controls them, *admin* deletes
+//! them. A client is identified by a token in `Authorization`, or by a session cookie obtained with a token or a share
+//! link. Only with `--no-token` does the server treat every user of this machine as an admin.
 //!
-//! What a request needs follows from its method and path in one place ([`need`]), and what is not named there needs
-//! *admin*: a route that is forgotten is closed.
+//! One function derives the required role from a request's method and path ([`need`]). Anything that it does not list needs
+//! *admin*, so a forgotten route is closed.
 
 pub(crate) mod rate;
 mod session;

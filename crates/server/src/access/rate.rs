@@ -1,5 +1,5 @@
-//! How many requests somebody may make: whoever has a token is counted by it, anybody else by his address. So nobody who has
-//! none uses up what others behind the same address have.
+//! Rate limits: requests are counted per token, or per address without one. So a client without a token cannot use up the
+//! quota of others behind the same address.
 
 use crate::error::ApiError;
 use parking_lot::Mutex;

@@ -1,10 +1,10 @@
-//! The tokens: `<store>/.access/tokens.json`, readable by its owner alone, and only as hashes.
+//! The tokens: `<store>/.access/tokens.json`, readable only by its owner, with hashes only.
 //!
-//! A link that shows one run is a token, too, which its address carries: it is listed, revoked and ended like any other, and
-//! with the token whose bearer made it. What is made by a server for as long as it lives is never written down.
+//! A share link for one run is also a token, carried in its address. It is listed, revoked and expires like any other, and
+//! ends with the token that created it. Tokens that last only as long as the server are never written to disk.
 //!
-//! A token is 256 random bits, so there is nothing that a dictionary or a guess could find: one SHA-256 is as good a
-//! lock as a slow password hash, and does not make each request cost a tenth of a second.
+//! A token is 256 random bits, so there is nothing that a dictionary or a guess could find: one SHA-256 is as safe as a slow
+//! password hash, and does not make each request cost a tenth of a second.
 
 use crate::access::Role;
 use chrono::{DateTime, Utc};
@@ -30,7 +30,7 @@ const ID_DIGITS: usize = 32;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TokenError {
-    /// The file system.
+    /// A file system error.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The file does not hold tokens.
@@ -41,10 +41,10 @@ pub enum TokenError {
         /// Why.
         source: serde_json::Error,
     },
-    /// There is none of this name.
+    /// There is no token with this name.
     #[error("there is no token {0:?}; `perjury token list` names them")]
     NoSuchToken(String),
-    /// The name is taken or no name.
+    /// The name is taken or invalid.
     #[error("{0}")]
     BadName(String),
 }
@@ -52,7 +52,7 @@ pub enum TokenError {
 /// What is known of a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenInfo {
-    /// What people call it.
+    /// Its name.
     pub name: String,
     /// What its bearer may do.
     pub role: Role,
@@ -61,7 +61,7 @@ pub struct TokenInfo {
     /// The one run that it shows, `<name>/<time>`, where it is a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// When it ends by itself.
+    /// When it expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<DateTime<Utc>>,
     /// The token with which it ends, by [`TokenInfo::id`].
@@ -82,7 +82,7 @@ impl TokenInfo {
     }
 }
 
-/// A token that was just made: the only moment at which it can be seen.
+/// A newly created token: the only time that its secret is visible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
     /// The token itself.
@@ -91,7 +91,7 @@ pub struct NewToken {
     pub info: TokenInfo,
 }
 
-/// What tells one content of the file from another: each is written to a new file, which is renamed.
+/// Identifies one version of the file: each is written to a new file, which is then renamed.
 type Stamp = (SystemTime, u64);
 type Cached = (Option<Stamp>, Vec<TokenInfo>);
 
@@ -108,7 +108,7 @@ impl Tokens {
     /// The tokens of the store with this root.
     ///
     /// # Errors
-    /// [`TokenError`] when there is a file that cannot be read: nobody is let in on account of it.
+    /// [`TokenError`] if the file exists but cannot be read; then it grants no access.
     pub fn open(store_root: &Path) -> Result<Tokens, TokenError> {
         let path = folder(store_root)?.join("tokens.json");
         let tokens = Tokens { path, cache: Mutex::default(), passing: Mutex::default() };
@@ -116,7 +116,7 @@ impl Tokens {
         Ok(tokens)
     }
 
-    /// All that are worth something, links among them, the oldest first.
+    /// All valid tokens, including links, the oldest first.
     ///
     /// # Errors
     /// [`TokenError`] when the file is there and cannot be read.
@@ -141,7 +141,7 @@ impl Tokens {
         Ok(tokens)
     }
 
-    /// Makes a token.
+    /// Creates a token.
     ///
     /// # Errors
     /// [`TokenError::BadName`] when the name is taken or empty, [`TokenError::Store`] when it cannot be written.

@@ -1,4 +1,4 @@
-//! Calibrations: how many known bugs runs find, and how often they accuse a correct cluster.
+//! Calibrations: how many known bugs runs find, and how often they report a violation on a correct cluster.
 
 use crate::AppState;
 use crate::error::ApiError;

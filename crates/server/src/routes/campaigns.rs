@@ -1,4 +1,4 @@
-//! Campaigns: submitted, listed, steered.
+//! Submits, lists and controls campaigns.
 
 use crate::AppState;
 use crate::error::ApiError;

@@ -1,5 +1,5 @@
-//! What goes on, as server-sent events: `progress` of runs in progress each second, `state` when a run begins or ends,
-//! `campaign` when a campaign comes further.
+//! Server-sent events: `progress` of active runs each second, `state` when a run begins or ends, `campaign` when a
+//! campaign makes progress.
 
 use crate::AppState;
 use crate::access::Caller;

@@ -1,4 +1,4 @@
-//! Taking a run away: the bundle, the one-file report, text for a tracker.
+//! Exports a run: the bundle, the one-file report, text for a tracker.
 
 use crate::AppState;
 use crate::access::Caller;

@@ -1,4 +1,4 @@
-//! Taking a run's files away.
+//! Downloads of a run's files.
 
 use crate::error::ApiError;
 use crate::routes::params::{At, InRun};

@@ -1,4 +1,4 @@
-//! Findings across runs: how often each was seen, and what became of it.
+//! Findings across runs: how often each was seen, and its status.
 
 use crate::AppState;
 use crate::access::Caller;

@@ -1,4 +1,4 @@
-//! Whether the server lives, and whether it can answer.
+//! Liveness and readiness checks.
 
 use crate::{AppState, assets};
 use axum::Json;

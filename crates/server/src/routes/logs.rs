@@ -1,4 +1,4 @@
-//! What the nodes printed.
+//! The nodes' logs.
 
 use crate::AppState;
 use crate::error::ApiError;

@@ -1,4 +1,4 @@
-//! What a plan can ask of this machine: the clusters that it offers, and whether a run on them can be made.
+//! What a plan can use on this machine: the clusters that it offers, and whether a run on them is possible.
 
 use crate::AppState;
 use crate::error::ApiError;

@@ -1,4 +1,4 @@
-//! The handlers, one file a resource.
+//! The handlers, one file per resource.
 
 pub(crate) mod calibrations;
 pub(crate) mod campaigns;

@@ -1,4 +1,4 @@
-//! The operations of a run: by index, by search, and by place in a log.
+//! The operations of a run: by index, by search, and by offset in a log.
 
 use crate::AppState;
 use crate::error::{ApiError, PreparingAnswer};

@@ -1,4 +1,4 @@
-//! Reading paths and queries: what is malformed is named in the answer.
+//! Parses paths and queries; the response says what is malformed.
 
 use crate::AppState;
 use crate::error::ApiError;

@@ -1,4 +1,4 @@
-//! Plan files: their schema, whether one makes sense, and those that come along.
+//! Plan files: their schema, their validation, and the bundled examples.
 
 use crate::AppState;
 use crate::error::ApiError;

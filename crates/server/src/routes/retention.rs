@@ -1,4 +1,4 @@
-//! What goes by itself and when, and the pins that keep a run.
+//! Which runs retention deletes and when, and the pins that keep a run.
 
 use crate::AppState;
 use crate::error::ApiError;

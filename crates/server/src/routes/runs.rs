@@ -1,4 +1,4 @@
-//! The list of runs, and what is asked of several at once.
+//! The list of runs, and requests on several runs at once.
 
 use crate::AppState;
 use crate::error::ApiError;

@@ -1,7 +1,7 @@
 //! Histories and bundles from elsewhere, submitted to be checked.
 //!
-//! A stranger's file is read by a process of its own, within bounds of memory and time: whatever it is made to do, it ends
-//! that process and nothing else. What comes out is a run in a folder of its own, which then moves into the store.
+//! An untrusted file is read by a separate process with memory and time limits, so it can crash only that process. The result is
+//! a run in a separate folder, which then moves into the store.
 
 use crate::AppState;
 use crate::access::Caller;
