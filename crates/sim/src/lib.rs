@@ -1,4 +1,4 @@
-//! Seeded simulators: histories whose truth is known.
+//! Seeded simulators: histories with known ground truth.
 //!
 //! - [`kafka`]: topic-partition logs and clients that send, poll, assign and subscribe, with switchable defects. Clean
 //!   histories are clean under the definitions of every analysis, and each [`Defect`] names the anomalies that it must
@@ -6,7 +6,7 @@
 //! - [`general`]: registers, key-value stores, append lists and transactional stores for linearizability and
 //!   dependency-cycle checkers, right and wrong ones.
 //!
-//! Everything follows from the options and their seed; this crate is pure.
+//! The options and their seed determine everything; this crate is pure.
 //!
 //! ```
 //! use perjury_sim::{Defect, Options, generate};

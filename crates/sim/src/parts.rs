@@ -3,10 +3,11 @@
 use perjury_history::{History, Part, jsonl};
 use std::io;
 
-/// The lines of a history in parts, each with a header of its own. All but the first begin with one of these rows, which ascend.
+/// Splits a history into JSONL parts, each with its own header. Every part but the first starts at one of these rows, which must
+/// ascend.
 ///
 /// # Errors
-/// None that memory does not give.
+/// None in practice, since it writes to memory.
 pub fn in_parts(history: &History, begins: &[usize]) -> io::Result<Vec<Vec<u8>>> {
     let ends = begins.iter().copied().chain([history.len()]);
     let (mut from, mut bytes) = (0, 0);

@@ -1,4 +1,4 @@
-//! Writes that are either done or not done.
+//! Atomic writes.
 
 use crate::error::StoreError;
 use serde::Serialize;
@@ -20,7 +20,7 @@ fn temporary(path: &Path) -> std::path::PathBuf {
 /// fsync, rename, fsync of the directory.
 ///
 /// # Errors
-/// [`StoreError::Io`] when the file system refuses; the old content stays.
+/// [`StoreError::Io`] on a file system error; the old content stays.
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let temp = temporary(path);
     let written = (|| {
@@ -40,7 +40,7 @@ pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
 /// Writes a value as JSON on one line, as [`write`] does.
 ///
 /// # Errors
-/// [`StoreError::Json`] when it cannot be put into JSON, [`StoreError::Io`] when the file system refuses.
+/// [`StoreError::Json`] when it cannot be serialised, [`StoreError::Io`] on a file system error.
 pub fn write_json(path: &Path, value: &impl Serialize) -> Result<(), StoreError> {
     let json = |source| StoreError::Json { path: path.into(), source };
     write(path, &serde_json::to_vec(value).map_err(json)?)

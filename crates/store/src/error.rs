@@ -7,7 +7,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// The file system refused.
+    /// A file system error.
     #[error("cannot {action} {}: {source}", path.display())]
     Io {
         /// What was tried: a verb such as "read" or "create".
@@ -17,7 +17,7 @@ pub enum StoreError {
         /// The file system's answer.
         source: std::io::Error,
     },
-    /// A JSON file does not hold what it should.
+    /// A JSON file has invalid content.
     #[error("{} is not readable as JSON: {source}", path.display())]
     Json {
         /// The file.
@@ -35,7 +35,7 @@ pub enum StoreError {
         /// The bound in bytes.
         max: u64,
     },
-    /// An identifier that cannot name a run.
+    /// An invalid run identifier.
     #[error(transparent)]
     BadId(#[from] BadId),
     /// No such run.
@@ -52,7 +52,7 @@ pub enum StoreError {
         /// Which run.
         id: String,
     },
-    /// There is a directory already.
+    /// The directory already exists.
     #[error("the run {id} already exists")]
     Taken {
         /// Which run.
@@ -79,7 +79,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// What becomes of an answer of the file system: `action` is a verb such as "read".
+    /// Wraps a file system error; `action` is a verb such as "read".
     pub fn io(
         action: &'static str,
         path: impl Into<PathBuf>,

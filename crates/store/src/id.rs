@@ -55,7 +55,7 @@ impl RunId {
         &self.time
     }
 
-    /// The start that the time component states, if it is one.
+    /// The start time in the time component, if it parses as one.
     pub fn started(&self) -> Option<DateTime<Utc>> {
         let naive = chrono::NaiveDateTime::parse_from_str(&self.time, "%Y%m%dT%H%M%S%.3fZ").ok()?;
         Some(naive.and_utc())
@@ -83,7 +83,7 @@ pub(crate) fn component(text: &str) -> Result<(), BadId> {
     Ok(())
 }
 
-/// A name that nothing in the folder has: `prefix` and this time, or one of the next thousand milliseconds.
+/// A name that is unused in the folder: `prefix` and this time, or one of the next thousand milliseconds.
 pub fn free_name(folder: &Path, prefix: &str, now: DateTime<Utc>) -> Option<String> {
     let later = |ms| format!("{prefix}{}", time_component(now + TimeDelta::milliseconds(ms)));
     (0..1000).map(later).find(|name| folder.join(name).symlink_metadata().is_err())

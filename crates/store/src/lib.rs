@@ -15,11 +15,10 @@
 //!       nodes/<n>/stdout.log …         what each node printed, each line after its RFC 3339 time
 //! ```
 //!
-//! The directories are the truth: a directory that is copied in appears, and one that is removed is gone. The [`Index`] only speeds up
-//! lists and searches of many runs, and can be rebuilt from them at any time.
-//! `.findings.json` keeps what people decided about findings ([`Triages`]). Everything read from a run directory is treated as
-//! untrusted: identifiers cannot leave the store,
-//! symbolic links inside a run are not followed, sizes are bounded.
+//! The directories are the source of truth: a directory that is copied in appears, and one that is removed is gone. The [`Index`] only
+//! speeds up lists and searches of many runs, and can be rebuilt from them at any time. `.findings.json` keeps the triage decisions on
+//! findings ([`Triages`]). Everything read from a run directory is treated as untrusted: identifiers cannot leave the store, symbolic
+//! links inside a run are not followed, sizes are bounded.
 
 mod atomic;
 mod error;

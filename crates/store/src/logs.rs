@@ -1,4 +1,4 @@
-//! What the nodes printed, in a window of time.
+//! The nodes' logs, in a window of time.
 
 use crate::error::StoreError;
 use crate::id::component;
@@ -88,7 +88,7 @@ pub fn read_logs(run: &RunDir, query: &LogQuery) -> Result<Vec<LogLine>, StoreEr
     Ok(lines.take(query.limit).collect())
 }
 
-/// The time that places the line, its own or that of the line before it, and the line.
+/// A line with its sort time: its own, or that of the line before it.
 type Placed = (Option<DateTime<Utc>>, LogLine);
 
 fn read_file(

@@ -1,4 +1,4 @@
-//! Which runs may be deleted. A run that broke a promise never is unless it is named.
+//! Which runs may be deleted. A run that broke a promise is deleted only on explicit request.
 
 use crate::error::StoreError;
 use crate::id::RunId;
@@ -23,19 +23,19 @@ pub struct Retention {
     pub newest: Option<usize>,
 }
 
-/// What is kept of which runs.
+/// The retention rules for all runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// Of all names that have no rules of their own.
+    /// The default rules, for names without their own.
     pub rules: Retention,
-    /// Of the runs of these names.
+    /// The rules for the runs of these names.
     pub of_names: BTreeMap<String, Retention>,
     /// Runs that stay whatever the rules say, by their ids.
     pub held: BTreeSet<String>,
 }
 
 impl Retention {
-    /// Whether there is any rule. Without one nothing goes.
+    /// Whether there is any rule. Without one, nothing is deleted.
     pub fn is_given(&self) -> bool {
         self.days.is_some() || self.newest.is_some()
     }
@@ -55,8 +55,8 @@ pub fn may_be_deleted(run: &RunSummary) -> bool {
 }
 
 impl Store {
-    /// The runs that may go, oldest first. These stay whatever the rules say: runs with a violation, runs in progress, runs
-    /// without a verdict (nobody knows what they hold), runs whose start is unknown, and runs that are held or pinned.
+    /// The runs that may be deleted, oldest first. These stay whatever the rules say: runs with a violation, runs in progress, runs
+    /// without a verdict (they may hold one), runs whose start is unknown, and runs that are held or pinned.
     pub fn expired(&self, policy: &Policy, runs: &[RunSummary], now: DateTime<Utc>) -> Vec<RunId> {
         let started = |run: &RunSummary| {
             let at = DateTime::parse_from_rfc3339(run.started.as_deref()?).ok()?;
@@ -83,12 +83,12 @@ impl Store {
         expired
     }
 
-    /// Deletes a run's directory: first it is renamed to a hidden name, so that no reader sees a half of it, and so that
-    /// what a crash leaves is no run. Links to the newest run are updated.
+    /// Deletes a run's directory. It is first renamed to a hidden name, so that no reader sees half of it and a crash leaves nothing
+    /// that looks like a run. Links to the newest run are updated.
     ///
     /// # Errors
-    /// [`StoreError::NoSuchRun`] when it is not there, [`StoreError::Running`] while its writer is alive, [`StoreError::Io`] when the
-    /// file system refuses.
+    /// [`StoreError::NoSuchRun`] when it is not there, [`StoreError::Running`] while its writer is alive, [`StoreError::Io`] on a
+    /// file system error.
     pub fn remove_run(&self, id: &RunId) -> Result<(), StoreError> {
         let dir = self.run_dir(id)?;
         let path = dir.path();

@@ -72,7 +72,7 @@ impl RunDir {
         self.path.join("plan.json")
     }
 
-    /// The path of the nodes' directories: what a cluster driver is given as its place for logs and data.
+    /// The path of the nodes' directories, where a cluster driver puts logs and data.
     pub fn nodes_path(&self) -> PathBuf {
         self.path.join("nodes")
     }
@@ -86,15 +86,15 @@ impl RunDir {
         self.path.join("status.json")
     }
 
-    /// Writes `report.json` in one step.
+    /// Writes `report.json` atomically.
     ///
     /// # Errors
-    /// [`StoreError::Json`] when the report cannot be put into JSON, [`StoreError::Io`] when it cannot be written.
+    /// [`StoreError::Json`] when the report cannot be serialised, [`StoreError::Io`] when it cannot be written.
     pub fn write_report(&self, report: &impl Serialize) -> Result<(), StoreError> {
         self.write_json(&self.report_path(), report)
     }
 
-    /// Writes `plan.json` in one step, without the secrets that client properties may hold.
+    /// Writes `plan.json` atomically, without the secrets that client properties may hold.
     ///
     /// # Errors
     /// As [`RunDir::write_report`].
@@ -114,10 +114,10 @@ impl RunDir {
         Some(self.report::<Report>().ok()??.contract)
     }
 
-    /// The `schema` that a first screen names. One of another version is as good as none.
+    /// The `schema` of a first screen. One of another version is ignored.
     pub const FIRST_SCREEN: &str = "perjury.first-screen/2";
 
-    /// Writes `first-screen.json` in one step: what a page shows first of a history that is long to read.
+    /// Writes `first-screen.json` atomically: what a page shows first for a long history.
     ///
     /// # Errors
     /// As [`RunDir::write_report`].
@@ -125,7 +125,7 @@ impl RunDir {
         atomic::write_json(&self.path.join("first-screen.json"), view)
     }
 
-    /// What a page shows first of the history as it is on disk now; `None` when nothing was kept, or of another history.
+    /// The cached first screen of the current history; `None` if there is none, or it belongs to another history.
     ///
     /// # Errors
     /// As [`RunDir::status`].
@@ -138,8 +138,7 @@ impl RunDir {
         Ok(kept.filter(|k| bytes.is_some() && fits(k)))
     }
 
-    /// How many bytes the history has in lines: what is appended to, and about as many as the segments before it had. `None`
-    /// without one.
+    /// The size of the history as JSONL, in bytes: the current file plus an estimate for its segments. `None` without a history.
     ///
     /// # Errors
     /// As [`RunDir::header`].
@@ -151,15 +150,15 @@ impl RunDir {
         Ok(Some(bytes + before.unwrap_or(0)))
     }
 
-    /// Whether somebody said that the run is to stay whatever the rules of retention say.
+    /// Whether the run is pinned, which exempts it from retention.
     pub fn is_pinned(&self) -> bool {
         fs::symlink_metadata(self.pin_path()).is_ok()
     }
 
-    /// Says that the run is to stay, or no longer.
+    /// Pins or unpins the run.
     ///
     /// # Errors
-    /// [`StoreError::Io`] when the file system refuses.
+    /// [`StoreError::Io`] on a file system error.
     pub fn pin(&self, pinned: bool) -> Result<(), StoreError> {
         let path = self.pin_path();
         if pinned {
@@ -175,7 +174,7 @@ impl RunDir {
         self.path.join("pinned")
     }
 
-    /// Says that this process writes the run from now on.
+    /// Records that this process writes the run from now on.
     ///
     /// # Errors
     /// As [`RunDir::write_report`].
@@ -183,7 +182,7 @@ impl RunDir {
         self.write_json(&self.status_path(), &StatusFile::running(started))
     }
 
-    /// Says that the run finished what it had planned.
+    /// Marks the run as complete.
     ///
     /// # Errors
     /// As [`RunDir::write_report`]; also when `status.json` is there and unreadable.
@@ -191,7 +190,7 @@ impl RunDir {
         self.mark(WriterState::Complete, finished, None)
     }
 
-    /// Says that the run was stopped before its end, and why.
+    /// Marks the run as interrupted, with the reason.
     ///
     /// # Errors
     /// As [`RunDir::mark_complete`].
@@ -212,7 +211,7 @@ impl RunDir {
         self.write_json(&self.status_path(), &after)
     }
 
-    /// What the writer last said of itself; `None` for a directory without `status.json`, such as a copied history.
+    /// The writer's last recorded status; `None` for a directory without `status.json`, such as a copied history.
     ///
     /// # Errors
     /// [`StoreError::Io`], [`StoreError::Json`] or [`StoreError::TooLarge`], each with the path.
@@ -236,8 +235,8 @@ impl RunDir {
         self.read_json("plan.json")
     }
 
-    /// The first line of the history as JSON, without reading the rest; `None` when there is no history, or its first
-    /// line is not a header of ours.
+    /// The first line of the history as JSON, without reading the rest; `None` when there is no history, or its first line is not a native
+    /// header.
     ///
     /// # Errors
     /// [`StoreError::Io`] when the file is there and cannot be read.
@@ -252,9 +251,8 @@ impl RunDir {
         Ok(header.filter(|h| h.get("perjury").is_some_and(|p| p == "history")))
     }
 
-    /// The path of a file that may be taken away, given by its path inside the run: one of the files at the top, or
-    /// a plain file directly in a node's directory or among the segments. `None` when there is no such regular file; symbolic links are not
-    /// followed.
+    /// The path of a downloadable file, given by its path inside the run: one of the files at the top, or a plain file directly in a node's
+    /// directory or among the segments. `None` when there is no such regular file; symbolic links are not followed.
     ///
     /// # Errors
     /// [`StoreError::BadId`] when a component could lead elsewhere.
@@ -288,7 +286,7 @@ impl RunDir {
         Ok(Some(path))
     }
 
-    /// All files that may be taken away, in a stable order, at most 1,000.
+    /// All downloadable files, in a stable order, at most 1,000.
     pub fn files(&self) -> Vec<FileEntry> {
         let mut names: Vec<String> = TOP_FILES.iter().map(|f| (*f).to_owned()).collect();
         for node in self.nodes() {
@@ -304,7 +302,7 @@ impl RunDir {
         sized.take(FILES_MAX).collect()
     }
 
-    /// The names of the nodes that left a directory, in a stable order (numbers by size).
+    /// The names of the nodes that left a directory, in a stable order (numbers in numeric order).
     pub fn nodes(&self) -> Vec<String> {
         let mut nodes = entries(&self.nodes_path());
         nodes.sort_by_key(|n| (n.parse::<u64>().unwrap_or(u64::MAX), n.clone()));

@@ -1,4 +1,4 @@
-//! Who writes into a run directory, and how it ended.
+//! Which process writes a run directory, and how the run ended.
 
 use chrono::{DateTime, Utc};
 use nix::errno::Errno;
@@ -6,11 +6,11 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
-/// What the writer of a run last said of itself.
+/// The last recorded state of a run's writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WriterState {
-    /// It is at work, if its process still lives.
+    /// It is running, if its process is still alive.
     Running,
     /// It finished what it had planned.
     Complete,
@@ -21,7 +21,7 @@ pub enum WriterState {
 /// `status.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusFile {
-    /// How far the writer came.
+    /// The writer's state.
     pub status: WriterState,
     /// The writer's process.
     pub pid: u32,
@@ -53,7 +53,7 @@ impl StatusFile {
         }
     }
 
-    /// Whether it says that it is running, and its process is alive.
+    /// Whether the state is running and the process is alive.
     pub fn is_running(&self) -> bool {
         self.status == WriterState::Running && self.is_writer_alive()
     }

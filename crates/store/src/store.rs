@@ -25,7 +25,7 @@ pub struct Store {
 pub struct Run {
     /// Its directory.
     pub dir: RunDir,
-    /// Its line of the list.
+    /// Its entry in the list of runs.
     pub summary: RunSummary,
     /// The report, as stored on disk.
     pub report: Option<Value>,
@@ -95,11 +95,11 @@ impl Store {
         &self.root
     }
 
-    /// Makes the directory of a new run, says in it that this process writes it, and points both `latest` links at it.
-    /// Two runs never share a directory: the second of one millisecond is dated one later.
+    /// Creates the directory of a new run, records this process as its writer, and points both `latest` links at it. Two
+    /// runs never share a directory: a second run in the same millisecond is dated one later.
     ///
     /// # Errors
-    /// [`StoreError::BadId`] for a name that cannot be one, [`StoreError::Io`] when the file system refuses,
+    /// [`StoreError::BadId`] for an invalid name, [`StoreError::Io`] on a file system error,
     /// [`StoreError::NoFreeDirectory`] when a thousand names were taken.
     pub fn create_run(&self, name: &str, started: DateTime<Utc>) -> Result<RunDir, StoreError> {
         for _ in 0..NAME_ATTEMPTS_MAX {
@@ -115,7 +115,7 @@ impl Store {
     /// An identifier for a run of this name, dated from `started` on, that no directory has yet.
     ///
     /// # Errors
-    /// [`StoreError::BadId`] for a name that cannot be one, [`StoreError::NoFreeDirectory`] when a thousand were taken.
+    /// [`StoreError::BadId`] for an invalid name, [`StoreError::NoFreeDirectory`] when a thousand were taken.
     pub fn free_id(&self, name: &str, started: DateTime<Utc>) -> Result<RunId, StoreError> {
         component(name)?;
         let time = free_name(&self.root.join(name), "", started);
@@ -127,10 +127,10 @@ impl Store {
         StoreError::NoFreeDirectory { name, root, attempts: NAME_ATTEMPTS_MAX }
     }
 
-    /// Makes the directory of a run whose identifier was chosen before, and says in it that this process writes it.
+    /// Creates the directory of a run with a given identifier, and records this process as its writer.
     ///
     /// # Errors
-    /// [`StoreError::Taken`] when it is there already, [`StoreError::Io`] when the file system refuses.
+    /// [`StoreError::Taken`] when it is there already, [`StoreError::Io`] on a file system error.
     pub fn create_exactly(&self, id: &RunId, started: DateTime<Utc>) -> Result<RunDir, StoreError> {
         let parent = self.root.join(id.name());
         fs::create_dir_all(&parent).map_err(StoreError::io("create", &parent))?;
@@ -161,11 +161,10 @@ impl Store {
         Ok(dir)
     }
 
-    /// Moves the directory of a run that another store on this file system holds into this one, and points both `latest`
-    /// links at it. It is here whole or not at all.
+    /// Atomically moves a run from another store on this file system into this one, and points both `latest` links at it.
     ///
     /// # Errors
-    /// [`StoreError::Io`] when the file system refuses, [`StoreError::NoFreeDirectory`] when a thousand names were taken.
+    /// [`StoreError::Io`] on a file system error, [`StoreError::NoFreeDirectory`] when a thousand names were taken.
     pub fn adopt(&self, run: &RunDir) -> Result<RunDir, StoreError> {
         let name = run.id().name();
         let parent = self.root.join(name);

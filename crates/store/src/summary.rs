@@ -1,4 +1,4 @@
-//! What the list of runs says of each.
+//! The summary of each run in the list.
 
 use crate::id::RunId;
 use crate::run_dir::RunDir;
@@ -54,11 +54,11 @@ pub struct ReportView {
     pub reasons: Vec<String>,
     /// How many operations were invoked.
     pub operations: u64,
-    /// One line for people.
+    /// A one-line summary.
     pub headline: String,
     /// Each anomaly that was found, by name.
     pub anomalies: BTreeMap<String, AnomalyView>,
-    /// The same by their causes.
+    /// The anomalies grouped by cause.
     pub findings: Vec<RunFinding>,
 }
 

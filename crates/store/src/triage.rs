@@ -1,4 +1,4 @@
-//! What people decided about findings: `<store>/.findings.json`. It is no part of the index, which can be recreated.
+//! Triage decisions on findings: `<store>/.findings.json`. They are not part of the index, which can be rebuilt.
 
 use crate::atomic;
 use crate::error::StoreError;
@@ -27,7 +27,7 @@ pub enum Status {
     Reopened,
 }
 
-/// What people decided about one finding.
+/// The triage decision on one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Triage {
     /// The cluster's driver.
@@ -38,7 +38,7 @@ pub struct Triage {
     pub status: Status,
     /// The address of its ticket.
     pub ticket: Option<String>,
-    /// When.
+    /// When it was decided.
     pub decided: DateTime<Utc>,
 }
 
@@ -68,7 +68,7 @@ pub struct Triages {
 }
 
 impl Triages {
-    /// Those of this store.
+    /// The decisions of this store.
     pub fn of(store: &Store) -> Triages {
         Triages { path: store.root().join(".findings.json") }
     }
@@ -86,10 +86,10 @@ impl Triages {
         }
     }
 
-    /// Keeps a decision in the place of an earlier one about the same finding.
+    /// Saves a decision, replacing any earlier one about the same finding.
     ///
     /// # Errors
-    /// [`StoreError::BadTicket`] when its ticket is no address of the web, [`StoreError::Io`] when the file cannot be written.
+    /// [`StoreError::BadTicket`] when its ticket is not a web address, [`StoreError::Io`] when the file cannot be written.
     pub fn decide(&self, triage: Triage) -> Result<(), StoreError> {
         if let Some(ticket) = &triage.ticket {
             let is_web = ["https://", "http://"].iter().any(|scheme| ticket.starts_with(scheme));

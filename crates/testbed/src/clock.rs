@@ -1,8 +1,8 @@
 //! The wall clock of this process, which a file can move.
 //!
 //! It is the file that libfaketime reads, named by `FAKETIME_TIMESTAMP_FILE`, with one offset such as `+60.000` in seconds.
-//! Nodes read it themselves, because that library and the allocator that these nodes are linked with wait for each other
-//! at the start. Nothing but the wall clock is moved: leases and time-outs go by the monotonic one.
+//! Nodes read it themselves, because that library and the allocator that these nodes are linked with deadlock at startup.
+//! Nothing but the wall clock is moved: leases and time-outs use the monotonic one.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -14,7 +14,7 @@ use crate::bugs::Bug;
 use crate::error::NodeError;
 use crate::settings::BrokerProperties;
 
-/// A `host:port` as it is announced to others. IPv6 hosts stand in brackets.
+/// A `host:port` as it is announced to others. IPv6 hosts are in brackets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct HostPort {
@@ -212,7 +212,7 @@ impl NodeConfig {
     /// it.
     ///
     /// # Errors
-    /// The file cannot be read or parsed, or [`NodeConfig::validate`] complains.
+    /// The file cannot be read or parsed, or [`NodeConfig::validate`] fails.
     pub fn load(path: &Path) -> Result<Self, NodeError> {
         let shown = path.display();
         let text = fs::read_to_string(path)

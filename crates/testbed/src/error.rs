@@ -1,8 +1,8 @@
-//! Why a node does not start or ends.
+//! Why a node fails to start or exits.
 
 use std::fmt::Display;
 
-/// Why a node does not start or ends, as a sentence for its user.
+/// Why a node fails to start or exits, as a message for its user.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct NodeError(pub(crate) String);
@@ -16,7 +16,7 @@ impl NodeError {
         Self(format!("storage of {what}: {error}"))
     }
 
-    /// The process gets no threads or signals.
+    /// The process cannot set up its threads or signal handlers.
     pub fn runtime(error: impl Display) -> Self {
         Self(format!("cannot start threads: {error}"))
     }

@@ -61,7 +61,7 @@ pub const REPLICA_LEADS: &str = "replica leads";
 pub const REPLICA_FOLLOWS: &str = "replica follows";
 /// The first records of a partition log were deleted.
 pub const BEGINNING_MOVED: &str = "beginning of log moved";
-/// This node serves consumers of its rack as a follower. Said once.
+/// This node serves consumers of its rack as a follower. Logged once.
 pub const FOLLOWER_SERVES: &str = "follower serves consumers";
 /// This node took over the groups or transactions of an internal partition.
 pub const COORDINATOR_LOADED: &str = "coordinator loaded";

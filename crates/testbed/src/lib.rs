@@ -14,19 +14,18 @@
 //!   does it: leader epochs, truncation by `OffsetForLeaderEpoch` (KIP-101), in-sync set, high
 //!   watermark. Each bug is therefore one switch at one place instead of a fight against Raft.
 //!
-//! * Coordinators: consumer groups (classic protocol) and transactional ids belong to partitions of the
-//!   internal topics `__consumer_offsets` and `__transaction_state`, which are replicated like any
-//!   other; who leads the partition coordinates, after replaying it. Transaction markers go from the
-//!   coordinator to the leaders of the data; open and aborted transactions, the last stable offset and
-//!   the sequence numbers of producers are derived from each log, so every replica has them.
+//! * Coordinators: consumer groups (classic protocol) and transactional ids belong to partitions of the internal topics
+//!   `__consumer_offsets` and `__transaction_state`, which are replicated like any other; the partition's leader
+//!   replays it and becomes the coordinator. Transaction markers go from the coordinator to the leaders of the data;
+//!   open and aborted transactions, the last stable offset and the sequence numbers of producers are derived from each
+//!   log, so every replica has them.
 //!
 //! # Where it is stricter than Apache Kafka
 //!
-//! Clients that speak EndTxn below version 5 keep their epoch from one transaction to the next, so a
-//! delayed request could end or extend a later transaction (KAFKA-17754). Here a coordinator refuses
-//! requests on a connection that is older than one on which the same producer spoke since; markers
-//! carry the ordinal of their transaction; and a leader asks the coordinator before it appends the
-//! first batch of a transaction (KIP-890).
+//! Clients that speak EndTxn below version 5 keep their epoch from one transaction to the next, so a delayed request
+//! could end or extend a later transaction (KAFKA-17754). Here a coordinator refuses requests on a connection that is
+//! older than one on which the same producer has sent a request since; markers carry the ordinal of their transaction;
+//! and a leader asks the coordinator before it appends the first batch of a transaction (KIP-890).
 //!
 //! # The fsync boundary
 //!
@@ -47,13 +46,13 @@
 //!
 //! # Clocks
 //!
-//! Wall-clock time stands in records that nodes write themselves, and decides when retention deletes and compaction
+//! Wall-clock time appears in records that nodes write themselves, and decides when retention deletes and compaction
 //! forgets a deletion. It can be moved (see `clock`), and nothing else that this cluster promises depends on it.
 //!
 //! # Log lines
 //!
-//! The messages in [`events`] are stable; a driver may match them. [`DEFAULT_LOG_FILTER`] shows them
-//! all and of openraft only trouble.
+//! The messages in [`events`] are stable; a driver may match them. [`DEFAULT_LOG_FILTER`] shows them all and only
+//! openraft's errors.
 
 mod broker;
 mod bugs;
@@ -75,5 +74,5 @@ pub use error::NodeError;
 pub use node::run_node;
 pub use settings::BrokerProperties;
 
-/// The `tracing` filter under which a node says what matters and little else.
+/// The `tracing` filter that shows a node's important messages and little else.
 pub const DEFAULT_LOG_FILTER: &str = "info,openraft=error";

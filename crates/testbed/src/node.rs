@@ -33,8 +33,8 @@ impl Drop for ControlRuntime {
     }
 }
 
-/// Runs one node until `shutdown` completes, standard input ends (if configured), or the node cannot
-/// go on. Must be called within a multi-threaded tokio runtime.
+/// Runs one node until `shutdown` completes, standard input ends (if configured), or the node cannot continue. Must be
+/// called within a multi-threaded tokio runtime.
 ///
 /// # Errors
 /// The configuration is bad, a port is taken, the data directory is not usable or locked, Raft does
@@ -45,7 +45,7 @@ pub fn run_node(config: NodeConfig, shutdown: Boxed<()>) -> Boxed<Result<(), Nod
     Box::pin(run(config, shutdown))
 }
 
-/// A future behind a pointer.
+/// A boxed future.
 type Boxed<T> = Pin<Box<dyn Future<Output = T>>>;
 
 async fn run(config: NodeConfig, shutdown: Boxed<()>) -> Result<(), NodeError> {

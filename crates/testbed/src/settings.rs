@@ -1,4 +1,4 @@
-//! The settings that topics and brokers take by Kafka's names. Others are refused: none is taken and then ignored.
+//! The Kafka settings that topics and brokers support. Others are rejected, never silently ignored.
 
 use std::collections::BTreeMap;
 
@@ -63,17 +63,18 @@ pub(crate) fn rack(node: u32) -> String {
 pub struct BrokerProperties(pub BTreeMap<String, String>);
 
 impl BrokerProperties {
-    /// Those of these settings whose names have dots, and the others, which are fields of a [`NodeConfig`](crate::NodeConfig).
+    /// Splits settings into those whose names have dots, and the others, which are fields of a
+    /// [`NodeConfig`](crate::NodeConfig).
     #[must_use]
     pub fn split_from(settings: BTreeMap<String, String>) -> (Self, BTreeMap<String, String>) {
         let (properties, fields) = settings.into_iter().partition(|(name, _)| name.contains('.'));
         (BrokerProperties(properties), fields)
     }
 
-    /// Checks that this broker does what each of them says.
+    /// Checks that this broker supports each of them.
     ///
     /// # Errors
-    /// A sentence that names the setting, and those that there are.
+    /// A message with the unsupported setting and the supported ones.
     pub fn check(&self) -> Result<(), String> {
         for (name, value) in &self.0 {
             match DEFAULTS.iter().find(|(of_broker, _)| of_broker == name) {

@@ -1,4 +1,4 @@
-//! What was done to the cluster and what it was seen to do: fault bands, leader changes, phases.
+//! Faults and cluster observations over time: fault bands, leader changes, phases.
 
 use perjury_history::note::{
     ClusterNote, FaultNote, FaultPhase, LeaderChange, Observation, RunNote,
@@ -50,19 +50,18 @@ pub struct Mark {
     label: String,
 }
 
-/// Everything that happened round the clients.
+/// Everything that happened outside the clients.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClusterTimeline {
     /// Faults, by their beginning.
     pub bands: Vec<Band>,
     /// Changes of leaders, in order.
     pub leaders: Vec<Leader>,
-    /// Phases, and nodes that came or went, in order.
+    /// Phases, and nodes that went up or down, in order.
     pub marks: Vec<Mark>,
 }
 
-/// Gathers what happened round the clients, event by event. Events of another shape are passed over: histories of strangers
-/// have theirs.
+/// Builds a cluster timeline event by event. Events of another shape, as in imported histories, are skipped.
 #[derive(Debug, Default)]
 pub struct TimelineBuilder {
     timeline: ClusterTimeline,
@@ -70,7 +69,7 @@ pub struct TimelineBuilder {
 }
 
 impl TimelineBuilder {
-    /// The next event, if it is one of the nemesis or of the cluster.
+    /// Adds the next event, if it is from the nemesis or the cluster.
     pub fn add(&mut self, history: &History, i: usize) {
         let (Some(t), Some(note)) = (history.time(i), history.note(i)) else { return };
         let timeline = &mut self.timeline;
@@ -96,7 +95,7 @@ impl TimelineBuilder {
         }
     }
 
-    /// All of it; a fault that was never healed lasts until `end`.
+    /// Returns the timeline; a fault that was never healed lasts until `end`.
     pub fn finish(mut self, end: i64) -> ClusterTimeline {
         self.timeline.bands = self.open.into_values().collect();
         for band in self.timeline.bands.iter_mut().filter(|b| !b.healed) {

@@ -1,38 +1,38 @@
-//! Which operations a search wants.
+//! Filters for searching operations.
 
 use crate::operation::Op;
 use crate::source::{OpSummary, Source};
 use perjury_history::{History, KeyId, Kind, MopRef, Process, Scalar, ValueId};
 
-/// Whose operations.
+/// Selects operations by process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ProcessFilter {
-    /// Clients': what is analysed.
+    /// The operations of clients, which are the ones analysed.
     #[default]
     Clients,
-    /// Everybody's.
+    /// All operations.
     All,
-    /// This one's.
+    /// The operations of this process.
     One(Process),
 }
 
-/// How they ended.
+/// Selects operations by outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// With this completion.
+    /// Completed with this type.
     As(Kind),
-    /// Not at all.
+    /// Never completed.
     Open,
 }
 
-/// A search; what is absent does not restrict.
+/// A search. Absent fields do not filter.
 #[derive(Debug, Clone, Default)]
 pub struct Filter {
-    /// Whose operations.
+    /// The processes.
     pub who: ProcessFilter,
     /// The function's name.
     pub f: Option<String>,
-    /// How they ended.
+    /// The outcome.
     pub ended: Option<Ended>,
     /// A key that they touch.
     pub key: Option<String>,
@@ -42,9 +42,9 @@ pub struct Filter {
     pub value: Option<String>,
     /// A part of the error's code.
     pub error: Option<String>,
-    /// Begun not before, ns.
+    /// The earliest start, in ns.
     pub since: Option<i64>,
-    /// Begun not after, ns.
+    /// The latest start, in ns.
     pub until: Option<i64>,
 }
 
@@ -64,7 +64,7 @@ pub struct Found {
 /// The first `limit` operations from index `from` that match, and how many match in all.
 ///
 /// # Errors
-/// Whatever keeps the source from being read.
+/// Any error from reading the source.
 pub fn search<S: Source>(
     source: &S,
     filter: &Filter,
@@ -137,10 +137,10 @@ impl Filter {
     }
 }
 
-/// What one record or send of an operation must have, all at once.
+/// Conditions that one record or send of an operation must all meet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Touch {
-    /// The looks of the key: several when an integer and a text look the same.
+    /// The candidate keys: several if an integer and a string look the same.
     pub keys: Option<Vec<Scalar>>,
     /// An offset.
     pub offset: Option<i64>,
@@ -149,7 +149,7 @@ pub struct Touch {
 }
 
 impl Touch {
-    /// Whether row `row` of the history has it.
+    /// Whether row `row` of the history matches.
     pub fn is_in(&self, history: &History, row: usize) -> bool {
         let mops = history.mops(row).any(|mop| match mop {
             MopRef::Send { key, value, offset, .. } => {
@@ -180,7 +180,7 @@ impl Touch {
     }
 }
 
-/// What a text from a search field may stand for: an integer first, if it is one.
+/// The values that a search text can mean: the integer first, if it is one.
 pub fn looks(text: &str) -> Vec<Scalar> {
     let integer = text.parse::<i64>().ok().map(Scalar::Int);
     integer.into_iter().chain([Scalar::from(text)]).collect()

@@ -1,8 +1,8 @@
 //! Windows of a history as pages need them: pure functions over a history.
 //!
-//! The server answers requests from them, and an evidence bundle carries the same shapes inside its one-file report, so
-//! that the same page shows both. A [`source::Source`] is a history in memory or anything else that provides its operations.
-//! No I/O, no clock.
+//! The server answers requests from them, and an evidence bundle carries the same data types inside its one-file report, so
+//! that the same page shows both. A [`source::Source`] is a history in memory or anything else that provides its operations. No
+//! I/O, no clock.
 #![warn(clippy::disallowed_methods)]
 
 pub mod cluster_timeline;
@@ -13,5 +13,5 @@ pub mod sample;
 pub mod source;
 pub mod timeline;
 
-/// No more is gathered for one window of operations or of a log, in bytes of memory: a history chooses how long its values are.
+/// The most memory, in bytes, for one window of operations or of a log. A history's values can be arbitrarily long.
 pub const WINDOW_BYTES_MAX: usize = 32 << 20;

@@ -62,7 +62,7 @@ pub fn log(history: &History, key: &str, from: i64, to: i64) -> Option<LogView> 
     Some(window.finish())
 }
 
-/// Gathers a window of a key's log, stretch by stretch of the history.
+/// Builds a window of a key's log from consecutive ranges of the history.
 #[derive(Debug)]
 pub struct Window {
     key: Scalar,
@@ -78,7 +78,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// The offsets `from` to `to` (closed) of this key, of which nothing is known yet.
+    /// An empty window over the offsets `from` to `to` (closed) of this key.
     pub fn new(key: Scalar, from: i64, to: i64) -> Window {
         Window {
             key,
@@ -91,7 +91,7 @@ impl Window {
         }
     }
 
-    /// The next stretch, whose first row is row `first` of the whole history. Only completion rows hold offsets.
+    /// Adds the next range, whose first row is row `first` of the whole history. Only completion rows hold offsets.
     pub fn add(&mut self, history: &History, first: usize) {
         let Some(id) = history.key_id(&self.key) else { return };
         for i in 0..history.len() {
@@ -140,7 +140,7 @@ impl Window {
         Some(self.rows.entry(offset).or_insert_with(|| Row { offset, ..Row::default() }))
     }
 
-    /// What was gathered.
+    /// Returns the finished view.
     pub fn finish(self) -> LogView {
         let is_too_large = self.bytes > WINDOW_BYTES_MAX;
         LogView {

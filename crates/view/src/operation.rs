@@ -7,7 +7,7 @@ use serde::Serialize;
 /// Positions of an operation's rows. At least one is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Op {
-    /// The row that asked.
+    /// The invocation row.
     pub invoke: Option<usize>,
     /// The completion row.
     pub complete: Option<usize>,
@@ -27,7 +27,7 @@ impl Op {
         self.invoke.or(self.complete).unwrap_or_default()
     }
 
-    /// The row that says most: of the completion, where there is one.
+    /// The most informative row: the completion, if there is one.
     pub fn row(self) -> usize {
         self.complete.or(self.invoke).unwrap_or_default()
     }
@@ -78,7 +78,7 @@ impl OperationView {
         OperationView::new(event(op.invoke), event(op.complete), records_max)
     }
 
-    /// From the rows themselves.
+    /// Builds the view from the rows themselves.
     pub fn new(
         invoke: Option<Event>,
         mut complete: Option<Event>,

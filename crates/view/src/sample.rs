@@ -15,9 +15,9 @@ pub fn quotas(counts: &[usize], total: usize) -> Vec<usize> {
     quotas
 }
 
-/// Picks at most `quota` of the `len` things of a class that come one after the other: of each of `quota / 2` equal
-/// stretches the first and the greatest, so that outliers stay and the density stays believable. It holds no more than what
-/// it picks.
+/// Samples at most `quota` of the `len` items of a class, which arrive one at a time. From each of `quota / 2` equal ranges
+/// it picks the first and the greatest, so that outliers stay and the density stays realistic. It stores only what it
+/// picks.
 #[derive(Debug)]
 pub struct Sampler<T> {
     len: usize,
@@ -29,12 +29,12 @@ pub struct Sampler<T> {
 }
 
 impl<T> Sampler<T> {
-    /// For a class of `len` things.
+    /// A sampler for a class of `len` items.
     pub fn new(len: usize, quota: usize) -> Sampler<T> {
         Sampler { len, quota, at: 0, stretch: 0, picked: Vec::new(), greatest: None }
     }
 
-    /// The next thing, with the weight by which it is compared.
+    /// Offers the next item, with the weight by which it is compared.
     pub fn offer(&mut self, weight: f64, thing: T) {
         let at = self.at;
         self.at += 1;

@@ -11,7 +11,7 @@ use std::convert::Infallible;
 pub struct OpSummary {
     /// Its rows.
     pub op: Op,
-    /// Whose it is.
+    /// Its process.
     pub process: Option<Process>,
     /// The number of its function: see [`Source::f_name`].
     pub f: u8,
@@ -21,7 +21,8 @@ pub struct OpSummary {
     pub end: Option<i64>,
     /// How it ended; one without completion counts as info, since it may have happened.
     pub kind: Kind,
-    /// The number of its first key plus one; 0 when there is none. This and what follows only an index has at hand.
+    /// The number of its first key plus one; 0 when there is none. Only an index provides this field and the following
+    /// ones.
     pub key: u32,
     /// The number of its error's code plus one; 0 when there is none.
     pub error: u16,
@@ -30,7 +31,7 @@ pub struct OpSummary {
 }
 
 impl OpSummary {
-    /// Whether a client asked. Events without a process are clients' too.
+    /// Whether it is a client operation. Events without a process count as such.
     pub fn is_client(&self) -> bool {
         self.process.is_none_or(Process::is_client)
     }
@@ -43,7 +44,7 @@ impl OpSummary {
         Some((ns / 1e3).round() / 1e3)
     }
 
-    /// The same in ns, never negative.
+    /// The latency in ns, never negative.
     pub fn latency_ns(&self) -> Option<u64> {
         self.op.invoke?;
         Some(u64::try_from(self.end?.saturating_sub(self.start?)).unwrap_or(0))
@@ -53,7 +54,7 @@ impl OpSummary {
 /// What is called for each operation. An error ends the visit.
 pub type Visit<'v, E> = dyn FnMut(&OpSummary) -> Result<(), E> + 'v;
 
-/// Tells of an operation whether it touches what was asked for.
+/// Tests whether an operation matches a search.
 pub type Seeker<'s, E> = Box<dyn FnMut(&OpSummary) -> Result<bool, E> + 's>;
 
 /// A history whose operations can be visited in the order of their invocations.
@@ -64,13 +65,13 @@ pub trait Source {
     /// The time of the last event, ns; 0 when there is none.
     fn duration(&self) -> i64;
 
-    /// What happened round the clients.
+    /// The faults and cluster observations.
     fn cluster_timeline(&self) -> ClusterTimeline;
 
     /// The name of a function.
     fn f_name(&self, f: u8) -> &str;
 
-    /// The first key that the operation names.
+    /// The first key of the operation.
     fn first_key(&self, op: &OpSummary) -> Option<String>;
 
     /// The code of the error with which it ended.
@@ -87,10 +88,10 @@ pub trait Source {
         visitor: &mut Visit<'_, Self::Error>,
     ) -> Result<(), Self::Error>;
 
-    /// What tells the operations that touch this from the others.
+    /// Returns a predicate for the operations that match `touch`.
     ///
     /// # Errors
-    /// Whatever keeps the history from being read.
+    /// Any error from reading the history.
     fn seeker<'s>(&'s self, touch: &'s Touch) -> Result<Seeker<'s, Self::Error>, Self::Error>;
 }
 

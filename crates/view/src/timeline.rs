@@ -74,7 +74,7 @@ pub struct Timeline {
 /// held than are drawn.
 ///
 /// # Errors
-/// Whatever keeps the source from being read.
+/// Any error from reading the source.
 pub fn timeline<S: Source>(
     source: &S,
     from: Option<i64>,

@@ -1,4 +1,4 @@
-//! One process's client: a producer and a consumer of librdkafka, alone with each other.
+//! One process's client: a librdkafka producer and consumer that no other process shares.
 
 use crate::outcome;
 use crate::payload;
@@ -29,8 +29,8 @@ pub struct LogContext {
     epochs: Option<Epochs>,
 }
 
-/// Records each new epoch of an idempotent producer. Brokers know what was sent before by its sequence numbers, which restart with
-/// each epoch: what is sent again across it is written again.
+/// Records each new epoch of an idempotent producer. Brokers recognise retries by their sequence numbers, which restart with each
+/// epoch, so a retry in a new epoch is written again.
 #[derive(Debug)]
 pub struct Epochs {
     recorder: Arc<Recorder>,
@@ -83,12 +83,12 @@ pub enum StartAt {
     Beginning,
     /// Some records before the last acknowledged one, as an offset that is known here.
     ///
-    /// librdkafka's own "so many before the end" is not used: after two assignments in short succession a late answer
-    /// to the question of the first one moves the consumer of the second one back.
+    /// librdkafka's own offset relative to the end is not used: after two assignments in quick succession, a late response to the
+    /// first one's offset query moves the consumer of the second one back.
     Recent,
 }
 
-/// What a poll brought.
+/// The result of a poll.
 #[derive(Debug, Default)]
 pub struct Polled {
     /// Records by partition, in the order received.
@@ -124,7 +124,7 @@ impl Polled {
     }
 }
 
-/// Common librdkafka properties: quick reconnects, since brokers come and go here by design.
+/// Common librdkafka properties: quick reconnects, since brokers restart here by design.
 pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
     let mut config = ClientConfig::new();
     config
@@ -180,8 +180,8 @@ pub struct Sending {
 }
 
 impl Sending {
-    /// Waits for all answers. Each comes with what `clock` said after it was there. The clock is read before each wait and at the
-    /// end, not for each record.
+    /// Waits for all responses. Each is paired with a reading of `clock` taken after it arrived. The clock is read before each wait
+    /// and at the end, not for each record.
     pub async fn answers<T: Copy>(self, clock: impl Fn() -> T) -> Vec<(Answer, T)> {
         let (mut timed, mut fresh) = (Vec::with_capacity(self.sent.len()), Vec::new());
         let mut stamp = |fresh: &mut Vec<Answer>| {
@@ -244,8 +244,8 @@ impl Client {
         Client::with(bootstrap, topic, settings, None, None)
     }
 
-    /// The same; with `transactional`, whatever is sent must be sent in a transaction (see [`crate::transactions`]).
-    /// `epochs` records those of the producer.
+    /// Creates both clients. With `transactional`, everything must be sent in a transaction (see [`crate::transactions`]). `epochs`
+    /// records the producer's epochs.
     ///
     /// # Errors
     /// When librdkafka refuses a property.
@@ -292,8 +292,8 @@ impl Client {
         })
     }
 
-    /// Hands records over without waiting for their acknowledgements: the producer puts them into batches. They are tombstones
-    /// (records without a payload) if they are to be that.
+    /// Enqueues records without waiting for their acknowledgements; the producer batches them. They are sent as tombstones (records
+    /// without a payload) if requested.
     pub fn enqueue(
         &mut self,
         process: u32,
@@ -320,14 +320,14 @@ impl Client {
         Sending { sent, until: tokio::time::Instant::now() + self.send_limit }
     }
 
-    /// Assigns exactly these partitions. Partitions that stay keep their position; new ones start at the offset that
-    /// `start` gives, or at the beginning of the log where it gives none.
+    /// Assigns exactly these partitions. Partitions that stay keep their position; new ones start at the offset that `start`
+    /// returns, or at the beginning of the log if it returns none.
     ///
-    /// A beginning that librdkafka has to ask for may be answered late, after a retry that no later assignment calls off, and then
-    /// moves the consumer that reads that partition by then. So a client whose assignment changes is given offsets.
+    /// If librdkafka has to query the log start, the response may come late, after a retry that no later assignment cancels, and
+    /// then moves the consumer that reads that partition by then. So a client whose assignment changes gets explicit offsets.
     ///
     /// # Errors
-    /// librdkafka's refusal, or none of its answers.
+    /// If librdkafka refuses or does not respond.
     pub async fn assign(
         &mut self,
         partitions: &[i32],
@@ -403,7 +403,7 @@ impl Client {
         self.producer.client().fatal_error().is_some()
     }
 
-    /// Whether its consumer does not come back from a call.
+    /// Whether its consumer is stuck in a call.
     pub fn is_stuck(&self) -> bool {
         self.consumer.is_stuck()
     }
@@ -411,7 +411,7 @@ impl Client {
     /// The low and the high watermark of a partition, from its leader.
     ///
     /// # Errors
-    /// librdkafka's, a time-out among them.
+    /// librdkafka's error, including a timeout.
     pub async fn watermarks(
         &self,
         partition: i32,
@@ -427,7 +427,7 @@ impl Client {
     /// is none.
     ///
     /// # Errors
-    /// librdkafka's, a time-out among them.
+    /// librdkafka's error, including a timeout.
     pub async fn offset_for_time(
         &self,
         partition: i32,

@@ -1,8 +1,8 @@
-//! Asking a secured cluster for its metadata: through librdkafka, which has the credentials.
+//! Queries the metadata of a secured cluster through librdkafka, which has the credentials.
 //!
-//! Clusters without TLS and SASL are asked by the observer's own requests, which share nothing with the clients under test.
-//! A client that lived on from one question to the next would learn of the other brokers, any of which could then answer in
-//! the place of the one that was asked; so each question has a client of its own.
+//! Clusters without TLS and SASL are queried by the observer's own requests, which share nothing with the clients under
+//! test. A long-lived client would discover the other brokers, and any of them could then respond instead of the one that
+//! was queried. So each query uses a new client.
 
 use crate::client::base_config;
 use crate::plan::ClientSettings;
@@ -59,7 +59,7 @@ impl ProducerContext for Complaints {
 }
 
 impl ClientProbe {
-    /// A probe whose questions take at most `limit` each.
+    /// A probe whose requests take at most `limit` each.
     #[must_use]
     pub fn new(settings: ClientSettings, limit: Duration) -> Self {
         Self { settings, limit }
@@ -94,7 +94,7 @@ const OF_BROKERS: [&str; 4] = [
     "transactional.id.expiration.ms",
 ];
 
-/// A client that asks a cluster for its settings, again and again.
+/// A client that repeatedly queries a cluster's settings.
 pub struct SettingsProbe {
     admin: AdminClient<Complaints>,
     bootstrap: String,
@@ -110,7 +110,7 @@ impl ClientProbe {
     }
 }
 
-/// Whose settings are asked for.
+/// Which settings to query.
 #[derive(Debug, Clone, Copy)]
 pub enum SettingsOf<'a> {
     /// A topic's: those that promises depend on, and those that are not defaults.

@@ -1,8 +1,8 @@
-//! Asking for the ends of logs: high watermark, last stable offset and leader epoch.
+//! Queries the ends of logs: high watermark, last stable offset and leader epoch.
 //!
-//! Two kinds of clients ask. One speaks the protocol by itself and tells all figures; like every client since KIP-320 it
-//! sends the highest leader epoch that it knows along, so that a leader that was deposed cannot answer it. The other is
-//! librdkafka, of which applications get the high watermark alone.
+//! There are two kinds of clients. One speaks the protocol directly and reports all figures. Like every client since KIP-320 it
+//! sends the highest leader epoch that it knows, so a deposed leader cannot respond. The other is librdkafka, which gives
+//! applications only the high watermark.
 
 use crate::plan::TopicSettings;
 use perjury_cluster::NodeId;
@@ -34,7 +34,7 @@ pub struct Ends {
     pub leader_epoch: Option<i32>,
 }
 
-/// A client that speaks the protocol by itself.
+/// A client that speaks the protocol directly.
 #[derive(Debug)]
 pub struct EndOffsetClient {
     topic: String,
@@ -60,7 +60,7 @@ impl EndOffsetClient {
         }
     }
 
-    /// Asks the leaders of these partitions. Gives what was answered, and what went wrong with the others.
+    /// Queries the leaders of these partitions. Returns the responses, and the errors for the other partitions.
     pub async fn ask(&mut self, partitions: &[i32]) -> (BTreeMap<i32, Ends>, Vec<String>) {
         let mut troubles = Vec::new();
         let is_unknown = partitions.iter().any(|p| !self.leaders.contains_key(p));

@@ -1,6 +1,6 @@
-//! The stream of operations of one thread: what to do and when, from the seed alone.
+//! The stream of operations of one thread: what to do and when, determined only by the seed.
 //!
-//! Nothing here depends on what the cluster answers, so that the same seed asks the same of two clusters.
+//! Nothing here depends on the cluster's responses, so the same seed sends the same requests to any cluster.
 
 use crate::plan::{KeyDist, WorkerPlan};
 use rand::Rng;
@@ -14,7 +14,7 @@ use std::time::Duration;
 pub enum Planned {
     /// Assign exactly these partitions.
     Assign(Vec<i32>),
-    /// Hand these values over to this partition at once.
+    /// Send these values to this partition together.
     Send {
         /// The partition.
         partition: i32,

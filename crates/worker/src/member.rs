@@ -1,9 +1,9 @@
-//! A member of a consumer group: a librdkafka consumer that subscribes, and what the group tells it.
+//! A member of a consumer group: a librdkafka consumer that subscribes, and its rebalance events.
 //!
 //! Rebalances happen inside of polls, in librdkafka's callback. A poll ends with the rebalance that it served: what comes
 //! afterwards belongs to the next poll, so that no operation holds records of two assignments.
 //!
-//! librdkafka has no call that tells the generation (classic protocol) or the member's epoch (KIP-848) without unsafe
+//! librdkafka has no call that returns the generation (classic protocol) or the member's epoch (KIP-848) without unsafe
 //! code, so they are taken from its own `cgrp` debug lines, which go through the same queue as the rebalances, before them.
 
 use crate::client::{Polled, consumer_config, enable_debug, set_default};
@@ -27,7 +27,7 @@ pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long a group's coordinator is asked for committed offsets. A commit waits about as long by itself.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
-/// What a group told a member during a poll.
+/// A rebalance event that a member received during a poll.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupEvent {
     /// `assigned`, `revoked`, or `lost` where the group decided without the member.
@@ -38,7 +38,7 @@ pub struct GroupEvent {
     pub generation: Option<i32>,
 }
 
-/// How the coordinator knows the member.
+/// The member's identity at the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Identity {
     /// The member id.
@@ -122,7 +122,7 @@ fn identity_of(fac: &str, message: &str) -> Option<Identity> {
     }
 }
 
-/// What became of a commit.
+/// Why a commit did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitError {
     /// [`Kind::Fail`] or [`Kind::Info`].
@@ -203,19 +203,19 @@ impl Member {
     /// Subscribes to the topic. The group's answer comes during polls.
     ///
     /// # Errors
-    /// librdkafka's refusal, or none of its answers.
+    /// If librdkafka refuses or does not respond.
     pub async fn subscribe(&self) -> Result<(), AskError> {
         let topic = self.topic.clone();
         let ask = move |consumer: &BaseConsumer<_>| consumer.subscribe(&[&topic]);
         Ok(self.consumer.ask(Duration::ZERO, ask).await??)
     }
 
-    /// How the coordinator knows this member.
+    /// This member's identity at the coordinator.
     pub fn identity(&self) -> Identity {
         self.context.state.lock().identity.clone()
     }
 
-    /// The partitions that the group gave it.
+    /// The partitions assigned to it.
     pub fn owned(&self) -> BTreeSet<i32> {
         self.context.state.lock().owned.clone()
     }
@@ -259,7 +259,8 @@ impl Member {
     /// Commits offsets, each that of the next record to read, and waits for the answer.
     ///
     /// # Errors
-    /// Failed only where librdkafka did not even ask: an error that answers a second attempt says nothing of the first.
+    /// The commit counts as failed only if librdkafka did not even send it: an error for a second attempt says nothing
+    /// about the first.
     pub async fn commit(&mut self, offsets: &BTreeMap<i32, i64>) -> Result<(), CommitError> {
         let local = |error: &KafkaError| CommitError {
             kind: Kind::Fail,
@@ -284,7 +285,7 @@ impl Member {
     /// The group's committed offsets of these partitions, asked of the coordinator; nothing where there is none.
     ///
     /// # Errors
-    /// librdkafka's.
+    /// librdkafka's error.
     pub async fn committed(
         &self,
         partitions: &[i32],
@@ -292,8 +293,8 @@ impl Member {
         self.consumer.committed(&self.topic, partitions, ANSWER_LIMIT).await
     }
 
-    /// Tears the consumer down after `silent` during which nobody polls it; it then leaves its group by itself. Returns
-    /// at once: a member that hangs is nothing that others wait for here, nor the runtime when it ends before.
+    /// Stops polling the consumer and tears it down after `silent`; it then leaves its group by itself. Returns at once:
+    /// neither other threads nor a runtime that shuts down wait for a hanging member.
     pub fn abandon(self, silent: Duration) {
         self.consumer.abandon(silent);
     }

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 /// How long a role may have no holder, as after the fault before, until the fault is given up.
 const ROLE_LIMIT: Duration = Duration::from_secs(3);
 
-/// Injects and heals each fault of the plan, each for itself: faults overlap where the plan lets them. A fault that the
+/// Injects and heals each fault of the plan, independently: faults overlap where the plan allows it. A fault that the
 /// plan begins after another one's end waits until that one is healed. Whatever was injected is healed, also when `stop`
 /// is cancelled.
 ///

@@ -1,4 +1,4 @@
-//! What is seen of the cluster, as events of the history.
+//! Records cluster observations as events of the history.
 
 use crate::recorder::{Draft, Recorder, RecorderError};
 use crate::session::Shared;
@@ -18,7 +18,7 @@ impl Default for CurrentFault {
 }
 
 impl CurrentFault {
-    /// From now on this fault is the last one.
+    /// Marks this fault as the last one.
     pub fn set(&self, fault: u32) {
         self.0.store(i64::from(fault), Ordering::Relaxed);
     }
@@ -29,7 +29,7 @@ impl CurrentFault {
     }
 }
 
-/// Records what is seen of a cluster until nobody sees anything any more. Elections are attributed to the last fault.
+/// Records cluster observations until their stream ends. Elections are attributed to the last fault.
 ///
 /// # Errors
 /// When an event cannot be recorded.
@@ -49,7 +49,8 @@ pub async fn record(
     Ok(())
 }
 
-/// Where a producer raised its epoch, records in which epochs the nodes' logs hold its batches. Clients have ended.
+/// If a producer raised its epoch, records in which epochs the nodes' logs hold its batches. Call it after the clients
+/// have ended.
 ///
 /// # Errors
 /// When an event cannot be recorded.

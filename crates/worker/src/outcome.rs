@@ -1,9 +1,9 @@
 //! The outcome table: what a librdkafka error says about an operation.
 //!
-//! An error is *fail* only when no attempt can have reached the log: the message never left this client, or every
-//! broker refuses it whatever the attempt. Everything else is *info*, because librdkafka retries inside and reports
-//! the last attempt only: an earlier one may have been appended. Calling a write failed that happened would make the
-//! checker cry "aborted read" at a correct broker; calling it unknown merely loses a little sensitivity.
+//! An error is *fail* only when no attempt can have reached the log: the message never left this client, or every broker refuses
+//! it whatever the attempt. Everything else is *info*, because librdkafka retries inside and reports the last attempt only: an
+//! earlier one may have been appended. Recording a successful write as failed would make the checker report an aborted read on a
+//! correct broker; recording it as unknown merely loses a little sensitivity.
 
 use perjury_history::Kind;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
@@ -91,7 +91,7 @@ pub const TABLE: &[Row] = &[
     info(Code::Unknown, "UNKNOWN_SERVER_ERROR", EARLIER),
 ];
 
-/// What became of a send that ended with this error.
+/// The outcome of a send that ended with this error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// [`Kind::Fail`] or [`Kind::Info`].
@@ -130,8 +130,8 @@ pub fn of_send(error: &KafkaError) -> Outcome {
     }
 }
 
-/// The same for a message that librdkafka had taken and gives back. What it says of its own queue does not say whether the message
-/// was sent before and came back there: its topic may have gone meanwhile.
+/// The outcome for a message that librdkafka had accepted and returns with an error. An error about its own queue does not prove
+/// that the message was never sent: it may have been requeued, and its topic may have been deleted meanwhile.
 pub fn of_delivery(error: &KafkaError) -> Outcome {
     let outcome = of_send(error);
     if outcome.reason != LOCAL {

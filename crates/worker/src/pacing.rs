@@ -1,10 +1,9 @@
-//! The time of the main phase: it counts from when clients have got going.
+//! The clock of the main phase, which starts when the clients are up and running.
 //!
-//! Clients need a moment to find their brokers, and a group a moment to come together; on a busy machine that is seconds.
-//! A run whose time and faults began before would spend them on clients that do nothing, and prove little. So the main
-//! phase begins to count once every thread got an answer that says something, or after [`WARM_UP_LIMIT`] at the latest:
-//! a cluster that does not answer is what a run is to show, too. Operations before that moment are recorded and judged
-//! like all others.
+//! Clients need a moment to find their brokers, and a group needs a moment to form; on a busy machine that is seconds. A
+//! run that started its clock and faults earlier would spend them on idle clients, and prove little. So the main phase
+//! starts once every thread has got a meaningful response, or after [`WARM_UP_LIMIT`] at the latest, since a run must
+//! also show a cluster that does not respond. Earlier operations are recorded and checked like all others.
 
 use crate::session::Shared;
 use std::sync::OnceLock;
@@ -32,18 +31,18 @@ impl PhaseClock {
         PhaseClock { length, began: OnceLock::new(), begins: CancellationToken::new() }
     }
 
-    /// From now on it counts. Later calls change nothing.
+    /// Starts the clock. Later calls change nothing.
     pub fn begin(&self) {
         self.began.get_or_init(Instant::now);
         self.begins.cancel();
     }
 
-    /// Waits until it counts.
+    /// Waits until the clock starts.
     pub async fn begun(&self) {
         self.begins.cancelled().await;
     }
 
-    /// How long it has counted; nothing before it began.
+    /// The time since the clock started; zero before that.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         self.began.get().map_or(Duration::ZERO, Instant::elapsed)

@@ -1,8 +1,8 @@
 //! What a record carries, so that a later reader can tell whether it is what was sent.
 //!
-//! The payload is text, readable with kcat: `v=17 p=3 s=55 k=orders-2 c=1a2b3c4d`, that is value, process, the
-//! process's sequence number, the topic-partition it was meant for, and a CRC-32 of all that comes before it. Larger
-//! records are filled up behind the topic-partition, as ` x=....`.
+//! The payload is text, readable with kcat: `v=17 p=3 s=55 k=orders-2 c=1a2b3c4d`, that is value, process, the process's sequence
+//! number, the topic-partition it was meant for, and a CRC-32 of all that comes before it. Larger records are padded after the
+//! topic-partition, as ` x=....`.
 
 use perjury_history::{RecordMeta, Scalar};
 use std::fmt::Write;
@@ -22,7 +22,7 @@ pub struct Payload<'a> {
 }
 
 impl Payload<'_> {
-    /// Puts the payload into `text`, filled up to a size that is drawn from the value, at most `size` bytes and at least what it needs.
+    /// Writes the payload into `text`, padded to a size derived from the value: at most `size` bytes, but at least what it needs.
     pub fn encode(&self, size: usize, text: &mut String) {
         text.clear();
         // Writing to memory cannot fail.

@@ -1,4 +1,4 @@
-//! The plan of a run: everything that its operations and faults follow from.
+//! The plan of a run: everything that determines its operations and faults.
 
 use crate::schedule;
 pub use crate::schedule::PlannedFault;
@@ -27,10 +27,10 @@ pub struct ClientSettings {
     pub poll_ms: u64,
     /// How many records a poll returns at most.
     pub poll_records_max: usize,
-    /// The size that records are filled up to at most, in bytes; each draws its own. 0: none is filled up.
+    /// The largest size that records are padded to, in bytes; each gets its own size. 0: no padding.
     #[serde(default)]
     pub record_size: usize,
-    /// Further librdkafka properties; they win over ours.
+    /// Further librdkafka properties; they override Perjury's.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, String>,
 }
@@ -57,7 +57,7 @@ impl Default for ClientSettings {
     }
 }
 
-/// How clients hand their records over.
+/// How clients send their records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Shape {
@@ -66,7 +66,7 @@ pub enum Shape {
     OneByOne,
     /// Several at once, in batches, with several requests in flight.
     Pipelined,
-    /// Every other client so, and the others one by one.
+    /// Every other client is pipelined, and the others send one by one.
     Mixed,
 }
 
@@ -141,7 +141,7 @@ impl TopicSettings {
     }
 }
 
-/// Everything that a run's operations and faults follow from. Durations in milliseconds.
+/// Everything that determines a run's operations and faults. Durations in milliseconds.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct WorkerPlan {
     /// Every random choice comes from it.
@@ -150,11 +150,11 @@ pub struct WorkerPlan {
     pub workload: Workload,
     /// How many clients work at a time.
     pub concurrency: u32,
-    /// Operations per second over all clients that are aimed at.
+    /// The target rate in operations per second, across all clients.
     pub rate: f64,
     /// The share of polls among operations, 0 to 1.
     pub poll_ratio: f64,
-    /// How clients hand their records over.
+    /// How clients send their records.
     #[serde(default)]
     pub shape: Shape,
     /// The most records that a pipelining client sends at once.
@@ -176,7 +176,7 @@ pub struct WorkerPlan {
     pub topic: TopicSettings,
     /// The settings of the clients.
     pub client: ClientSettings,
-    /// The faults that were asked for. Empty: none.
+    /// The requested faults. Empty: none.
     pub nemesis: Vec<FaultKind>,
     /// The roles that faults aim at.
     pub targets: Vec<Target>,
@@ -196,8 +196,8 @@ pub struct WorkerPlan {
     pub schedule: Vec<PlannedFault>,
 }
 
-/// The timeout of transactions where a plan names none: longer than it takes a cluster to come back from a fault, short
-/// enough that a run can wait for one that hangs. Milliseconds.
+/// The default transaction timeout in milliseconds: longer than a cluster takes to recover from a fault, but short enough
+/// that a run can wait for a hanging transaction.
 pub const fn transaction_timeout_ms() -> u64 {
     15_000
 }
@@ -321,10 +321,10 @@ impl WorkerPlan {
         sources.into_iter().map(|(field, source)| (field.into(), source.into())).collect()
     }
 
-    /// Names what is wrong with the plan, if anything is.
+    /// Validates the plan.
     ///
     /// # Errors
-    /// One sentence that names the setting and its range.
+    /// A message with the invalid setting and its range.
     pub fn validate(&self) -> Result<(), String> {
         let checks = [
             (self.concurrency == 0, "--concurrency must be at least 1"),

@@ -1,4 +1,4 @@
-//! Counters of a run in progress, for people who wait.
+//! Progress counters of a run, for display.
 
 use perjury_history::Kind;
 use std::sync::OnceLock;
@@ -73,7 +73,7 @@ impl Progress {
         &table.get_or_init(|| (0..size).map(none).collect())[place - size]
     }
 
-    /// One line for people.
+    /// A one-line summary.
     pub fn line(&self) -> String {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         format!(

@@ -1,8 +1,9 @@
-//! Client properties as people have them, in librdkafka's names or Java's, made into librdkafka's.
+//! Translates client properties from librdkafka's or Java's names to librdkafka's.
 //!
-//! A secret is never kept in a plan: its value there is a reference, which is followed when a client is made:
+//! A secret is never kept in a plan: its value there is a reference, which is resolved when a client is created:
 //! `env:NAME` (an environment variable), `file:PATH` (a file's content), `config:PATH` (that property of a properties
-//! file), or `jaas:` and one of these (the password of the login that stands there, as Java's `sasl.jaas.config` has it).
+//! file), or `jaas:` and one of these (the password of the login found there, in the format of Java's
+//! `sasl.jaas.config`).
 
 use perjury_secrets::{is_reference, is_secret_name};
 use rdkafka::config::ClientConfig;
@@ -90,7 +91,7 @@ const COMMON: [&str; 40] = [
     "ssl.key.location",
 ];
 
-/// Properties given one by one, and those of a properties file, as librdkafka's; those given one by one win.
+/// Merges individual properties with those of a properties file, under librdkafka's names. Individual properties win.
 ///
 /// # Errors
 /// A sentence that names the property and what to do.
@@ -121,7 +122,7 @@ pub fn gather(
     Ok(all)
 }
 
-/// The value that a property's value stands for.
+/// Resolves a property's value if it is a reference.
 ///
 /// # Errors
 /// When it refers to something that cannot be read.

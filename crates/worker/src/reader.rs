@@ -1,10 +1,9 @@
 //! A librdkafka consumer on a thread of its own.
 //!
-//! librdkafka can come to a deadlock with itself: when the leader of a partition goes away while it is asked for the end of
-//! an epoch, two of its threads take the same two locks in opposite orders, and every later call of that consumer waits for
-//! ever (confluentinc/librdkafka issue 5476). Killing leaders is what happens here, so nobody but the consumer's own thread
-//! makes its calls. Whoever asks waits within a limit; a consumer that does not come back is left to its thread, and the
-//! process that it belonged to is over.
+//! librdkafka can deadlock when a partition loses its leader during a query for the end of an epoch: two of its threads take
+//! the same two locks in opposite orders, and every later call of that consumer blocks forever (confluentinc/librdkafka issue
+//! 5476). Runs kill leaders all the time, so only the consumer's own thread makes its calls. Callers wait with a timeout; a
+//! stuck consumer is abandoned with its thread, and its process ends.
 
 use crate::client::{Polled, take};
 use crate::outcome::{self, PollError};
@@ -25,14 +24,14 @@ pub(crate) const STUCK: Duration = Duration::from_secs(10);
 /// How long a client may take to end before it is left to its thread.
 pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
-/// Why a consumer gave no answer.
+/// Why a consumer call failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AskError {
-    /// librdkafka did not come back. The consumer is of no use any more.
+    /// librdkafka did not return. The consumer is unusable.
     #[error("librdkafka did not return within its own time limit and {} s more", STUCK.as_secs())]
     Stuck,
-    /// librdkafka's answer is an error.
+    /// librdkafka returned an error.
     #[error(transparent)]
     Kafka(#[from] KafkaError),
 }

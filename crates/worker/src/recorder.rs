@@ -5,9 +5,9 @@
 //! its last line is torn, which readers salvage. A flush to the disk itself follows every second and at the end, for
 //! the case that the whole machine dies. With the flush a history that has grown large continues in a new file: see [`SEGMENT_BYTES`].
 //!
-//! No client waits for a lock. Each encodes its event and puts it into a lock-free queue; whoever finds that nobody is writing
-//! writes all that is queued, in one call (flat combining: Hendler, Incze, Shavit and Tzafrir, 2010). The others wait only for
-//! their own line, so that the queue holds at most one for each operation, and a slow disk slows the clients down.
+//! No client waits for a lock. Each encodes its event and puts it into a lock-free queue; a client that finds no write in progress
+//! writes all that is queued, in one call (flat combining: Hendler, Incze, Shavit and Tzafrir, 2010). The others wait only for their
+//! own line, so that the queue holds at most one for each operation, and a slow disk slows the clients down.
 
 pub use crate::segments::SEGMENT_BYTES;
 use crate::segments::Segments;
@@ -37,11 +37,11 @@ impl From<serde_json::Error> for RecorderError {
 /// An event before it has an index and a time.
 #[derive(Debug, Clone)]
 pub struct Draft {
-    /// The process that did it.
+    /// The process.
     pub process: Process,
-    /// Asked, or how it ended.
+    /// The event type: invoke, ok, fail or info.
     pub kind: Kind,
-    /// What was asked.
+    /// The function.
     pub f: F,
     /// The argument, or the result.
     pub value: Payload,
@@ -63,25 +63,25 @@ impl Draft {
         Draft::new(process, Kind::Info, F::parse(&f), Payload::Json(value))
     }
 
-    /// How the operation that this event invokes ended. It repeats the invocation, unless more is added.
+    /// The completion of the operation that this event invokes. It copies the invocation's fields.
     #[must_use]
     pub fn ended(&self, kind: Kind) -> Self {
         Draft { kind, ..self.clone() }
     }
 
-    /// The same event with another value.
+    /// Replaces the value.
     #[must_use]
     pub fn with_value(self, value: Payload) -> Self {
         Draft { value, ..self }
     }
 
-    /// The same event with an error.
+    /// Sets the error.
     #[must_use]
     pub fn with_error(self, error: impl Into<OpError>) -> Self {
         Draft { error: Some(error.into()), ..self }
     }
 
-    /// The same event with one extension more.
+    /// Adds an extension field.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<serde_json::Value>) -> Self {
         self.ext.insert(name.into(), value.into());
@@ -230,15 +230,15 @@ impl Recorder {
         }
     }
 
-    /// The same with segments of about this many bytes.
+    /// Sets the approximate segment size in bytes.
     #[must_use]
     pub fn with_segments(self, bytes: u64) -> Self {
         self.segments.lock().limit = bytes;
         self
     }
 
-    /// The same for this many client threads and one for the final reads: each has the processes that differ from its
-    /// number by multiples of their count. Without this each process is taken for a thread.
+    /// Sets the number of client threads; one more does the final reads. A thread's processes differ from its number by multiples of
+    /// the thread count. By default each process counts as a thread.
     #[must_use]
     pub fn with_threads(self, threads: u32) -> Self {
         Recorder { stride: threads.saturating_add(1), ..self }
@@ -254,11 +254,10 @@ impl Recorder {
         i64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(i64::MAX)
     }
 
-    /// Appends an event and gives its index and its time in nanoseconds. Order of index is order of time.
+    /// Appends an event and returns its index and its time in nanoseconds. Indices are in time order.
     ///
     /// # Errors
-    /// When the event cannot be encoded or written. After the first failure every call fails, so that no history with
-    /// a hole in it comes to be.
+    /// When the event cannot be encoded or written. After the first failure every call fails, so that the history never has a gap.
     pub fn record(&self, draft: Draft) -> Result<(u64, i64), RecorderError> {
         futures::executor::block_on(self.append(draft.encode()?))
     }
@@ -327,7 +326,7 @@ impl Recorder {
         self.between_writes(|writer| writer.next)
     }
 
-    /// How many threads got an answer from the cluster that says something.
+    /// How many threads got a meaningful response from the cluster.
     pub fn answered(&self) -> u32 {
         u32::try_from(self.between_writes(|writer| writer.answered.len())).unwrap_or(u32::MAX)
     }
@@ -340,7 +339,7 @@ impl Recorder {
     /// Flushes to the disk itself. A file that has grown large becomes a segment then, and the history continues in a new one.
     ///
     /// # Errors
-    /// When the disk refuses.
+    /// On a disk error.
     pub fn sync(&self) -> Result<(), RecorderError> {
         let mut segments = self.segments.lock();
         let (file, bytes) = self.between_writes(|writer| (writer.file.try_clone(), writer.bytes));

@@ -1,4 +1,4 @@
-//! Schedules that are written by hand: faults that overlap, each with its own beginning, length, role and strength.
+//! Hand-written schedules: faults that may overlap, each with its own start, duration, role and strength.
 //!
 //! A fault is one sentence, `KIND [ROLE] [of PARTITION] at TIME for TIME [with KEY=VALUE,…]`, such as
 //! `pause followers at 5s for 2s` or `lose-tail all at 10s for 3s with tail-percent=40`.
@@ -17,7 +17,7 @@ use std::time::Duration;
 const FORM: &str = "a scheduled fault must be KIND [ROLE] [of PARTITION] at TIME for TIME [with KEY=VALUE,…], such as \"pause followers at \
                     5s for 2s\"";
 
-/// One fault of the schedule. Which node has the role is decided when its time has come.
+/// One fault of the schedule. Which node has the role is decided at injection time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlannedFault {
@@ -27,11 +27,11 @@ pub struct PlannedFault {
     pub at_ms: u64,
     /// How long until it is healed, in milliseconds.
     pub duration_ms: u64,
-    /// What is done.
+    /// The kind of fault.
     pub f: FaultKind,
-    /// To whom.
+    /// Its target.
     pub target: Target,
-    /// The partition whose roles count.
+    /// The partition that the role refers to.
     #[serde(default)]
     pub partition: i32,
     /// Chooses among several nodes of that role.
@@ -49,8 +49,8 @@ impl PlannedFault {
         self.at_ms.saturating_add(self.duration_ms)
     }
 
-    /// The fault as the cluster takes it, as strong as the plan says where the fault itself says nothing; nothing for a
-    /// fault that does nothing.
+    /// The fault to inject, with the plan's settings wherever the fault has none of its own. `None` for a fault that
+    /// does nothing.
     ///
     /// # Errors
     /// A sentence that names a setting that does not exist, or whose value is invalid.
@@ -62,7 +62,7 @@ impl PlannedFault {
     }
 }
 
-/// The settings `base` with those of `with` in their place.
+/// The settings `base`, overridden by those of `with`.
 ///
 /// # Errors
 /// A sentence that names a setting that does not exist, or whose value is invalid.
@@ -239,7 +239,7 @@ impl WorkerPlan {
         self.schedule = schedule;
     }
 
-    /// What the cluster is asked for by the faults that are asked for or in the schedule, each once.
+    /// The distinct faults that the cluster must support for the requested and scheduled faults.
     #[must_use]
     pub fn fault_kinds(&self) -> Vec<FaultKind> {
         let scheduled = self.schedule.iter().map(|fault| fault.f);

@@ -1,8 +1,8 @@
-//! Long histories leave `history.jsonl` in segments.
+//! Splits long histories into segments.
 //!
-//! A file that has grown large gets a second name, `segments/000000.jsonl`, and then a new one takes its first name in one
-//! step: whatever dies meanwhile, each event is in a file that readers look for, and readers look for none twice
-//! ([`perjury_history::parts`]). Behind the recorder's back a thread turns closed segments into columns.
+//! A file that has grown large gets a second name, `segments/000000.jsonl`, and then a new file atomically takes over its first name.
+//! After any crash, each event is in a file that readers look for, and readers read none twice ([`perjury_history::parts`]). A
+//! background thread converts closed segments to columns.
 
 use perjury_history::parts::{SEGMENTS, segment_names};
 use perjury_history::{Part, ReadOptions, jsonl};

@@ -1,12 +1,12 @@
-//! Sends as operations: one record, or several that are handed over before the first is acknowledged.
+//! Sends as operations: one record, or several that are enqueued before the first is acknowledged.
 //!
-//! A client that sends one by one never has two requests in flight, and each of its batches holds one record. Applications
-//! are not like that, and whole kinds of bugs show only when a batch is retried while others are in progress. Records that
-//! are handed over at once are one operation, which completes when the last of them is answered. It is ok when any was
-//! acknowledged; one that was not is in it as it was asked for, and its outcome is unknown.
+//! A client that sends one by one never has two requests in flight, and each of its batches holds one record. Applications are not like
+//! that, and whole kinds of bugs show only when a batch is retried while others are in progress. Records that are enqueued together are one
+//! operation, which completes when the last of them is answered. It is ok when any was acknowledged; an unacknowledged one appears in it as
+//! it was invoked, and its outcome is unknown.
 //!
-//! With the shape `pipelined` a client has one producer and continues while its operations are in flight. As a process has one operation at a
-//! time, each of them has a process of its own, which says whose `producer` it used; it is free for the next when all is answered.
+//! With the shape `pipelined` a client has one producer and continues while its operations are in flight. As a process has one operation at
+//! a time, each of them has its own process, which records whose `producer` it used and is reused once the operation completes.
 
 use crate::client::{self, Sending};
 use crate::outcome::Outcome;
@@ -26,7 +26,7 @@ const APART_NS: i64 = 5_000_000;
 /// from the others for a while.
 const IN_FLIGHT_MAX: usize = 32;
 
-/// What became of one record, and when that was known, in nanoseconds of the history.
+/// The outcome of one record, and when it was known, in nanoseconds of the history.
 type Answer = (client::Answer, i64);
 
 /// An operation whose records were handed over.
@@ -81,8 +81,7 @@ impl InFlight {
 }
 
 impl Session {
-    /// Sends one value, as an operation. Gives the offset if the send is ok and has one; a send of unknown outcome
-    /// retires the process.
+    /// Sends one value, as an operation. Returns the offset if the send is ok and has one; a send of unknown outcome retires the process.
     ///
     /// # Errors
     /// When an event cannot be recorded, or no new client can be made.
@@ -90,8 +89,8 @@ impl Session {
         self.send_as(partition, &[value], false).await
     }
 
-    /// Hands these values over at once, as one operation, as tombstones if they are to be that. Gives the last offset that was
-    /// acknowledged. On a compacted topic the operation names the record's key.
+    /// Sends these values together as one operation, as tombstones if requested. Returns the last acknowledged offset. On a compacted topic
+    /// the operation includes the record's key.
     ///
     /// # Errors
     /// As for a send.
@@ -112,8 +111,8 @@ impl Session {
         Ok(offset)
     }
 
-    /// The same, but where all clients pipeline: there it continues while the operation is in flight, and waits only when there are
-    /// too many. Its producer stays unless it refuses to continue.
+    /// Sends these values as one operation. If all clients pipeline, it returns while the operation is in flight, and waits only when there
+    /// are too many. The producer is kept unless it refuses to continue.
     ///
     /// Such a producer can write records twice on a correct cluster (librdkafka#4953), so it is only used on request.
     ///

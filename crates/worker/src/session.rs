@@ -1,4 +1,4 @@
-//! One thread of a run: a process after the other, each invoking and completing operations in the history.
+//! One thread of a run: a sequence of processes, each invoking and completing operations in the history.
 
 use crate::client::{Client, Epochs, Polled, StartAt, Transactional};
 use crate::pacing::PhaseClock;
@@ -24,7 +24,7 @@ pub enum SessionError {
     /// librdkafka refuses the client's properties.
     #[error("librdkafka refuses the client settings: {0}")]
     Client(#[from] KafkaError),
-    /// A consumer cannot do what it is asked for.
+    /// A consumer call failed.
     #[error("a consumer cannot be used: {0}")]
     Consumer(#[from] AskError),
 }
@@ -38,7 +38,7 @@ pub struct Shared {
     pub bootstrap: String,
     /// The history.
     pub recorder: Arc<Recorder>,
-    /// Counters for people.
+    /// Progress counters.
     pub progress: Arc<Progress>,
     /// When the main phase began, and when it is over.
     pub time: PhaseClock,
@@ -58,7 +58,7 @@ impl Shared {
     }
 }
 
-/// What the clients of a thread are.
+/// The configuration of a thread's clients.
 #[derive(Debug, Clone)]
 pub struct Role {
     /// The topic that is read, and sent to.
@@ -67,7 +67,7 @@ pub struct Role {
     pub settings: ClientSettings,
     /// What makes them transactional.
     pub transactional: Option<Transactional>,
-    /// Whether a new process reads on in the partitions of the one before.
+    /// Whether a new process continues reading the partitions of the previous one.
     pub resumes: bool,
 }
 
@@ -90,7 +90,7 @@ impl Role {
     }
 }
 
-/// A thread and the process that it is at present.
+/// A thread and its current process.
 pub struct Session {
     pub(crate) shared: Arc<Shared>,
     pub(crate) role: Role,
@@ -117,7 +117,7 @@ impl Session {
         Session::with(shared, thread, role)
     }
 
-    /// The same with clients of this role.
+    /// Thread `thread` with its first process and clients of this role.
     ///
     /// # Errors
     /// When librdkafka refuses the settings.
@@ -178,8 +178,8 @@ impl Session {
         self.assign_at(&offsets, from_start).await
     }
 
-    /// The same where each partition begins at an offset, or at the start of its log. `from_start` marks the operation as
-    /// one that moves the consumer there on purpose.
+    /// Assigns partitions, each at an offset or at the start of its log. `from_start` marks the operation as one that moves the
+    /// consumer there on purpose.
     ///
     /// # Errors
     /// When an event cannot be recorded.
@@ -205,8 +205,8 @@ impl Session {
         Ok(())
     }
 
-    /// The same from the first record on, for logs that lose nothing at their beginning: offset 0 is where they begin, and
-    /// nobody has to be asked for it (see [`Client::assign`]).
+    /// Assigns partitions from their first record, for logs that lose nothing at their start: they begin at offset 0, so no query
+    /// is needed (see [`Client::assign`]).
     ///
     /// # Errors
     /// When an event cannot be recorded.
@@ -223,7 +223,7 @@ impl Session {
         Ok(polled)
     }
 
-    /// The same with the records, by partition, for callers that process them.
+    /// Polls, and also returns the records by partition, for callers that process them.
     ///
     /// # Errors
     /// As [`Session::poll`].

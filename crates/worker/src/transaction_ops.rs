@@ -1,4 +1,4 @@
-//! Transactions as operations: what a thread asks of its client, and what becomes of it.
+//! Transactions as operations: their steps and their outcomes.
 
 use crate::client::{Polled, Sending};
 use crate::outcome::Outcome;
@@ -24,7 +24,7 @@ pub enum Step {
     },
     /// Poll.
     Poll,
-    /// Do nothing for so long, as a client that was paused.
+    /// Do nothing for this long, like a paused client.
     Sleep(Duration),
 }
 
@@ -39,7 +39,7 @@ pub enum End {
     Crash,
 }
 
-/// What a transaction made of what it consumed.
+/// What a transaction consumed, and what it derived from that.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Consumed {
     /// The offset of the next record to read, by partition of the topic that the client reads.
@@ -48,7 +48,7 @@ pub struct Consumed {
     pub derived: Vec<(String, Scalar, String, i64)>,
 }
 
-/// A transaction that is asked for.
+/// A transaction to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     /// The topic that is sent to.
@@ -61,16 +61,16 @@ pub struct Request {
     pub consumed: Consumed,
 }
 
-/// What became of it.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
     /// It is committed.
     Committed,
     /// It is certain never to be committed; the process continues.
     Aborted,
-    /// The same, and the thread is a new process.
+    /// It is certain never to be committed, and the thread continues as a new process.
     Gone,
-    /// Nothing is known; the thread is a new process.
+    /// The outcome is unknown, and the thread continues as a new process.
     Unknown,
 }
 
@@ -100,8 +100,8 @@ fn verdict(kind: Kind, trouble: TxnError) -> Verdict {
 }
 
 impl Session {
-    /// Takes the transactional id over, as an operation, unless the present process has done so. Says whether it has it
-    /// now; if not, the thread is a new process.
+    /// Takes the transactional id over, as an operation, unless the present process has done so. Returns whether it has it now;
+    /// if not, the thread is a new process.
     ///
     /// # Errors
     /// When an event cannot be recorded, or no new client can be made.

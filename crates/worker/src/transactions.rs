@@ -1,7 +1,7 @@
 //! Transactions of one client: librdkafka's calls, off the async threads and within limits, and what their errors mean.
 //!
 //! # The outcome of a transaction
-//! Whether a transaction took effect hangs on one request alone, the one that asks for its commit:
+//! Whether a transaction took effect depends on one request only, its commit:
 //!
 //! | how far it came | outcome | why |
 //! |---|---|---|
@@ -10,16 +10,16 @@
 //! | it was aborted on purpose, or after an error, before any commit was asked for | fail | nobody but its producer can ask for its commit |
 //! | its client was torn down before any commit was asked for | fail | the next producer with the id, or the timeout, aborts it |
 //!
-//! An abort that is not answered changes nothing in that: the commit was never asked for.
+//! An abort without a response does not change that: the commit was never requested.
 //!
 //! # Errors
-//! librdkafka sorts the errors of these calls (`rd_kafka_error_is_fatal`, `…_txn_requires_abort`, `…_is_retriable`). A
-//! *fatal* error ends the producer. After an *abortable* one the transaction must be aborted and the producer continues.
-//! A *retriable* one asks for the same call again, which is done here until the limit is reached.
+//! librdkafka classifies the errors of these calls (`rd_kafka_error_is_fatal`, `…_txn_requires_abort`, `…_is_retriable`). A *fatal* error
+//! ends the producer. After an *abortable* one the transaction must be aborted and the producer continues. A *retriable* one calls for a
+//! retry, which is done here until the limit is reached.
 //!
-//! `rd_kafka_send_offsets_to_transaction` leaves its time limit to an answer that never comes if a request is lost between
-//! two coordinators of the group. So every call has a thread of its own, and one that does not come back is left to it:
-//! that client is of no use any more, which is an error like any other.
+//! `rd_kafka_send_offsets_to_transaction` checks its timeout only on a response, which never comes if a request is lost between two
+//! coordinators of the group. So every call runs on its own thread, which is abandoned if the call does not return. That client is then
+//! unusable, which is an error like any other.
 
 use crate::client::{Client, LogContext};
 use crate::reader::{AskError, code_of, spawn_detached};
@@ -39,7 +39,7 @@ const CALL: Duration = Duration::from_secs(4);
 /// How much longer than it was told to a call may wait before it is given up.
 const STUCK: Duration = Duration::from_secs(3);
 
-/// What an error leaves of the producer.
+/// The effect of an error on the producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Class {
     /// The producer cannot be used any more.
@@ -55,16 +55,16 @@ pub enum Class {
 /// Why a call of a transaction did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnError {
-    /// What it leaves of the producer.
+    /// Its effect on the producer.
     pub class: Class,
     /// A short stable name, for instance `_FENCED`.
     pub code: String,
-    /// librdkafka's words.
+    /// librdkafka's message.
     pub message: String,
 }
 
 impl TxnError {
-    /// What librdkafka's error says.
+    /// Converts librdkafka's error.
     pub fn of(error: &KafkaError) -> Self {
         let message = error.to_string();
         let KafkaError::Transaction(inner) = error else {
@@ -82,7 +82,7 @@ impl TxnError {
         TxnError { class, code: inner.name(), message: inner.string() }
     }
 
-    /// Trouble that this side sees by itself.
+    /// An error that Perjury detects itself.
     pub fn own(class: Class, code: &str, message: impl Into<String>) -> Self {
         TxnError { class, code: code.into(), message: message.into() }
     }
@@ -129,7 +129,7 @@ impl Client {
     /// Takes the transactional id over: fences its previous owner, and ends any transaction left open.
     ///
     /// # Errors
-    /// What librdkafka says, after retrying for `limit`.
+    /// librdkafka's error, after retrying for `limit`.
     pub async fn init_transactions(&self, limit: Duration) -> Ended {
         call(self, limit, |producer, wait| producer.init_transactions(wait)).await
     }
@@ -137,7 +137,7 @@ impl Client {
     /// Begins a transaction. Local to librdkafka.
     ///
     /// # Errors
-    /// What librdkafka says.
+    /// librdkafka's error.
     pub fn begin_transaction(&self) -> Ended {
         self.producer.begin_transaction().map_err(|error| TxnError::of(&error))
     }
@@ -145,7 +145,7 @@ impl Client {
     /// Makes the commit of these offsets, by partition of the topic that is read, part of the open transaction.
     ///
     /// # Errors
-    /// What librdkafka says, after retrying for `limit`.
+    /// librdkafka's error, after retrying for `limit`.
     pub async fn send_offsets(&self, offsets: &BTreeMap<i32, i64>, limit: Duration) -> Ended {
         let mut list = TopicPartitionList::new();
         for (partition, offset) in offsets {
@@ -170,7 +170,7 @@ impl Client {
     /// Commits the open transaction.
     ///
     /// # Errors
-    /// What librdkafka says, after retrying for `limit`. Whether the transaction is committed is then unknown.
+    /// librdkafka's error, after retrying for `limit`. Whether the transaction is committed is then unknown.
     pub async fn commit_transaction(&self, limit: Duration) -> Ended {
         call(self, limit, |producer, wait| producer.commit_transaction(wait)).await
     }
@@ -178,7 +178,7 @@ impl Client {
     /// Aborts the open transaction.
     ///
     /// # Errors
-    /// What librdkafka says, after retrying for `limit`. The producer is of no use then.
+    /// librdkafka's error, after retrying for `limit`. The producer is then unusable.
     pub async fn abort_transaction(&self, limit: Duration) -> Ended {
         call(self, limit, |producer, wait| producer.abort_transaction(wait)).await
     }
@@ -186,7 +186,7 @@ impl Client {
     /// The offsets that the client's group has committed for these partitions; none where it has not.
     ///
     /// # Errors
-    /// librdkafka's, a time-out among them.
+    /// librdkafka's error, including a timeout.
     pub async fn committed_offsets(
         &self,
         partitions: &[i32],
@@ -199,7 +199,7 @@ impl Client {
     /// where consumers read committed.
     ///
     /// # Errors
-    /// librdkafka's, a time-out among them.
+    /// librdkafka's error, including a timeout.
     pub async fn ends(
         &self,
         partitions: i32,

@@ -1,4 +1,4 @@
-//! Concurrent clients on objects: at each step one client, drawn at random, goes one step further.
+//! Concurrent clients on objects: at each step one client, drawn at random, advances by one step.
 
 use super::models::{Answer, Call, Object, scene, wrong};
 use super::objects::{Model, ObjectOptions};

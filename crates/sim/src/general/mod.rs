@@ -1,7 +1,7 @@
-//! Histories of general models with a known truth.
+//! Histories of general models with known ground truth.
 //!
 //! - [`objects`]: registers, key-value stores, queues, locks and append logs, linearizable by construction, or with one
-//!   answer that no order explains.
+//!   result that no order explains.
 //! - [`transactions`]: a transactional store under list-append or read-write registers, serializable by construction,
 //!   or with the phenomena that weaker isolation shows.
 

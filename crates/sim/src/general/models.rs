@@ -18,7 +18,7 @@ pub(super) enum Call {
     Acquire,
     Release,
     Send(i64),
-    /// Records from this offset on.
+    /// A read of the records from this offset on.
     Poll(usize),
     End,
 }

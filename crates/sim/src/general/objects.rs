@@ -6,13 +6,13 @@ use perjury_history::History;
 /// The kind of object that clients share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Model {
-    /// `read` and `write`, nil at first.
+    /// `read` and `write`, initially nil.
     Register,
     /// As a register, with `cas [from to]`.
     CasRegister,
-    /// A store of strings: `get`, `put` and `append`, empty at first.
+    /// A store of strings: `get`, `put` and `append`, initially empty.
     Kv,
-    /// `enqueue` and `dequeue`, first in first out; an empty queue answers nil.
+    /// `enqueue` and `dequeue`, first in first out; an empty queue returns nil.
     Queue,
     /// `acquire` and `release`.
     Mutex,
@@ -26,19 +26,19 @@ impl Model {
         [Model::Register, Model::CasRegister, Model::Kv, Model::Queue, Model::Mutex, Model::Log];
 }
 
-/// An answer that no order of the operations explains.
+/// A result that no order of the operations explains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Flaw {
-    /// Something that an operation which completed before had replaced, taken away or extended.
+    /// A value that an earlier completed operation had replaced, removed or extended.
     Stale,
-    /// Something that nobody wrote. A lock is granted twice instead.
+    /// A value that was never written. A lock is granted twice instead.
     Phantom,
 }
 
-/// What a history of objects shall look like. Rates are probabilities for each operation.
+/// Options for a history of objects. Rates are probabilities per operation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ObjectOptions {
-    /// Everything follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
     /// The kind of object.
     pub model: Model,
@@ -46,7 +46,7 @@ pub struct ObjectOptions {
     pub operations: u64,
     /// How many clients work at the same time.
     pub processes: u32,
-    /// How many objects there are. With more than one, each operation names its own in the field `key`.
+    /// How many objects there are. With more than one, each operation records its object in the field `key`.
     pub keys: u32,
     /// How many different values are written; 0: every value is new.
     pub values: u32,
@@ -54,9 +54,9 @@ pub struct ObjectOptions {
     pub info_rate: f64,
     /// Operations that fail without effect.
     pub fail_rate: f64,
-    /// The share of operations that only look.
+    /// The fraction of operations that only read.
     pub read_share: f64,
-    /// The one answer that makes the history not linearizable. [`Flaw::Stale`] needs values that are all new.
+    /// The one result that makes the history not linearizable. [`Flaw::Stale`] needs values that are all new.
     pub flaw: Option<Flaw>,
 }
 

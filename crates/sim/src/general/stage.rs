@@ -1,4 +1,4 @@
-//! Phenomena put on stage by clients of their own, on keys of their own.
+//! Phenomena staged by dedicated clients on dedicated keys.
 
 use super::store::{Mop, Simulation};
 use super::transactions::Phenomenon;

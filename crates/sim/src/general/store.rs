@@ -1,4 +1,4 @@
-//! Clients of a transactional store: at each step one client, drawn at random, goes one step further.
+//! Clients of a transactional store: at each step one client, drawn at random, advances by one step.
 
 use super::stage;
 use super::transactions::{Isolation, StoreOptions, Workload};

@@ -14,7 +14,7 @@ pub enum Workload {
     RwRegister,
 }
 
-/// What the store promises, and keeps.
+/// The isolation level that the store provides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Isolation {
     /// Every transaction takes effect at one instant between its invocation and its completion.
@@ -28,14 +28,14 @@ pub enum Isolation {
     Eventual,
 }
 
-/// A phenomenon that is put on stage: it is in the history, provably.
+/// A staged phenomenon: it is provably in the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, VariantArray)]
 pub enum Phenomenon {
     /// Two transactions write two keys in opposite orders.
     DirtyWrite,
     /// A transaction reads what a failed one wrote.
     AbortedRead,
-    /// A transaction reads what another had not written last.
+    /// A transaction reads an intermediate write of another.
     IntermediateRead,
     /// Two transactions read each other's writes.
     CircularRead,
@@ -47,9 +47,9 @@ pub enum Phenomenon {
     Internal,
     /// A transaction that began after another had committed does not see its write.
     StaleRead,
-    /// One value stands twice in a list (lists only).
+    /// One value appears twice in a list (lists only).
     DuplicateElement,
-    /// Two reads of a list are no prefixes of one another (lists only).
+    /// Of two reads of a list, neither is a prefix of the other (lists only).
     IncompatibleOrder,
 }
 
@@ -58,7 +58,7 @@ impl Phenomenon {
     pub const ALL: [Phenomenon; Phenomenon::VARIANTS.len()] =
         *Phenomenon::VARIANTS.first_chunk().expect("so many there are");
 
-    /// Whether it can be put on stage with this workload: registers do not reveal the order of writes.
+    /// Whether it can be staged with this workload: registers do not reveal the order of writes.
     pub fn fits(self, workload: Workload) -> bool {
         workload == Workload::ListAppend
             || !matches!(
@@ -101,14 +101,14 @@ impl Phenomenon {
     }
 }
 
-/// What a history of transactions shall look like. Rates are probabilities for each transaction.
+/// Options for a history of transactions. Rates are probabilities per transaction.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StoreOptions {
-    /// Everything follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
     /// What transactions do.
     pub workload: Workload,
-    /// What the store promises, and keeps.
+    /// The isolation level that the store provides.
     pub isolation: Isolation,
     /// How many transactions are invoked before the last reads.
     pub operations: u64,
@@ -116,7 +116,7 @@ pub struct StoreOptions {
     pub processes: u32,
     /// How many keys are in use at the same time.
     pub keys: u32,
-    /// After this many writes a key is replaced by a new one; lists stay short by that.
+    /// After this many writes a key is replaced by a new one, which keeps lists short.
     pub writes_per_key: u32,
     /// How many values there are for each key; 0: every value is written once. Lists need that.
     pub values: u32,
@@ -128,7 +128,7 @@ pub struct StoreOptions {
     pub info_rate: f64,
     /// Transactions that abort.
     pub fail_rate: f64,
-    /// The phenomena put on stage, each once, on keys of their own.
+    /// The staged phenomena, each once, on dedicated keys.
     pub phenomena: Vec<Phenomenon>,
 }
 
@@ -156,14 +156,14 @@ impl StoreOptions {
 /// What really happened in a store.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StoreTruth {
-    /// Anomalies that are in the history, with the least number of cases, as Elle calls them.
+    /// Anomalies that are in the history, with the minimum number of cases, as Elle calls them.
     pub must: BTreeMap<&'static str, u64>,
     /// The base names of further anomalies that the isolation level permits or a phenomenon may cause; each may come with `-process` and
     /// `-realtime`.
     pub may: BTreeSet<&'static str>,
 }
 
-/// Simulates clients of a transactional store: its history, and what is in it.
+/// Simulates clients of a transactional store, and returns the history and its ground truth.
 pub fn transactions(options: &StoreOptions) -> (History, StoreTruth) {
     let mut truth = StoreTruth::default();
     for phenomenon in &options.phenomena {

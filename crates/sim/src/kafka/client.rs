@@ -1,4 +1,4 @@
-//! A simulated client, and how its operations are written down.
+//! A simulated client, and how its operations are recorded.
 
 use super::defect::Defect;
 use super::log::{HOLE, Log, offset};

@@ -1,4 +1,4 @@
-//! The ways in which a simulated cluster can break its word.
+//! The defects that a simulated cluster can have.
 
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
@@ -17,17 +17,17 @@ pub enum Defect {
     ReuseOffset,
     /// A record that was read is cut off the log and the next one takes its offset.
     TruncateLog,
-    /// A retry appends the record again right behind itself.
+    /// A retry appends the record again right after the first copy.
     DuplicateOnRetry,
     /// A retry appends the record again much later.
     DuplicateLate,
-    /// The acknowledgement names the wrong offset.
+    /// The acknowledgement has the wrong offset.
     WrongAckOffset,
-    /// A poll returns two neighbours in the wrong order.
+    /// A poll returns two adjacent records in the wrong order.
     ReorderOnRead,
     /// A poll leaves out a record between two others.
     SkipInPoll,
-    /// A consumer passes over a record between two polls.
+    /// A consumer skips a record between two polls.
     SkipBetweenPolls,
     /// A poll returns a record twice in a row.
     ReReadInPoll,
@@ -55,9 +55,9 @@ pub enum Defect {
     CircularRead,
     /// Two operations write to two logs in opposite orders.
     CircularWrite,
-    /// A record of unknown outcome is absent when a consumer passes its place and appears there later.
+    /// A record of unknown outcome is absent when a consumer passes its offset and appears there later.
     ResurrectedWrite,
-    /// A poll passes over a record that others have read before.
+    /// A poll skips a record that others have read before.
     StaleRead,
     /// A record that was read is gone from the middle of a log.
     ForgetRead,
@@ -135,8 +135,8 @@ impl Defect {
         self.into()
     }
 
-    /// The anomalies of which each injection causes at least one case, under the names of the established checker.
-    /// Final reads are presumed.
+    /// The anomalies that each injection causes at least once, under the reference checker's names. Assumes final
+    /// reads.
     pub fn must(self) -> &'static [&'static str] {
         match self {
             Defect::LoseAcked | Defect::LoseAckedTail | Defect::TornTransaction => {
@@ -168,9 +168,9 @@ impl Defect {
         }
     }
 
-    /// As [`must`](Self::must), under names of our own that the established checker does not know. Of those that
-    /// depend on more than one observation the definition decides whether a case is found, so a checker that reports
-    /// none is not wrong for that alone.
+    /// As [`must`](Self::must), under Perjury's own names, which the reference checker lacks. For anomalies that depend
+    /// on several observations, the definition decides whether there is a case, so a checker that reports none is not
+    /// necessarily wrong.
     pub fn ours(self) -> &'static [&'static str] {
         match self {
             Defect::NonmonotonicSend | Defect::RealtimeInversion => &["realtime-order"],
@@ -212,7 +212,7 @@ impl Defect {
         )
     }
 
-    /// The anomalies that only checkers find which draw edges between writes that follow each other.
+    /// The anomalies that a checker finds only if it adds edges between consecutive writes.
     pub fn must_with_ww(self) -> &'static [&'static str] {
         match self {
             Defect::CircularWrite => &["G0"],

@@ -1,4 +1,4 @@
-//! The run: at each step one client, drawn at random, goes one step further with its operation.
+//! The run: at each step one client, drawn at random, advances its operation by one step.
 
 use super::client::{Client, Effect, Group, Outcome, Planned, Recorder, Script, Special, State};
 use super::defect::Defect;
@@ -50,7 +50,7 @@ pub(super) struct Simulation<'a> {
     pub(super) generation: u64,
 }
 
-/// Simulates a run: its history, and what really happened.
+/// Simulates a run, and returns its history and its ground truth.
 pub fn generate(options: &Options) -> (History, Truth) {
     let mut sim = Simulation::new(options);
     sim.begin();

@@ -1,4 +1,4 @@
-//! The end of a run: what is open completes, and readers go through every topic-partition from the beginning.
+//! The end of a run: open operations complete, and readers go through every topic-partition from the beginning.
 
 use super::client::{Client, Planned, Position, State};
 use super::engine::Simulation;

@@ -2,9 +2,9 @@
 //!
 //! The logs are linearizable by construction: an operation takes its whole effect at one instant between invocation and
 //! completion (one of unknown outcome: at one instant after its invocation, or never). Polls see what was committed at
-//! that instant, from where the consumer stands, and nothing of their own operation. Transactions leave a marker in each
+//! that instant, from the consumer's position, and nothing of their own operation. Transactions leave a marker in each
 //! log, which is a hole; aborted ones leave holes only. A consumer continues after its last ok poll, so that a failed
-//! operation rewinds it. A new consumer never begins beyond what ok polls have read, so that no value is passed over.
+//! operation rewinds it. A new consumer never begins beyond what ok polls have read, so that no value is skipped.
 
 mod client;
 mod defect;

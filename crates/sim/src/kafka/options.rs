@@ -1,9 +1,9 @@
-//! What a simulated run shall look like.
+//! The options of a simulated run.
 
 use super::defect::Defect;
 use perjury_history::{Scalar, SubVia};
 
-/// How topic-partitions are called.
+/// How topic-partitions are named.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyNames {
     /// `0`, `1`, `2`, … as in Jepsen's histories.
@@ -36,20 +36,20 @@ pub struct Mix {
     pub txn: f64,
 }
 
-/// A cluster that loses acknowledged writes by chance. All writes up to the end of a fault, from the end of the one before,
-/// share the fate of that fault.
+/// A cluster that loses acknowledged writes at random. Each fault decides the fate of all writes between the end of the
+/// previous fault and its own end.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Loss {
     /// The probability that a fault loses any, 0 to 1.
     pub per_fault: f64,
-    /// The probability that such a fault loses a write, 0 to 1, each by itself.
+    /// The probability that such a fault loses a write, 0 to 1, independently for each write.
     pub per_write: f64,
 }
 
-/// What a simulated run shall look like. Rates are probabilities for each operation.
+/// The options of a simulated run. Rates are probabilities per operation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Options {
-    /// Everything follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
     /// How many operations are invoked before the final reads. A few more follow when an injection needs them.
     pub operations: u64,
@@ -59,7 +59,7 @@ pub struct Options {
     pub keys: u32,
     /// After this many writes a topic-partition is replaced by a new one; 0 means never.
     pub writes_per_key: u64,
-    /// How topic-partitions are called.
+    /// How topic-partitions are named.
     pub key_names: KeyNames,
     /// How often each kind of operation is invoked.
     pub mix: Mix,
@@ -79,7 +79,7 @@ pub struct Options {
     pub lost_rate: f64,
     /// Whether each operation runs inside a transaction: commits and aborts leave markers in the logs.
     pub transactional: bool,
-    /// How consumers come by their topic-partitions.
+    /// How consumers get their topic-partitions.
     pub sub_via: SubVia,
     /// How often a consumer assigns or subscribes again.
     pub resubscribe_rate: f64,
@@ -89,7 +89,7 @@ pub struct Options {
     pub native: bool,
     /// Whether polled records carry timestamp and key.
     pub record_details: bool,
-    /// Operations a second, from which times follow.
+    /// Operations per second, which determines the times.
     pub rate: f64,
     /// The defects that are injected.
     pub defects: Vec<Defect>,
@@ -146,8 +146,8 @@ impl Options {
         }
     }
 
-    /// A native queue history of about this many operations in which about 13 polled records come on one operation, as
-    /// in runs whose final phase reads everything on every thread. Meant for benchmarks.
+    /// A native queue history of about this many operations with about 13 polled records per operation, as in runs whose
+    /// final phase reads everything on every thread. Meant for benchmarks.
     pub fn sized(operations: u64, seed: u64) -> Options {
         // Half of the operations send; most consumers poll most records while the run goes on, and each reader all.
         Options {

@@ -1,4 +1,4 @@
-//! Injections on the way out of the log.
+//! Injections on the read path.
 
 use super::client::{Group, Outcome, Planned, Special};
 use super::defect::Defect;

@@ -11,24 +11,24 @@ pub struct Injection {
     pub defect: Defect,
     /// The topic-partition.
     pub key: Scalar,
-    /// The offset, where one is to blame.
+    /// The affected offset, if any.
     pub offset: Option<i64>,
-    /// The value, where one is to blame.
+    /// The affected value, if any.
     pub value: Option<i64>,
-    /// How many events the history had when it was complete: what shows it lies around there or later.
+    /// How many events the history had when the injection was complete: its evidence is around there or later.
     pub at: u64,
 }
 
 /// What really happened in a simulated run: the ground truth for checkers.
 ///
-/// A checker that is right finds every name in `must` at least that often, and no name outside of `must` and `may`.
+/// A correct checker finds every name in `must` at least that often, and no name outside of `must` and `may`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Truth {
     /// The defects that took place, in order.
     pub injections: Vec<Injection>,
-    /// Defects asked for that found no opportunity.
+    /// Requested defects that had no opportunity to occur.
     pub missed: Vec<Defect>,
-    /// Anomalies that are in the history, with the least number of cases.
+    /// Anomalies that are in the history, with the minimum number of cases.
     pub must: BTreeMap<&'static str, u64>,
     /// As `must`, only for checkers that draw an edge between writes that follow each other (Jepsen's `ww-deps`).
     pub must_with_ww: BTreeMap<&'static str, u64>,

@@ -1,4 +1,4 @@
-//! Injections on the way into the log.
+//! Injections on the write path.
 
 use super::client::{Effect, Outcome, Planned, Special};
 use super::defect::Defect;

@@ -1,4 +1,4 @@
-//! Findings across runs: one for each cluster and signature, with what people decided about it.
+//! Findings across runs: one for each cluster and signature, with its triage status.
 
 use crate::id::RunId;
 use crate::index::query::summaries;
@@ -69,7 +69,7 @@ impl Index {
     /// Every broken promise of the runs in the index, the one that was seen last first. Does not refresh.
     ///
     /// # Errors
-    /// [`IndexError::Sqlite`] or [`IndexError::Row`]; [`IndexError::Store`] when what people decided cannot be read.
+    /// [`IndexError::Sqlite`] or [`IndexError::Row`]; [`IndexError::Store`] when the triage decisions cannot be read.
     pub fn findings(&self) -> Result<Vec<KnownFinding>, IndexError> {
         let triages = Triages::of(self.store()).all()?;
         let db = self.db.lock();
@@ -102,7 +102,7 @@ impl Index {
         Ok(known.into_iter().map(|(_, known)| known).collect())
     }
 
-    /// Those that this run shows, the worst first. One is new where this run is the first to show it.
+    /// The findings of this run, the worst first. A finding is new if this run is the first to show it.
     ///
     /// # Errors
     /// As [`Index::findings`].

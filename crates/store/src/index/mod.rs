@@ -1,11 +1,11 @@
 //! The index: what the list of runs, its filters and its trends need, in one SQLite file.
 //!
-//! The run directories are the truth. The index is derived from them and may be removed at any time; a refresh looks at
-//! what changed since the last one. It is in `<store>/.index/`, which no run can be named like.
+//! The run directories are the source of truth. The index is derived from them and may be removed at any time; a
+//! refresh reads what changed since the last one. It is stored in `<store>/.index/`, a name that no run can have.
 //!
-//! A refresh is quick because of what it does not look at: a folder of runs whose time of change is the same has the
-//! same runs, and a run that is over and has its report is *settled*. Settled runs are looked at again by
-//! [`Index::refresh_all`], which finds files that were changed in place.
+//! A refresh is quick because it skips most runs: a folder with an unchanged modification time has the same runs, and a
+//! finished run with a report is *settled*. Only [`Index::refresh_all`] checks settled runs again, and finds files that
+//! were changed in place.
 
 mod findings;
 mod query;
@@ -99,12 +99,12 @@ impl Index {
         Ok(Index { store, db: Mutex::new(db) })
     }
 
-    /// The store that it is of.
+    /// The store that it indexes.
     pub fn store(&self) -> &Arc<Store> {
         &self.store
     }
 
-    /// Looks at what can have changed: new and removed directories, and runs that are not settled.
+    /// Checks what can have changed: new and removed directories, and runs that are not settled.
     ///
     /// # Errors
     /// [`IndexError::Store`] when the root cannot be read, [`IndexError::Sqlite`] when the index cannot be written.
@@ -112,7 +112,7 @@ impl Index {
         self.update(false)
     }
 
-    /// Looks at every run directory, and reads again what changed in it.
+    /// Checks every run directory, and rereads what changed in it.
     ///
     /// # Errors
     /// As [`Index::refresh`].

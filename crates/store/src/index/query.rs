@@ -19,8 +19,8 @@ const SORTS: [(&str, &str); 7] = [
     ("workload", "workload"),
 ];
 
-/// The order of the list; the newest first by default. As text: a name such as `verdict`, with a minus before it for falling
-/// order.
+/// The order of the list; the newest first by default. As text: a name such as `verdict`, with a minus before it for
+/// descending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sort {
     column: &'static str,
@@ -49,7 +49,7 @@ impl FromStr for Sort {
     }
 }
 
-/// Which runs, in which order. What is absent does not restrict.
+/// Selects and orders runs. Absent fields do not filter.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RunQuery {
     /// Words that must all occur, in any column.
@@ -64,21 +64,21 @@ pub struct RunQuery {
     pub workload: Option<String>,
     /// A part of the cluster driver and version.
     pub cluster: Option<String>,
-    /// A fault that was asked for.
+    /// A requested fault.
     pub nemesis: Option<String>,
     /// An anomaly that was found.
     pub anomaly: Option<String>,
     /// The signature of a broken promise.
     pub finding: Option<String>,
-    /// Started not before, milliseconds since 1970.
+    /// The earliest start, in milliseconds since 1970.
     pub since_ms: Option<i64>,
-    /// Started not after, milliseconds since 1970.
+    /// The latest start, in milliseconds since 1970.
     pub until_ms: Option<i64>,
     /// The order.
     pub sort: Sort,
-    /// How many to pass over.
+    /// How many runs to skip.
     pub offset: usize,
-    /// How many at most.
+    /// The most runs to return.
     pub limit: usize,
 }
 
@@ -230,7 +230,7 @@ impl Index {
         Ok(RunPage { runs, total, stored, verdicts: verdicts(&db, query)? })
     }
 
-    /// The runs that match by name, the name with the newest run first.
+    /// The matching runs grouped by name, the name with the newest run first.
     ///
     /// # Errors
     /// As [`Index::list`].
@@ -254,7 +254,7 @@ impl Index {
         Ok(groups)
     }
 
-    /// Those of these runs that are there.
+    /// The summaries of those of these runs that exist.
     ///
     /// # Errors
     /// As [`Index::list`].

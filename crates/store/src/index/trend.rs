@@ -61,7 +61,7 @@ pub struct TrendPoint {
     pub is_gone: bool,
 }
 
-/// What is known of a run whose directory is no longer there: enough to count it.
+/// The record of a deleted run: enough to count it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletedRun {
     /// `<name>/<time>`.
@@ -101,8 +101,8 @@ pub struct Trend {
 }
 
 impl Index {
-    /// The trend of the runs of one name, with those of `gone` that are of this name and not in the index: a rule that deletes
-    /// valid runs and keeps violations must not make violations look more likely. Without points when there are none.
+    /// The trend of the runs of one name. It includes the runs in `gone` that have this name and are not in the index, because
+    /// deleting valid runs must not make violations look more likely. It has no points if there are no runs.
     ///
     /// # Errors
     /// [`IndexError::Sqlite`].

@@ -1,7 +1,7 @@
 //! One node of the embedded cluster as a process: `perjury-testbed-node --config FILE`.
 //!
-//! Exit status: 0 after SIGTERM, SIGINT or the end of standard input; 1 with one line on stderr if
-//! the node cannot start or go on; 2 for a wrong command line.
+//! Exit status: 0 after SIGTERM, SIGINT or the end of standard input; 1 with one line on stderr if the node cannot
+//! start or continue; 2 for a wrong command line.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -1,5 +1,5 @@
-//! What administrators ask for beside creating and deleting topics: more partitions, fewer records,
-//! other settings, and descriptions.
+//! Admin requests other than creating and deleting topics: adding partitions, deleting records, and changing and
+//! describing settings.
 
 use std::sync::Arc;
 

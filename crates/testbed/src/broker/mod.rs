@@ -1,8 +1,8 @@
 //! The Kafka port: connections, and one file for each group of requests.
 //!
-//! Requests of one connection take effect in the order in which they arrive, and are answered in
-//! that order; those that wait do not hold up the ones behind them from taking effect. That is what
-//! a pipelining client needs to keep its producer's order.
+//! Requests of one connection take effect in the order in which they arrive, and are answered in that order; those that
+//! wait do not hold up later ones from taking effect. That is what a pipelining client needs to keep its producer's
+//! order.
 
 mod admin;
 mod dispatch;

@@ -1,4 +1,4 @@
-//! The switches as the code asks for them, one method for each place.
+//! The bug switches, with one method for each place that checks one.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

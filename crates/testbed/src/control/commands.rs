@@ -1,4 +1,4 @@
-//! What can be asked of the metadata, and what it answers.
+//! The commands that change the metadata, and their results.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(crate) enum Command {
     AlterPartition(AlterPartition),
     /// A new topic.
     CreateTopic(CreateTopic),
-    /// Adds partitions to a topic until there are so many.
+    /// Adds partitions to a topic up to this total.
     CreatePartitions { name: String, total: u32 },
     /// Replaces all settings of a topic.
     ConfigureTopic { name: String, configs: BTreeMap<String, String> },
@@ -68,9 +68,9 @@ pub(crate) struct CreateTopic {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub(crate) enum Outcome {
-    /// Done, or was so already.
+    /// Done, or already in that state.
     Done,
-    /// The broker epoch that a registration gave.
+    /// The broker epoch that the registration assigned.
     Registered { broker_epoch: u64 },
     /// The new state of the partition.
     Altered { state: PartitionState },

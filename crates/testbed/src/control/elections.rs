@@ -1,9 +1,9 @@
 //! When this node may stand for election.
 //!
-//! openraft 0.9 has no pre-vote: a follower that was stopped and continued finds its election timeout
-//! long passed, raises the term and thereby deposes a leader that is well. So elections are switched
-//! off while a leader is heard, and stay off for a while after a stop, in which a leader that lives is
-//! heard again. openraft's own timeout, which is longer, still decides when an election begins.
+//! openraft 0.9 has no pre-vote: a follower that was paused and resumed finds its election timeout long expired, raises
+//! the term and deposes a healthy leader. So elections are disabled while a leader is heard, and stay disabled for a
+//! while after a pause, which gives a live leader time to be heard again. openraft's own timeout, which is longer,
+//! still decides when an election begins.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,9 +1,9 @@
 //! Raft's vote and log on disk: one journal, replayed at start.
 //!
-//! Every change is one line, `crc32c(json) json`, written and `fdatasync`ed before openraft hears of
-//! it. Metadata traffic is a few lines a second at most, so one file is enough. A torn last line is
-//! cut off at start; it was never confirmed to anyone. When the journal outgrew what it holds, it is
-//! rewritten beside the old one and renamed over it.
+//! Every change is one line, `crc32c(json) json`, written and `fdatasync`ed before openraft hears of it. Metadata
+//! traffic is a few lines a second at most, so one file is enough. A torn last line is cut off at start; it was never
+//! confirmed to anyone. When the journal has grown much larger than its live content, it is rewritten to a new file and
+//! renamed over the old one.
 //!
 //! The file is filled with zeros ahead of the lines: overwriting them changes neither the size nor
 //! the extents of the file, so `fdatasync` waits for one block and not for a commit of the file

@@ -1,7 +1,6 @@
 //! The Raft state machine: applies commands to the [`Image`] and publishes it.
 //!
-//! The image is small, so it lives in memory and is rebuilt at start from the last snapshot and the
-//! log behind it.
+//! The image is small, so it lives in memory and is rebuilt at start from the last snapshot and the log after it.
 
 use std::fs;
 use std::io::{self, Cursor};

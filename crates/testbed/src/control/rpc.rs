@@ -1,4 +1,4 @@
-//! What travels on the Raft port: a four-byte length, then JSON, one answer for each request.
+//! The protocol of the Raft port: a four-byte length, then JSON, with one response for each request.
 
 use std::io;
 use std::time::Duration;

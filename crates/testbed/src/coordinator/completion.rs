@@ -43,7 +43,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// What became of a marker.
 enum Written {
     Done,
-    /// Another coordinator is at work.
+    /// Another coordinator has taken over.
     Fenced,
     Again,
 }

@@ -1,4 +1,4 @@
-//! What clients ask of a group: join, sync, heartbeat, leave, commit and fetch offsets.
+//! The group requests: join, sync, heartbeat, leave, commit and fetch offsets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -111,7 +111,7 @@ enum Phase {
 /// What a SyncGroup leads to.
 #[derive(Debug)]
 pub(crate) enum SyncStep {
-    /// The answer is given or will be.
+    /// The response has been sent or will be.
     Waiting,
     /// The leader's assignments are to be written first, then [`Group::assigned`] is called.
     Assign(GroupRecord),

@@ -1,15 +1,15 @@
 //! Group and transaction coordinators.
 //!
-//! As in Apache Kafka, each group and each transactional id belongs to a partition of an internal
-//! topic, and the broker that leads the partition coordinates it. What a coordinator answers rests on
-//! records in that partition that are committed: a successor replays them and goes on.
+//! As in Apache Kafka, each group and each transactional id belongs to a partition of an internal topic, and the broker
+//! that leads the partition coordinates it. A coordinator's responses depend only on committed records in that
+//! partition: a successor replays them and continues.
 //!
 //! * [`shard`]: the state of one partition and how it is replayed.
 //! * [`membership`]: one group's members and rebalances; [`consumer_group`]: the same by KIP-848.
-//! * [`offsets`]: committed offsets, and the state
-//!   of a partition of `__consumer_offsets`. [`groups`]: what clients ask of a group.
-//! * [`transactions`]: what clients ask of a transactional id, and the state of a partition of
-//!   `__transaction_state`. [`completion`]: markers, and how they reach the logs.
+//! * [`offsets`]: committed offsets, and the state of a partition of `__consumer_offsets`. [`groups`]: the group
+//!   requests.
+//! * [`transactions`]: the transaction requests, and the state of a partition of `__transaction_state`. [`completion`]:
+//!   markers, and how they reach the logs.
 
 pub(crate) mod completion;
 pub(crate) mod consumer_group;

@@ -1,5 +1,5 @@
-//! What a coordinator keeps of one partition of its internal topic: the state that replaying the
-//! partition's log gives, held by whoever leads the partition, for one leader epoch.
+//! A coordinator's state for one partition of its internal topic. The partition's leader builds it by replaying the
+//! log, and holds it for one leader epoch.
 
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ const REPLAY_BYTES: usize = 1024 * 1024;
 
 /// State that a log determines.
 pub(crate) trait Replay: Default + Debug {
-    /// Takes one batch into the state. The records of control batches are not given.
+    /// Applies one batch to the state. The records of control batches are not passed.
     fn replay(&mut self, header: &BatchHeader, records: &[RecordView<'_>]);
 }
 

@@ -1,8 +1,7 @@
-//! What clients ask of a transactional id, and the state of one partition of `__transaction_state`.
+//! The transaction requests, and the state of one partition of `__transaction_state`.
 //!
-//! The states are Kafka's (KIP-98). A transaction is decided when the record that says so is
-//! committed; markers follow, and only then may the next one begin. Each transaction of an id has an
-//! ordinal, which markers carry.
+//! The states are Kafka's (KIP-98). A transaction is decided when the record of the decision is committed; markers
+//! follow, and only then may the next one begin. Each transaction of an id has an ordinal, which markers carry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -104,8 +103,8 @@ pub(crate) struct Producer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
     Error(ResponseError),
-    /// The same producer has spoken on a newer connection meanwhile, so nobody waits for an answer,
-    /// and what the request wanted may be about an earlier transaction (KAFKA-17754).
+    /// The same producer has since used a newer connection, so no client waits for a response, and the request may
+    /// belong to an earlier transaction (KAFKA-17754).
     Late,
 }
 

@@ -1,10 +1,10 @@
-//! Record batches of format version 2, as far as a broker looks into them: the header.
+//! Record batches of format version 2, as far as a broker parses them: the header.
 //!
-//! Layout (Kafka protocol, "Record Batch"): base offset 0..8, length 8..12 (of what follows),
-//! partition leader epoch 12..16, magic 16, CRC-32C 17..21 (of everything behind it), attributes
-//! 21..23, last offset delta 23..27, base timestamp 27..35, max timestamp 35..43, producer id 43..51,
-//! producer epoch 51..53, base sequence 53..57, record count 57..61, records. Base offset and leader
-//! epoch lie outside the CRC, so a leader stamps them without touching the contents.
+//! Layout (Kafka protocol, "Record Batch"): base offset 0..8, length 8..12 (of what follows), partition leader epoch
+//! 12..16, magic 16, CRC-32C 17..21 (of everything after it), attributes 21..23, last offset delta 23..27, base
+//! timestamp 27..35, max timestamp 35..43, producer id 43..51, producer epoch 51..53, base sequence 53..57, record
+//! count 57..61, records. Base offset and leader epoch lie outside the CRC, so a leader stamps them without touching
+//! the contents.
 
 /// Bytes of a batch header.
 pub(crate) const HEADER_BYTES: usize = 61;

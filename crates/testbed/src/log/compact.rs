@@ -1,9 +1,9 @@
-//! Compaction (`cleanup.policy=compact`): of each key only the last value stays, and tombstones go
-//! after a while.
+//! Compaction (`cleanup.policy=compact`): of each key only the last value stays, and tombstones are removed after a
+//! while.
 //!
-//! Simpler than Apache Kafka's cleaner: closed segments are rewritten in place, and batches keep
-//! their headers when all their records go, so offsets, producers and transactions stay as they are.
-//! Compressed batches are left alone.
+//! Simpler than Apache Kafka's cleaner: closed segments are rewritten in place, and batches keep their headers when all
+//! their records are removed, so offsets, producers and transactions stay as they are. Compressed batches are left
+//! alone.
 
 use std::collections::BTreeMap;
 use std::fs;

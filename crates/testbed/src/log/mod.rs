@@ -1,5 +1,4 @@
-//! Partition logs on disk: segments of record batches, what is derived from them, and the small
-//! files beside them.
+//! Partition logs on disk: segments of record batches, what is derived from them, and the small files next to them.
 
 pub(crate) mod batch;
 pub(crate) mod compact;

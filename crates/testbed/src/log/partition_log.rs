@@ -73,7 +73,7 @@ impl Unsynced {
 pub(crate) enum Produced {
     /// Appended here.
     Appended { base_offset: i64, last_offset: i64 },
-    /// Was here before.
+    /// Already in the log.
     Duplicate { base_offset: i64, last_offset: i64 },
     /// Not appended.
     OutOfOrder,

@@ -1,4 +1,4 @@
-//! One segment file: record batches one behind the other, with a sparse index in memory.
+//! One segment file: consecutive record batches, with a sparse index in memory.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;

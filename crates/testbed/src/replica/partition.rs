@@ -1,7 +1,6 @@
 //! One replica of one partition.
 //!
-//! All state sits behind one mutex that is never held across an await. Whoever waits for progress
-//! watches [`Progress`].
+//! All state sits behind one mutex that is never held across an await. Tasks that wait for progress watch [`Progress`].
 
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;

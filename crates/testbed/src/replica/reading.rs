@@ -1,4 +1,4 @@
-//! What clients and followers read of a replica, and where its log begins.
+//! Reads of a replica by clients and followers, and its log start offset.
 
 use std::io;
 use std::sync::Once;

@@ -1,4 +1,4 @@
-//! What a replica takes and gives.
+//! The inputs and outputs of a replica.
 
 use std::io;
 

@@ -1,6 +1,6 @@
-//! The workload `admin`: topics are made, extended and deleted, and records deleted, while others send and poll.
+//! The workload `admin`: topics are created, extended and deleted, and records deleted, while others send and poll.
 //!
-//! One thread administrates: it makes a small topic, sends to it, adds partitions, sends to these too, reads all of it
+//! One thread is the admin: it creates a small topic, sends to it, adds partitions, sends to these too, reads all of it
 //! back and deletes it; in between it deletes old records of the topic under test. All other threads do what they do in
 //! the workload `queue`.
 

@@ -1,8 +1,8 @@
 //! The workload `compacted`: keys of a compacted topic are written again and again, deleted, and read back.
 //!
-//! Each record key has its partition. A part of the keys is in use at a time, and which one moves on, so that keys fall
-//! silent and their last values must stay; some of the records are tombstones. Consumers read from the beginning now and
-//! then, as whoever restores a table does.
+//! Each record key has a fixed partition. Only a moving subset of the keys is in use at a time, so that keys go idle and
+//! their last values must stay; some records are tombstones. Consumers occasionally read from the beginning, as an
+//! application that restores a table does.
 
 use super::Description;
 use crate::client::StartAt;

@@ -1,10 +1,10 @@
 //! The workload `exactly-once`: consume, transform, produce.
 //!
-//! Feeders write to the input topic in transactions, some of which are aborted. Each partition of it belongs to one
-//! processor, which polls a batch, writes one output for each record to the same partition of the output topic, and
-//! commits the consumed offsets in the same transaction. A transaction that is aborted is tried again with the batch that
-//! is still in memory, or by a processor that starts again; a processor that lost its client, or does not know what became of its commit, takes its id over
-//! again and continues where its group's committed offsets say.
+//! Feeders write to the input topic in transactions, some of which are aborted. Each partition of it belongs to one processor, which polls
+//! a batch, writes one output for each record to the same partition of the output topic, and commits the consumed offsets in the same
+//! transaction. A transaction that is aborted is tried again with the batch that is still in memory, or by a processor that starts again; a
+//! processor that lost its client, or does not know the outcome of its commit, takes its id over again and continues at its group's
+//! committed offsets.
 
 use super::observers::{self, observers};
 use super::stream::{Planned, Stream};

@@ -1,8 +1,8 @@
 //! The final phase, the same for all workloads whose records can be read by anybody.
 //!
-//! With all faults healed, one more thread writes to each partition until it accepts writes again and until its log has
-//! grown past the highest acknowledged offset, so that a lost tail stands *inside* the log and not behind its end; then
-//! it reads every partition from the beginning to its end offset, within a time limit, and says whether it got there.
+//! With all faults healed, one more thread writes to each partition until it accepts writes again and until its log has grown past
+//! the highest acknowledged offset, so that a lost tail lies *inside* the log and not past its end; then it reads every partition
+//! from the beginning to its end offset, within a time limit, and records whether it got there.
 
 use crate::client::{Client, StartAt};
 use crate::generator::OpStream;
@@ -146,7 +146,7 @@ async fn believable_ends(
     }
 }
 
-/// Where the logs of a topic begin, by key, as far as the cluster says it. Records that were gone by then were below it.
+/// The log start offsets of a topic by key, as far as the cluster reports them. Records that were gone by then were below them.
 pub async fn beginnings(shared: &Shared, topic: &TopicSettings) -> BTreeMap<String, i64> {
     const LIMIT: Duration = Duration::from_secs(5);
     let mut reported = BTreeMap::new();

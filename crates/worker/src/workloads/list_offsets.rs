@@ -1,9 +1,9 @@
 //! The workload `list-offsets`: several clients ask for the ends of logs while these grow.
 //!
-//! Every second thread only asks: some by the protocol, with high watermark, last stable offset and leader epoch, some
-//! through librdkafka, as applications do. The others send, poll and ask a little. Who waits for a send cannot ask, and
-//! what a new leader says first is the most telling. Some ask where the records from a time on begin. After the faults
-//! everybody is asked once more.
+//! Every second thread only queries: some through the protocol, for high watermark, last stable offset and leader
+//! epoch, and some through librdkafka, as applications do. The others send, poll and query occasionally. A thread that
+//! waits for a send cannot query, and a new leader's first responses are the most revealing. Some threads look up
+//! offsets by time. After the faults, one more round of queries follows.
 
 use super::final_reads::{self, FinalPhase};
 use super::{Description, queue};

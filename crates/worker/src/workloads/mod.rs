@@ -1,7 +1,7 @@
 //! The workloads: what clients do, what each can find, and what a run must have done to count.
 //!
-//! One file per workload. A workload is a main phase, in which all threads work and the nemesis breaks the cluster, and a
-//! final phase after everything was healed, in which what the main phase was promised is read back.
+//! One file per workload. A workload is a main phase, in which all threads work and the nemesis breaks the cluster, and a final
+//! phase after everything was healed, in which what was acknowledged in the main phase is read back.
 
 mod admin;
 mod compacted;
@@ -61,7 +61,7 @@ pub enum Workload {
     Compacted,
     /// Several clients ask for the ends of logs that grow.
     ListOffsets,
-    /// Topics are made, extended and deleted, and records deleted, under load.
+    /// Topics are created, extended and deleted, and records deleted, under load.
     Admin,
 }
 

@@ -1,8 +1,8 @@
-//! Observers of the transactional workloads: threads that look on without taking part.
+//! Observers of the transactional workloads: threads that watch without taking part.
 //!
-//! An observer polls as a consumer that reads committed, looks at the log as one that reads uncommitted, and asks for
-//! the last stable offset and the high watermark. What it sees of uncommitted records is no `poll`, since such records
-//! may be aborted later: it is recorded as `peek`.
+//! An observer polls as a read_committed consumer, reads the log as a read_uncommitted one, and asks for the last
+//! stable offset and the high watermark. What it sees of uncommitted records is not a `poll`, since such records may be
+//! aborted later: it is recorded as `peek`.
 
 use super::stream::Stream;
 use super::{threads, transactional};

@@ -1,4 +1,4 @@
-//! The streams of operations of the transactional workloads: what a thread does and when, from the seed alone.
+//! The streams of operations of the transactional workloads: what a thread does and when, determined only by the seed.
 
 use crate::generator::OpStream;
 use crate::plan::WorkerPlan;

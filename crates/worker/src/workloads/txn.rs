@@ -1,8 +1,8 @@
 //! The workload `txn`: transactions that send to and poll from the partitions of one topic.
 //!
 //! Every thread has a transactional id, which each of its processes takes over in turn. Its transactions hold up to four
-//! sends and polls; what they polled they commit as consumed. Some are aborted on purpose, and some lose their client
-//! before the commit. Observers look on, with and without isolation.
+//! sends and polls; they commit what they polled as consumed. Some are aborted on purpose, and some lose their client
+//! before the commit. Observers watch, with and without isolation.
 
 use super::stream::{Planned, Stream};
 use super::{Description, transactional};

@@ -2,8 +2,8 @@
 //!
 //! With all faults healed, one more thread commits transactions to each partition until its log has grown past the
 //! highest acknowledged offset. Then it waits until every last stable offset has reached the high watermark, which takes
-//! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning as
-//! consumers do that read committed, and once more as those that read uncommitted.
+//! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning with
+//! read_committed, and once more with read_uncommitted.
 
 use super::final_reads::{FinalPhase, Reads, beginnings, note, read_all};
 use super::observers::Observer;

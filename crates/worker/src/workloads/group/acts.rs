@@ -1,4 +1,4 @@
-//! What members of the group do, and when they go.
+//! What members of the group do, and when they leave.
 
 use crate::plan::WorkerPlan;
 use rand::{Rng, SeedableRng};
@@ -73,11 +73,11 @@ fn departures(plan: &WorkerPlan) -> Vec<(Duration, u32, Act)> {
 /// When a member commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Style {
-    /// After it was given records.
+    /// After it has processed records.
     After,
-    /// Before it hands them on.
+    /// Before it forwards them.
     Before,
-    /// After, but so seldom that much is read twice when it goes.
+    /// After, but so rarely that many records are read twice when it leaves.
     Seldom,
 }
 

@@ -1,17 +1,17 @@
 //! The workload `group`: a consumer group reads what others send, while members join, leave and hang.
 //!
-//! Some threads are members, the others send. A member subscribes, polls, and commits either after it was given records
-//! (then a crash makes the group read again) or before it hands them on (then a crash makes the group miss them); asks
-//! what is committed; leaves properly and comes back; or crashes: its client hangs for as long as the group waits for it,
-//! and the thread continues as another member. Some time after it left, a member's commit arrives once more, as from a
-//! client that was paused: nobody may take it. With the client property `group.protocol=consumer` the group is one of
-//! KIP-848, where client and broker have it; with `enable.auto.commit=true` members commit by themselves what they were given,
-//! and in no other way. With `group.instance.id=NAME` members are static (KIP-345), each by the name of its thread: one that
-//! leaves or crashes comes back in its own place.
+//! Some threads are members, the others send. A member subscribes, polls, and commits either after it has received records
+//! (then a crash makes the group read again) or before it forwards them (then a crash makes the group miss them); asks what is
+//! committed; leaves properly and comes back; or crashes: its client hangs for as long as the group waits for it, and the
+//! thread continues as another member. Some time after it left, a member's commit arrives once more, as from a client that was
+//! paused: the coordinator must reject it. With the client property `group.protocol=consumer` the group is one of KIP-848, if
+//! client and broker support it; with `enable.auto.commit=true` members automatically commit what they received, and in no
+//! other way. With `group.instance.id=NAME` members are static (KIP-345), each named after its thread: one that leaves or
+//! crashes comes back in its own place.
 //!
 //! Before anybody joins, the beginning of every partition is committed. A member that finds nothing committed asks the
-//! partition's leader for the beginning, and librdkafka can take a late answer to that for one to its next assignment: the
-//! member would go back by itself, which is not the cluster's doing.
+//! partition's leader for the beginning, and librdkafka can mistake a late response for one that belongs to its next
+//! assignment: the member would go back by itself, which is not the cluster's fault.
 
 mod acts;
 
