@@ -29,21 +29,21 @@ const NULL: &Value = &Value::Null;
 pub(crate) struct Call<'h> {
     /// The function, without the colon of a keyword.
     pub(crate) f: &'h str,
-    /// Who called.
+    /// The calling process.
     pub(crate) process: Option<u32>,
     /// The object, where the history has several.
     pub(crate) key: Option<Scalar>,
-    /// The event from which on it may have taken effect.
+    /// The earliest event at which it may have taken effect.
     pub(crate) invoke: u64,
     /// The event of its completion, and how it ended.
     pub(crate) end: Option<(u64, Kind)>,
-    /// What it asked for.
+    /// The invocation's value.
     pub(crate) asked: &'h Value,
-    /// What it was to write: what it asked for, or what its client chose.
+    /// The value that it tried to write: from the invocation, or chosen by its client.
     pub(crate) written: &'h Value,
-    /// Whether its client chose what to write, and never told.
+    /// Whether its client chose the value to write and never recorded it.
     pub(crate) lacks_value: bool,
-    /// What it was told.
+    /// The completion's value.
     pub(crate) answered: &'h Value,
     /// Whether the test marked it as one of its last reads.
     pub(crate) is_final: bool,
@@ -58,7 +58,7 @@ impl Call<'_> {
         self.end.is_some_and(|(_, kind)| kind == Kind::Fail)
     }
 
-    /// The event by which it is named.
+    /// The event index that reports use for it.
     pub(crate) fn event(&self) -> u64 {
         self.end.map_or(self.invoke, |(event, _)| event)
     }
@@ -69,8 +69,8 @@ impl Call<'_> {
     }
 }
 
-/// The name of a row's function without the colon of a keyword. Those of a lock and of a store of keys are the ones that models
-/// know.
+/// The name of a row's function without the colon of a keyword. Functions of locks and key-value stores are mapped to the models'
+/// names.
 pub(crate) fn function(history: &History, i: usize) -> &str {
     match history.f(i).as_str().trim_start_matches(':') {
         "lock" => "acquire",
@@ -105,7 +105,7 @@ pub(crate) fn canonical(value: &Value) -> String {
     sorted(value).to_string()
 }
 
-/// The scalar that a value stands for. Who asks for key "1" means key 1.
+/// The scalar that a value stands for. Key "1" means key 1.
 pub(crate) fn scalar(value: &Value) -> Scalar {
     match value {
         Value::Number(n) => match n.as_i64() {
@@ -126,13 +126,13 @@ pub(crate) fn field<'v>(value: &'v Value, name: &str) -> Option<&'v Value> {
     map.iter().find(|(key, _)| key.trim_start_matches(':') == name).map(|(_, value)| value)
 }
 
-/// The key that a map names, and its value.
+/// The key and the value in a map.
 pub(crate) fn named_in(value: &Value) -> Option<(&Value, &Value)> {
     let any = |names: [&str; 3]| names.into_iter().find_map(|name| field(value, name));
     Some((any(["key", "k", "id"])?, any(["value", "v", "val"]).unwrap_or(NULL)))
 }
 
-/// What a compare-and-set expects, and what it writes: `[from to]`, or a map that names both.
+/// What a compare-and-set expects, and what it writes: `[from to]`, or a map with both.
 pub(crate) fn swap(value: &Value) -> Option<(&Value, &Value)> {
     const FROM: [&str; 6] = ["from", "old", "expected", "expect", "compare", "current"];
     const TO: [&str; 7] = ["to", "new", "update", "desired", "swap", "set", "value"];
@@ -156,7 +156,7 @@ enum Keys {
 const WRITES: [&str; 8] =
     ["write", "cas", "add", "broadcast", "enqueue", "put", "append", "delete"];
 
-/// Whether an operation of this function asks for something rather than write it.
+/// Whether an operation of this function reads rather than writes.
 fn is_reading(f: &str) -> bool {
     matches!(f, "read" | "get" | "dequeue" | "acquire" | "release")
 }
@@ -203,7 +203,7 @@ impl Keys {
         }
     }
 
-    /// The key that an operation names, and what it asks for.
+    /// The key of an operation, and its argument.
     fn asked(self, history: &History, i: usize) -> (Option<Scalar>, &Value) {
         let value = datum(history, i);
         let named = |i: usize| history.extra(i).and_then(|e| e.ext.get("key"));
@@ -213,7 +213,7 @@ impl Keys {
                 (named(i).or_else(|| history.pair(i).and_then(named)).map(scalar), value)
             }
             Keys::Maps => match named_in(value) {
-                // What a compare-and-set expects may stand beside.
+                // The expected value of a compare-and-set may be in another field.
                 Some((key, _)) if function(history, i) == "cas" && swap(value).is_some() => {
                     (Some(scalar(key)), value)
                 }
@@ -230,7 +230,7 @@ impl Keys {
     }
 }
 
-/// What an operation on this object was answered, without the key where that is repeated.
+/// The result of an operation on this object, without the key if that is repeated.
 pub(crate) fn answer<'h>(key: Option<&Scalar>, value: &'h Value) -> &'h Value {
     let is_it = |named: &Value| key == Some(&scalar(named));
     match (value.as_array().map(Vec::as_slice), named_in(value)) {
@@ -239,7 +239,7 @@ pub(crate) fn answer<'h>(key: Option<&Scalar>, value: &'h Value) -> &'h Value {
     }
 }
 
-/// Whether an answer fills the fields that this map leaves open.
+/// Whether a result fills the fields that this map leaves empty.
 fn fills(asked: &Value, answered: &Value) -> bool {
     let (Some(asked), Some(answered)) = (asked.as_object(), answered.as_object()) else {
         return false;
@@ -250,9 +250,8 @@ fn fills(asked: &Value, answered: &Value) -> bool {
     asked.values().any(Value::is_null) && asked.iter().all(agrees)
 }
 
-/// How an operation ended. One that changes something and was given up for want of an answer may have happened, whatever its
-/// recorder calls it.
-/// Some recorders answer whether it happened; an element that was not added may have been there before.
+/// The outcome of an operation. A write that timed out may have happened, whatever its recorder calls it. Some recorders return
+/// whether it happened; an element that was not added may have been there before.
 fn outcome(history: &History, call: &Call<'_>, end: usize, kind: Kind) -> Kind {
     let is_write = WRITES.contains(&call.f);
     let is_change = is_write || matches!(call.f, "dequeue" | "drain" | "acquire" | "release");
@@ -270,7 +269,7 @@ fn outcome(history: &History, call: &Call<'_>, end: usize, kind: Kind) -> Kind {
     }
 }
 
-/// Whether a compare-and-set that is answered this happened.
+/// Whether this result means that a compare-and-set succeeded.
 fn is_consent(answered: &Value) -> bool {
     match answered {
         Value::Number(_) => false,
@@ -297,7 +296,7 @@ pub(crate) fn are_alike<'v>(
     })
 }
 
-/// Whether a queue gives back single elements as they were put in.
+/// Whether a queue returns single elements as they were put in.
 pub(crate) fn gives_back_elements(calls: &[Call<'_>]) -> bool {
     let put = calls.iter().filter(|call| call.f == "enqueue").map(|call| call.written);
     let taken = calls.iter().filter(|call| call.f == "dequeue" && call.is_ok());
@@ -307,7 +306,7 @@ pub(crate) fn gives_back_elements(calls: &[Call<'_>]) -> bool {
     are_alike(put.filter(|v| !v.is_null()), out.filter(|v| !v.is_null()))
 }
 
-/// Whether this is a word for nothing, or an answer that says no more than that there is nothing.
+/// Whether this is a word for "nothing", or a result that only says that there is nothing.
 pub(crate) fn is_nothing(value: &Value) -> bool {
     let is_word = |word: &str| {
         let word = word.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
@@ -337,7 +336,7 @@ pub(crate) fn calls(history: &History) -> Vec<Call<'_>> {
     };
     let rows: Vec<usize> = (0..history.len()).filter(begins).collect();
     let keys = Keys::of(history, &rows);
-    // The functions of which some invocation says what is to be done.
+    // The functions that have an argument in some invocation.
     let said: BTreeSet<&str> = rows
         .iter()
         .filter(|i| !keys.asked(history, **i).1.is_null())
@@ -357,7 +356,7 @@ pub(crate) fn calls(history: &History) -> Vec<Call<'_>> {
         let f = function(history, i);
         let (key, asked) = keys.asked(history, i);
         let reply = end.filter(|(end, _)| *end != i).map(|(end, _)| datum(history, end));
-        // A field of its own is not repeated in values.
+        // A key in a separate field is not repeated in values.
         let repeated = key.as_ref().filter(|_| keys != Keys::Fields);
         let answered = reply.map_or(asked, |value| answer(repeated, value));
         let mut call = Call {
@@ -391,18 +390,18 @@ pub(crate) fn calls(history: &History) -> Vec<Call<'_>> {
     calls
 }
 
-/// A version and a value, or place for them.
+/// A version and a value, or a placeholder for them.
 fn versioned(value: &Value) -> Option<(&Value, &Value)> {
     let [version, value] = value.as_array()?.as_slice() else { return None };
     Some((version, value))
 }
 
-/// The value in an answer that says more than that, such as a revision.
+/// The value in a result that has additional data, such as a revision.
 pub(crate) fn beside_others(answer: &Value) -> &Value {
     ["value", "val", "v"].iter().find_map(|name| field(answer, name)).unwrap_or(answer)
 }
 
-/// Leaves out what answers say beside a value.
+/// Strips versions and other additional data from results.
 fn leave_out_versions(calls: &mut [Call<'_>]) {
     let mut written = calls.iter().filter(|call| WRITES.contains(&call.f)).peekable();
     if written.peek().is_some() && !written.any(|call| call.written.is_object()) {

@@ -73,7 +73,7 @@ fn check_among(
     let promises = Promises::new(history, &around, options).strongest();
     let model = general::model_of(history, options);
     let unknown = general::unknown_functions(history, model);
-    // Sends and polls are judged for themselves; nothing else can be where something unknown may have happened.
+    // Sends and polls are checked regardless; nothing else can be checked if an unknown operation may have had an effect.
     let is_apart = model == Model::Kafka && history.mops_len() > 0;
     let judged = unknown.is_none() || (is_apart && !general::reconfigures(history, &around));
     let lone = coverage::lone_shard(history).filter(|_| peers.is_alone());
@@ -131,7 +131,7 @@ fn check_among(
     conclude(report, gate, &SummaryWriter { around: &around, rules: asked })
 }
 
-/// What clients felt, as far as their times tell it.
+/// The availability that clients saw, as far as their times show it.
 fn measured(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) -> Availability {
     if !gate.time_reversed {
         return guarded(gate, "availability", || availability::measure(history, around))
@@ -145,14 +145,14 @@ fn measured(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck)
     }
 }
 
-/// The options for this history. Removing operations makes anomalies, so that only those of the whole count in one that was shrunk.
+/// The options for this history. Removing operations creates anomalies, so a shrunk history is checked only for those of the whole.
 fn fitted(options: &Options, history: &History) -> Options {
     let of_whole = history.header.other.get(SHRUNK_FROM).and_then(|of| of["anomalies"].as_array());
     let is_there = |name: &str| of_whole.is_none_or(|all| all.iter().any(|one| one == name));
     Options { rules: options.rules.among(is_there), ..options.clone() }
 }
 
-/// What a check is given.
+/// The inputs of a check.
 #[derive(Clone, Copy)]
 struct Given<'a> {
     history: &'a History,
@@ -166,7 +166,7 @@ struct Given<'a> {
 fn kafka(given: Given<'_>, budget: &mut dyn Budget, report: &mut Report, gate: &mut CoverageCheck) {
     let Given { history, around, promises, options, peers } = given;
     let availability = report.availability.clone();
-    // Where cases are judged one by one, all of them are wanted.
+    // If cases are judged one by one, all of them are needed.
     let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
     let wide = Options { examples_max, ..options.clone() };
     let context = guarded(gate, "index", || {
@@ -214,7 +214,7 @@ fn search_cycles(
     report.analyses.insert("cycles".into(), verdict);
 }
 
-/// A report in which nothing was looked at yet.
+/// An empty report.
 fn blank(history: &History, judge: &Judge<'_>) -> Report {
     let asked = catalogue::all().filter(|e| judge.options.rules.looks_for(e.name));
     let rules = asked.map(|e| {
@@ -254,7 +254,7 @@ fn blank(history: &History, judge: &Judge<'_>) -> Report {
     }
 }
 
-/// Runs `work`; a panic becomes the reason `checker-panic` and gives nothing.
+/// Runs `work`; a panic becomes the reason `checker-panic` and returns `None`.
 fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) -> Option<T> {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(done) => Some(done),

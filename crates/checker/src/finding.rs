@@ -40,8 +40,8 @@ impl Finding {
         self.anomaly == anomaly || self.explains.iter().any(|name| name == anomaly)
     }
 
-    /// The fault that struck between the promise and its breach, as the end of a sentence. Of several it is the one of the
-    /// node that had made the promise.
+    /// The fault that hit between the promise and its breach, as the end of a sentence. Of several it is the one of the node
+    /// that had made the promise.
     pub(crate) fn fault(&self) -> Option<String> {
         let is_promise = |link: &&Link| matches!(link.step, Step::Acknowledged | Step::Read);
         let promised = self.chain.iter().filter(is_promise).find_map(|link| link.node);

@@ -41,8 +41,8 @@ pub(crate) fn model_of(history: &History, options: &Options) -> Model {
     }
 }
 
-/// What operations on registers mean to their recorder. In logs of the etcd test a register holds nothing at first, and a
-/// failed compare-and-set found another value; elsewhere the answers show the one and the other did not happen.
+/// What operations on registers mean to their recorder. In logs of the etcd test a register is initially empty, and a failed
+/// compare-and-set found another value; elsewhere the initial value is inferred, and a failed compare-and-set did not happen.
 fn meaning(history: &History) -> linearizable::Options {
     let (initial, failed_cas) = match formats::source(history) {
         Some(formats::Format::EtcdLog) => {
@@ -107,7 +107,7 @@ fn how_to_name(names: &[&str]) -> String {
     )
 }
 
-/// What clients of Kafka do beside sending and polling.
+/// The functions of Kafka clients other than sending and polling.
 const KAFKA: [&str; 36] = [
     "acknowledge",
     "list-offsets",
@@ -142,14 +142,14 @@ const KAFKA: [&str; 36] = [
     "alter-offsets",
     "reset-offsets",
     "elect-leaders",
-    // What Jepsen's clients do beside.
+    // Other functions of Jepsen's clients.
     "crash",
     "debug-topic-partitions",
     "close",
 ];
 
-/// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they
-/// did, the model cannot explain the answers of others. Recorders of our own know their model.
+/// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they did,
+/// the model cannot explain the answers of others. Perjury's recorders know their model.
 pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<ReasonDetail> {
     if is_native(history) {
         return None;
@@ -223,7 +223,7 @@ pub(crate) fn reconfigures(history: &History, around: &FaultTimeline) -> bool {
     around.described.is_empty() && ended.any(|row| !has_failed(history, row, false))
 }
 
-/// Decides linearizability and puts the answer into the report. Gives what stayed open.
+/// Decides linearizability and puts the answer into the report. Returns what is undecided.
 pub(crate) fn decide(
     history: &History,
     model: ModelName,
@@ -351,7 +351,7 @@ pub(crate) fn failed_unanswered(history: &History) -> Option<String> {
     ))
 }
 
-/// Looks for anomalies of transactions and puts them into the report. Gives what stayed open.
+/// Looks for anomalies of transactions and puts them into the report. Returns what is undecided.
 pub(crate) fn transactions(
     history: &History,
     workload: Workload,
@@ -431,8 +431,8 @@ fn exclusion(asked: &[String], anomaly: &str) -> String {
     format!("{} {verb} it (Adya 1999; Elle).", capital(&words::list(&models)))
 }
 
-/// What was found is no violation where the models that were asked for do not promise the workload's invariant, which says nothing
-/// else of them.
+/// The anomalies found are not violations if the requested models do not imply the workload's invariant, which says nothing else
+/// about them.
 fn leave_open(found: &mut GeneralReport, workload: Workload, asked_for: &str) {
     found.anomalies.values_mut().for_each(|anomaly| anomaly.prohibited = false);
     let message = format!(
@@ -492,7 +492,7 @@ fn found(history: &History, outcome: &Outcome, examples_max: usize) -> Found {
     Found { count, sound: count, cases, ..Found::default() }
 }
 
-/// How much of the longest linearizable prefix a report names: its end, where the trouble is.
+/// How much of the longest linearizable prefix a report lists: its end, where the violation is.
 const PREFIX_MAX: usize = 64;
 
 /// What is known of the longest linearizable prefix, as a sentence with a space before it.
@@ -513,7 +513,7 @@ fn prefix(violation: &Violation) -> String {
     )
 }
 
-/// The event by which a report names the operation that was invoked here: its completion, if it has one.
+/// The event index that a report uses for the operation invoked here: its completion, if it has one.
 fn named(history: &History, invoked: u64) -> u64 {
     let completed = usize::try_from(invoked).ok().and_then(|row| history.pair(row));
     completed.map_or(invoked, |row| row as u64)

@@ -174,7 +174,7 @@ impl Options {
         Ok(self)
     }
 
-    /// What a verdict depends on beside the contract, as options of `perjury check`.
+    /// What a verdict depends on besides the contract, as options of `perjury check`.
     pub(crate) fn words(&self) -> Vec<String> {
         let via = |via: &SubVia| match via {
             SubVia::Assign => "assign",

@@ -7,9 +7,8 @@ use perjury_history::KeyId;
 use std::panic::resume_unwind;
 use std::thread;
 
-/// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they give: item `i` of the
-/// result is item `i / shards` of shard `i % shards`. Each shard must give one item for every number below `len` that
-/// it owns.
+/// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they return: item `i` of the result
+/// is item `i / shards` of shard `i % shards`. Each shard must return one item for every number below `len` that it owns.
 fn shards<T: Send>(
     len: usize,
     threads: usize,
@@ -48,7 +47,7 @@ impl Keys {
     }
 }
 
-/// Deals the wanted keys out to threads, each of which gives one item for each of its own. The result has one for every key.
+/// Distributes the wanted keys over threads, each of which returns one item per key. The result has one item for every key.
 pub(crate) fn by_key<T: Send + Default>(
     wanted: &[bool],
     threads: usize,

@@ -27,14 +27,14 @@ pub trait Exchange: Sync {
 #[error("the shards of the history cannot be checked together: {0}")]
 pub struct ExchangeError(pub String);
 
-/// The other shards. A whole history has none, and hears itself at no cost.
+/// The other shards. An unsharded history has none, and exchanges cost it nothing.
 #[derive(Default)]
 pub(crate) struct Peers<'a> {
     exchange: Option<&'a dyn Exchange>,
     failure: OnceLock<ExchangeError>,
 }
 
-/// What shards can tell each other.
+/// A message between shards.
 pub(crate) trait Message: Serialize + DeserializeOwned {}
 impl<T: Serialize + DeserializeOwned> Message for T {}
 
@@ -71,7 +71,7 @@ impl<'a> Peers<'a> {
         self.gather(own).into_iter().flatten()
     }
 
-    /// Whether it is so in any shard.
+    /// Whether it is true in any shard.
     #[track_caller]
     pub(crate) fn any(&self, own: bool) -> bool {
         self.gather(own).contains(&true)
@@ -104,7 +104,7 @@ impl<'a> Peers<'a> {
     }
 }
 
-/// `step` names the place in the check at which all must be.
+/// `step` identifies the point in the check that all shards must have reached.
 fn gather<T: Message>(
     exchange: &dyn Exchange,
     step: &str,

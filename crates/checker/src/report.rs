@@ -152,14 +152,14 @@ pub struct Anomaly {
 }
 
 impl Anomaly {
-    /// How many cases are told of: beside violations no legal one.
+    /// How many cases are listed. If there are violations, legal cases are not.
     pub(crate) fn listed(&self) -> u64 {
         if self.violations > 0 { self.violations } else { self.count }
     }
 
     /// The examples of these cases.
     pub(crate) fn listed_examples(&self) -> &[Example] {
-        // Violations stand first.
+        // Violations come first.
         let shown = usize::try_from(self.listed()).unwrap_or(usize::MAX);
         &self.examples[..shown.min(self.examples.len())]
     }

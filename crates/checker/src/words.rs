@@ -1,6 +1,6 @@
 //! Formats numbers and lists as text.
 
-/// Nanoseconds as people say them: `0.4 s`, `12 ms`, `3 min 20 s`.
+/// Formats nanoseconds: `0.4 s`, `12 ms`, `3 min 20 s`.
 pub(crate) fn duration(ns: i64) -> String {
     let ns = ns.unsigned_abs();
     let ms = ns / 1_000_000;
@@ -59,7 +59,7 @@ pub(crate) fn list<T: std::fmt::Display>(items: &[T]) -> String {
     }
 }
 
-/// The same, with at most `max` items named.
+/// A list with at most `max` items shown.
 pub(crate) fn list_some<T: std::fmt::Display>(items: &[T], max: usize) -> String {
     if items.len() <= max {
         return list(items);

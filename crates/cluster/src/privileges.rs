@@ -23,8 +23,8 @@ pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>
     FaultKind::BREAKING.into_iter().map(|fault| (fault, machine.allows(fault))).collect()
 }
 
-/// Like the check above, but with whichever placement each fault needs. Nodes that bypass the proxy can be partitioned
-/// only by namespaces.
+/// Whether each fault can be injected with the placement that suits it best. Nodes that bypass the proxy can be
+/// partitioned only by namespaces.
 #[must_use]
 pub fn privileges_anywhere(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
     let machine = Machine::tried(nodes);

@@ -244,8 +244,8 @@ impl Configuration {
         Ok(())
     }
 
-    /// Takes in what the configuration of a header says by Kafka's names, with dots or underscores: left out, it would be judged by
-    /// defaults that were not in force.
+    /// Applies the settings that a header's configuration gives by their Kafka names, with dots or underscores. Ignoring them would
+    /// judge the history by defaults that were not in force.
     pub(crate) fn set_named(&mut self, said: &Value) -> Result<(), SettingError> {
         let fields = serde_json::to_value(&*self).unwrap_or_default();
         let others = said.as_object().into_iter().flatten();
@@ -260,7 +260,7 @@ impl Configuration {
         Ok(())
     }
 
-    /// Takes in a setting, and gives the name of its field; nothing if no promise depends on it.
+    /// Applies a setting, and returns the name of its field; `None` if no promise depends on it.
     fn take(&mut self, name: &str, value: &str) -> Option<Result<&'static str, String>> {
         Some(match name {
             "acks" => put(&mut self.acks, "acks", value),
@@ -328,7 +328,7 @@ impl Configuration {
     /// Merges settings that were reported later. Where they differ, the weaker guarantee applies, since it was in force for some
     /// time.
     pub fn change(&mut self, later: &Configuration) {
-        // For ever is longer than any time, and without end larger than any size.
+        // A negative value means unlimited, which exceeds any time or size.
         let shorter = |a: i64, b: i64| if a < 0 || b < 0 { a.max(b) } else { a.min(b) };
         let either = |a: bool, b: bool| a || b;
         weaker(&mut self.min_insync_replicas, later.min_insync_replicas, u32::min);
@@ -352,7 +352,7 @@ impl Configuration {
 }
 
 /// Rewrites the values of a header's configuration that other tools write in another JSON type: `"acks": 1`,
-/// `"idempotence": "true"`, `"sub_via": "assign"`, and -1 for a number that is left to the default. Says whether there were any.
+/// `"idempotence": "true"`, `"sub_via": "assign"`, and -1 for a number that is left to the default. Returns whether there were any.
 pub(crate) fn retype(config: &mut Value) -> bool {
     let mut has_changed = false;
     for (name, value) in config.as_object_mut().into_iter().flatten() {
@@ -422,7 +422,7 @@ fn canonical<'a>(name: &'a str, value: &'a str) -> Result<(&'a str, Cow<'a, str>
     Ok((name, value.into()))
 }
 
-/// Whether a `cleanup.policy` compacts, and whether it deletes. Lists may stand in brackets, as `kafka-configs` takes them.
+/// Whether a `cleanup.policy` compacts, and whether it deletes. Lists may be in brackets, as `kafka-configs` takes them.
 fn policies(value: &str) -> Result<(bool, bool), String> {
     let list = value.trim_start_matches('[').trim_end_matches(']');
     let policies: Vec<&str> = list.split(',').map(str::trim).filter(|p| !p.is_empty()).collect();
@@ -432,7 +432,7 @@ fn policies(value: &str) -> Result<(bool, bool), String> {
     }
 }
 
-/// Reads a truth value, whatever its case.
+/// Reads a boolean, ignoring case.
 fn put_flag(
     field: &mut Option<bool>,
     name: &'static str,
@@ -441,7 +441,7 @@ fn put_flag(
     put(field, name, &value.to_lowercase())
 }
 
-/// Reads a value into a field, and gives the field's name.
+/// Reads a value into a field, and returns the field's name.
 fn put<T: std::str::FromStr>(
     field: &mut Option<T>,
     name: &'static str,

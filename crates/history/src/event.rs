@@ -57,7 +57,7 @@ impl Scalar {
     }
 }
 
-/// A derived one would make an error for every text, before it tries the second variant.
+/// A derived implementation would create an error for every string before it tries the second variant.
 impl<'de> Deserialize<'de> for Scalar {
     fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let scalar = match serde_json::Value::deserialize(from)? {
@@ -273,9 +273,9 @@ pub struct OpError {
     pub message: String,
 }
 
-/// Errors after which a record may be in the log, by their names in small letters without signs and without "exception" or "error".
-/// They are brokers' (Kafka protocol, error codes), or of a client that gave up on a request that was in progress or no longer
-/// agrees with the broker on what was written last (librdkafka, message persistence; Java's producer, `delivery.timeout.ms`).
+/// Errors after which a record may be in the log, by their names in lower case without punctuation and without "exception" or "error". They
+/// come from brokers (Kafka protocol, error codes), or from a client that gave up on a request that was in progress or no longer agrees
+/// with the broker on what was written last (librdkafka, message persistence; Java's producer, `delivery.timeout.ms`).
 const OPEN: [&str; 25] = [
     "notenoughreplicasafterappend",
     "network",
@@ -294,7 +294,7 @@ const OPEN: [&str; 25] = [
     "unknownproducerid",
     "destroy",
     "kafkastorage",
-    // The application stopped waiting, and the request went on.
+    // The application stopped waiting, and the request continued.
     "interrupt",
     "interrupted",
     "canceled",
@@ -311,18 +311,18 @@ const OPEN: [&str; 25] = [
 const RETRIED: [&str; 4] =
     ["notenoughreplicas", "leadernotavailable", "unknowntopicorpartition", "corruptmessage"];
 
-/// Errors by which a coordinator refuses the offset of one partition, and takes the others (Kafka protocol guide, OffsetCommit).
+/// Errors by which a coordinator refuses the offset of one partition, and accepts the others (Kafka protocol guide, OffsetCommit).
 const OF_A_PARTITION: [&str; 3] =
     ["topicauthorization", "unknowntopicorpartition", "offsetmetadatatoolarge"];
 
 /// Java's exceptions that only carry another one.
 const WRAPPERS: [&str; 3] = ["ExecutionException", "CompletionException", "KafkaException"];
 
-/// What clients in other languages say in sentences when no answer came.
+/// The messages of clients in other languages for a request without a response.
 const UNANSWERED: [&str; 5] =
     ["timeout", "timedout", "deadlineexceeded", "connectionreset", "brokenpipe"];
 
-/// Of these, what a database says that has given a statement up itself, and with it the transaction.
+/// Among these, the messages of a database that cancelled a statement itself, and with it the transaction.
 const CANCELLED: [&str; 3] = ["lock", "statementtimeout", "idleintransaction"];
 
 /// Errors of a producer whose transactional id somebody else took over.
@@ -349,7 +349,7 @@ const REFUSED: [&str; 13] = [
 /// What the names of more such errors contain.
 const REFUSALS: [&str; 3] = ["toolarge", "authorization", "serialization"];
 
-/// What Java's producer says when it gave a record up before it knew where to send it, or had no memory for it.
+/// What Java's producer says when it gave up on a record before it knew where to send it, or had no memory for it.
 const UNSENT: [&str; 3] =
     ["not present in metadata", "Failed to update metadata", "Failed to allocate"];
 
@@ -362,7 +362,7 @@ impl OpError {
         words.find(|word| word.ends_with("Exception") && !wraps(word))
     }
 
-    /// The code in small letters, without signs and without what all codes of some clients end with.
+    /// The code in lower case, without punctuation and without the suffix that some clients add to all codes.
     fn name(&self) -> String {
         let code = self.cause().unwrap_or(&self.code);
         let code = code.rsplit('.').next().unwrap_or_default().to_lowercase();

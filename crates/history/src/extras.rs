@@ -6,7 +6,7 @@ use crate::read_error::Fault;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-/// The extras of this many different texts are remembered; then it begins again, since what repeats does so soon.
+/// How many distinct texts are cached. Then the cache is cleared, since repeats come close together.
 const SHARED_MAX: usize = 4096;
 /// Longer texts hardly repeat.
 const BYTES_MAX: usize = 512;
@@ -21,7 +21,7 @@ pub struct ExtraCache {
 /// An extent of a text.
 pub(crate) type Span = (usize, usize);
 
-/// Where the rare things of a row stand in its text.
+/// The positions of a row's extra fields in its text.
 #[derive(Clone, Copy)]
 pub(crate) struct Rare<'a> {
     /// The value, unless it was read already.
@@ -86,7 +86,7 @@ impl ExtraCache {
     }
 }
 
-/// Gives back what arrays reserved while they grew. Nothing nests deeper than parsers allow.
+/// Releases what arrays reserved while they grew. Nothing nests deeper than parsers allow.
 fn shrink(value: &mut Value) {
     if let Value::Array(items) = value {
         items.shrink_to_fit();

@@ -125,7 +125,7 @@ impl FaultKind {
         Self::ClockSkew,
     ];
 
-    /// Kinds that only a plan knows: each is [`Self::injection`] to nodes of its own choice.
+    /// Composite kinds that only plans use: each applies [`Self::injection`] to nodes that it chooses itself.
     const COMPOSED: [Self; 4] =
         [Self::Noop, Self::KillAll, Self::RollingRestart, Self::IsolateLeader];
 
@@ -315,7 +315,7 @@ impl TryFrom<String> for FaultKind {
     }
 }
 
-/// Words for what other tools do to processes, or to the speed and room of a disk, and to whom.
+/// Words in other tools' fault names for actions on processes, on the speed and space of a disk, and for their targets.
 const LEAVES_DATA: &str = "\
     all any bridge broker brokers controller coordinator cpu delay disk fill follower followers full \
     half halves io isolate isolated kill latency leader leaders load majorities majority minority node \

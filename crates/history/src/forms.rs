@@ -6,7 +6,7 @@ use crate::lines::as_text;
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use std::io::BufRead;
 
-/// Where a form begins and what became of the stream.
+/// A reader of top-level forms, with its position in the stream.
 pub(crate) struct Forms<R> {
     inner: R,
     name: String,
@@ -22,7 +22,7 @@ pub(crate) struct Forms<R> {
     total: u64,
 }
 
-/// Where reading stands among brackets.
+/// The bracket nesting at the current position.
 #[derive(Debug, Default)]
 struct Nesting {
     state: State,
@@ -96,7 +96,7 @@ impl<R: BufRead> Forms<R> {
             let mut ended = false;
             while used < chunk.len() && !ended && self.buf.len() <= self.limit {
                 if self.nesting.state == State::Plain && self.nesting.depth > 0 {
-                    // Within a form most bytes only want to be copied.
+                    // Within a form most bytes only need to be copied.
                     let most = chunk.len().min(used + 1 + self.limit - self.buf.len());
                     let run = self.nesting.pass(&chunk[used..most]);
                     self.buf.extend_from_slice(&chunk[used..used + run]);
@@ -185,7 +185,7 @@ impl Nesting {
         bytes.len()
     }
 
-    /// Whether what was read behind a bracket are words of Clojure's code, as before the arguments of a call.
+    /// Whether the text after a bracket is Clojure code, as before the arguments of a call.
     fn is_call(&self, words: &[u8]) -> bool {
         let is_word = |b: &u8| b.is_ascii_alphanumeric() || b" \t\r\n-/>*!?.".contains(b);
         let begins = words.first().is_some_and(|b| b.is_ascii_alphabetic() || *b == b'-');
@@ -215,7 +215,7 @@ impl Nesting {
             b'"' => self.state = State::Text,
             b';' => self.state = State::Comment,
             b'\\' => self.state = State::Character,
-            // One vector around everything, perhaps behind its tag.
+            // One vector around everything, perhaps after its tag.
             b'[' | b'(' if self.depth == 0 && !self.wrapped && is_only_tag(buf) => {
                 self.wrapped = true;
                 buf.clear();
@@ -241,7 +241,7 @@ impl Nesting {
                 return if self.depth == 0 { Step::TakeAndEnd } else { Step::Take };
             }
             b' ' | b'\t' | b'\r' | b'\n' | b',' if buf.is_empty() => return Step::Skip,
-            // The end of a byte-order mark, where files were put one behind the other.
+            // The end of a byte-order mark, where files were concatenated.
             0xbf if buf.as_slice() == b"\xef\xbb" => {
                 buf.clear();
                 return Step::Skip;
@@ -253,7 +253,7 @@ impl Nesting {
     }
 }
 
-/// Whether the vector that begins behind this is the history that an object holds, perhaps behind its tag.
+/// Whether the vector that begins after this is the history that an object holds, perhaps after its tag.
 fn is_history(before: &[u8]) -> bool {
     let mut words = before.rsplit(|b| b.is_ascii_whitespace() || b":\",{".contains(b));
     let name = words.find(|word| !word.is_empty() && word[0] != b'#');

@@ -80,7 +80,7 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-/// The text of a line, or where and why it is none.
+/// The text of a line, or where and why it is not text.
 pub(crate) fn as_text(bytes: &[u8]) -> Result<&str, (usize, ReadErrorKind)> {
     let zero = memchr::memchr(0, bytes);
     let zero = zero.map(|at| (at, ReadErrorKind::NotText("it contains a zero byte".into())));
@@ -94,7 +94,8 @@ pub(crate) fn as_text(bytes: &[u8]) -> Result<&str, (usize, ReadErrorKind)> {
     }
 }
 
-/// A line without the escape sequences that colour it, and without the byte-order mark of a file that was put behind another.
+/// A line without the escape sequences that colour it, and without the byte-order mark of a file that was appended to
+/// another.
 pub(crate) fn plain(line: &str) -> Cow<'_, str> {
     let line = line.trim_start_matches('\u{feff}');
     if !line.contains('\u{1b}') {

@@ -188,7 +188,7 @@ pub enum FinalReads {
         /// The offset up to which each topic-partition was read.
         #[serde(default, deserialize_with = "fitting")]
         reached: BTreeMap<String, i64>,
-        /// The offset of the first record that each topic-partition may have, as the cluster told it afterwards.
+        /// The offset of the first record that each topic-partition may have, as the cluster reported it afterwards.
         #[serde(default, deserialize_with = "fitting", skip_serializing_if = "BTreeMap::is_empty")]
         beginnings: BTreeMap<String, i64>,
         /// Why a target was not reached.
@@ -355,7 +355,7 @@ pub enum Observation {
     },
     /// The node logged more warnings and errors than the history keeps.
     LogDropped {
-        /// How many lines are in its log files alone.
+        /// How many lines are only in its log files.
         count: u64,
     },
     /// Observations are missing.
@@ -465,7 +465,7 @@ pub struct FormationError {
 }
 
 impl Note {
-    /// What a row of this process, function and value says; nothing if it is no note.
+    /// Parses a row with this process, function and value; `None` if it is not a note.
     fn read(process: Option<Process>, f: &str, value: &Value) -> Option<Note> {
         match process? {
             Process::Client(_) => None,
@@ -582,7 +582,7 @@ fn fit<T: DeserializeOwned>(value: &Value) -> Option<T> {
     T::deserialize(value).ok()
 }
 
-/// A field that is as good as absent when it does not fit.
+/// Deserialises a field, treating a malformed one as absent.
 fn fitting<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,

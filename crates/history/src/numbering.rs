@@ -2,9 +2,9 @@
 
 use crate::read_error::{Fault, ReadErrorKind};
 
-/// Follows the indices of a foreign history. They may be absent, and parts of a history keep the numbers of the whole, so
-/// gaps say nothing; but every analysis goes by the order of operations, so an index that is not above the one before is
-/// a flaw.
+/// Tracks the indices of an imported history. They may be absent, and parts of a history keep the numbers of the whole,
+/// so gaps are allowed. But every analysis relies on the order of operations, so an index that is not above the previous
+/// one is an error.
 #[derive(Debug, Default)]
 pub(crate) struct Numbering {
     last: Option<i64>,

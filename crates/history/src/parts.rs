@@ -67,7 +67,7 @@ impl Parts {
             }
             Some([first, last]) => {
                 let expected = first.first + self.builder.len() as u64;
-                // What has no event says nothing of the first.
+                // A part without events has no first index to check.
                 let found = if part.is_empty() { expected } else { place.first };
                 // A crash may leave a second name also for what is not marked yet.
                 if part.header.started.is_some() && part.header == self.builder.so_far().header {
@@ -99,7 +99,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Two runs give out the same offsets for other values: together they would accuse a correct cluster.
+    /// Two runs use the same offsets for different values: combined, they would show false violations on a correct cluster.
     fn is_of_same_run(&self, other: &Header) -> bool {
         let own = &self.builder.so_far().header;
         (&own.started, own.seed, own.shard) == (&other.started, other.seed, other.shard)

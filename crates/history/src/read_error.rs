@@ -60,15 +60,15 @@ pub enum ReadErrorKind {
     /// The index of an event differs from its position.
     #[error("found index {found} where index {expected} was expected")]
     Index {
-        /// The index that belongs there.
+        /// The expected index.
         expected: u64,
-        /// The index that stands there.
+        /// The index that was found.
         found: u64,
     },
     /// The index of an imported event is not greater than the previous one.
     #[error("operations are out of order: index {index} follows index {before}")]
     ReversedIndex {
-        /// The index that stands there.
+        /// The index that was found.
         index: i64,
         /// The index of the event before.
         before: i64,
@@ -76,7 +76,7 @@ pub enum ReadErrorKind {
     /// A part of a history does not continue where the one before it ends.
     #[error("event {expected} is missing: this part begins with event {found}")]
     MissingPart {
-        /// The index of the event that belongs there.
+        /// The expected index.
         expected: u64,
         /// The index of the part's first event.
         found: u64,

@@ -50,12 +50,12 @@ pub enum ReplicaStep {
     Leads {
         /// The leader epoch.
         epoch: i32,
-        /// The end of its log when it began: the first offset that it gives out itself.
+        /// The end of its log when it began: the first offset that it assigns itself.
         start: i64,
         /// The high watermark that it knew, where it says so.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         watermark: Option<i64>,
-        /// Of how many idempotent producers it knew what they had sent last, where it says so.
+        /// How many idempotent producers it had sequence numbers for, if it logs that.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         producers: Option<u64>,
     },

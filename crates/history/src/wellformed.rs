@@ -67,7 +67,7 @@ pub fn check(history: &History) -> Vec<Problem> {
     let mut retired: FxHashMap<u32, usize> = FxHashMap::default();
     let mut last_time = i64::MIN;
     let is_remark = remarks(history);
-    // What was open when a later part of a history began ends in it, once for each client.
+    // Operations that were open when a later part of a history began complete in it, at most one for each client.
     let mut begun = FxHashSet::default();
     let begins_late = history.first() > 0;
     for i in 0..history.len() {
@@ -111,7 +111,8 @@ pub fn check(history: &History) -> Vec<Problem> {
     problems
 }
 
-/// Whether an operation ended at this time or later, but for the noise of clocks. What ended before had not begun when it says.
+/// Whether an operation ended at this time or later, allowing for clock noise. One that ended earlier did not begin at its
+/// recorded time.
 fn ended_after(history: &History, invoked: usize, time: i64) -> bool {
     let ended = history.pair(invoked).and_then(|end| history.time(end));
     ended.is_none_or(|ended| time.saturating_sub(ended) <= CLOCK_NOISE_NS)

@@ -62,13 +62,13 @@ pub(crate) struct Entry {
     pub(crate) source: &'static str,
 }
 
-/// What is said of records and who sent them, said of values and who wrote them.
+/// Rewords a text about records and their senders for values and their writers.
 pub(crate) fn of_objects(text: &str) -> String {
     text.replace("record", "value").replace("sent", "wrote")
 }
 
-/// The anomalies that have a rule of their own, the worst first. With [`all`] this is the one order of severity:
-/// headlines, stories, pages and tickets follow it.
+/// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
+/// stories, pages and tickets follow it.
 const RANKED: [&Entry; 43] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
@@ -133,7 +133,7 @@ pub(crate) fn severity(name: &str) -> usize {
     all().position(|e| e.name == name).unwrap_or(usize::MAX)
 }
 
-/// What an entry says to whoever has to act on it.
+/// An entry's advice for the reader who has to act on it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Advice {
     /// Which configuration would have made it legal; empty if none does.
@@ -249,7 +249,7 @@ mod tests {
                 [entry.what, entry.why, entry.how, &entry.contract, entry.actions[0], entry.source];
             for text in texts {
                 assert!(text.ends_with(['.', '?']), "{}: {text:?} is no sentence", entry.name);
-                // Names of code are for developers.
+                // Code identifiers do not belong in texts for users.
                 assert!(!text.contains('`') && !text.contains("::"), "{}: {text}", entry.name);
             }
         }

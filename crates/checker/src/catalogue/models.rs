@@ -76,7 +76,7 @@ pub(crate) const CYCLES: [Entry; 15] = [
     cycle("G0-realtime", "interleaved writes against real time", WriteIsolation),
 ];
 
-/// What the search says of a whole class of cycles, or of itself: less than any cycle says.
+/// Results about a whole class of cycles, or about the search itself. They are less specific than any cycle.
 pub(crate) const CYCLE_CLASSES: [Entry; 14] = [
     cycle("PL-2-cycle-exists", "a cycle of reads and writes", NoCircularReads),
     cycle("strong-session-PL-2-cycle-exists", "a cycle with a process's order", NoCircularReads),

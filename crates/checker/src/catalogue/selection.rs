@@ -49,7 +49,7 @@ impl Rules {
         Ok(Rules { left_out: all.filter(|n| !kept.contains(n)).collect() })
     }
 
-    /// Those of them that are wanted, too.
+    /// The selected anomalies that also satisfy the predicate.
     pub(crate) fn among(&self, is_wanted: impl Fn(&str) -> bool) -> Rules {
         let all = super::all().map(|e| e.name);
         Rules { left_out: all.filter(|name| !(self.looks_for(name) && is_wanted(name))).collect() }
@@ -60,7 +60,7 @@ impl Rules {
         !self.left_out.contains(name)
     }
 
-    /// The anomalies that are not looked for.
+    /// The anomalies that are not checked.
     pub(crate) fn left_out(&self) -> Vec<String> {
         self.left_out.iter().map(|name| (*name).to_owned()).collect()
     }

@@ -13,7 +13,7 @@ use perjury_history::ReplicaStep;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// Who led the topic-partition from one row to another, if it was one node and nothing was done to it.
+/// The leader of the topic-partition between two rows, if it was one node and no fault hit it.
 fn leader<'c>(ctx: &'c Context<'_>, name: &str, (from, to): (usize, usize)) -> Option<&'c Term> {
     let (from, to) = (ctx.history.time(from)?, ctx.history.time(to)?);
     let terms = &ctx.around.nodes.of(name)?.terms;
@@ -21,13 +21,13 @@ fn leader<'c>(ctx: &'c Context<'_>, name: &str, (from, to): (usize, usize)) -> O
     (term.time <= from && !ctx.around.is_broken(term.node, from, to)).then_some(term)
 }
 
-/// Proves that a search by time passed over the example's record.
+/// Proves that a lookup by time skipped the example's record.
 pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, offset) = (example.key.clone()?, example.offset?);
     let row = usize::try_from(*example.ops.last()?).ok()?;
     let reply = example.more.get("told")?.as_i64();
     let term = leader(ctx, &name, (ctx.invoked(row)?, row))?;
-    // A new leader that does not know yet how far its predecessor had committed has no record to name.
+    // A new leader that does not know yet how far its predecessor had committed has no record to return.
     let replicas = ctx.around.nodes.of(&name)?;
     let is_own = replicas.term_of(offset, i64::MAX).is_some_and(|at| replicas.terms[at] == *term);
     if reply.map_or(!is_own, |reply| reply <= offset) {
@@ -47,7 +47,8 @@ pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     Some(Proof { cause: "time-search-passes-over", why, key: name, chain })
 }
 
-/// Proves that a leader gave nothing to consumers of a group for which it had a record. One of them alone may not have asked.
+/// Proves that a leader returned nothing to a group's consumers although it had a record. A single consumer may simply not
+/// have fetched.
 pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, offset) = (example.key.clone()?, example.offset?);
     let mut rows: Vec<usize> =

@@ -11,7 +11,7 @@ use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long after an acknowledgement a fault still belongs to the same story.
+/// How long after an acknowledgement a fault still belongs to the same chain.
 const SAME_STORY_NS: i64 = 60_000_000_000;
 /// How many topic-partitions of an operation are named.
 const KEYS_MAX: usize = 3;
@@ -33,7 +33,7 @@ pub(super) fn operation(
     Link { step, time, node, process, label, text, op, line: None }
 }
 
-/// The operations that prove an example, as they stand.
+/// The operations that prove an example, without further details.
 pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     let link = |row: usize| {
         let reads = *ctx.history.f(row) == F::Poll;
@@ -51,8 +51,8 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     rows(example).map(link).collect()
 }
 
-/// The same, each with what it did with the example's record or with its group's offset. Only the shard that has the topic-partition
-/// knows that.
+/// The operations that prove an example, each with what it did with the example's record or its group's offset. Only the shard that
+/// has the topic-partition knows that.
 pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     let to_link = |(mut link, row): (Link, usize)| {
         let (op, name) = (ctx.op(row), example.key.as_deref().unwrap_or_default());
@@ -92,12 +92,12 @@ fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<Strin
     })
 }
 
-/// The rows of an example that a chain tells of.
+/// The rows of an example that appear in a chain.
 fn rows(example: &Example) -> impl Iterator<Item = usize> {
     example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
 }
 
-/// Shards tell each other what the operations of these examples did.
+/// Shards exchange what the operations of these examples did.
 pub(super) fn describe_together<'e>(
     ctx: &Context<'_>,
     examples: impl Iterator<Item = &'e Example>,
@@ -154,7 +154,7 @@ fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
     [sends.collect(), reads.collect()]
 }
 
-/// The same as a phrase: "sent 3 records to orders-0 and read orders-2 (offsets 20–31)".
+/// What an operation did, as a phrase: "sent 3 records to orders-0 and read orders-2 (offsets 20–31)".
 fn done(keys: &ByKey) -> String {
     let to_link = ["sent", "read"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
     let to_link: Vec<String> = to_link
@@ -206,7 +206,7 @@ pub(super) fn elected(ctx: &Context<'_>, term: &Term, remark: &str) -> Link {
     of_node(ctx, Step::Elected, (node, term.time, term.row), label, text)
 }
 
-/// The cut of a log, or its loss at a restart.
+/// The truncation of a log, or its loss at a restart.
 pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &Happened) -> Option<Link> {
     let at = (what.node, what.time, what.row);
     let node = what.node;
@@ -232,7 +232,7 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &Happened) -> Option<Link>
     })
 }
 
-/// The faults that struck between two times, each node once.
+/// The faults injected between two times, each node once.
 pub(super) fn faults(ctx: &Context<'_>, from: i64, to: i64) -> Vec<Link> {
     let struck = |start: i64| start >= from && start <= to && start - from <= SAME_STORY_NS;
     let faults = ctx.around.faults.iter().filter(|f| f.witnessed && f.start.is_some_and(struck));
@@ -282,7 +282,7 @@ pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> 
     ctx.around.faults.iter().rev().find(had).map(|fault| hit(fault, node))
 }
 
-/// Puts the links in the order of time; one event is told once.
+/// Sorts the links by time, with each event once.
 pub(super) fn ordered(mut chain: Vec<Link>) -> Vec<Link> {
     chain.sort_by_key(|link| (link.time, link.op));
     chain.dedup_by(|b, a| a.op == b.op && a.node == b.node && a.text == b.text);

@@ -33,7 +33,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
     if let Some(vanished) = loss::prove(ctx, seen, (key, either[0], slot)) {
         return Some(vanished);
     }
-    // A copy whose place another record had, too, may never have stood in one log with the other.
+    // A copy whose offset also held another record may never have been in one log with the other copy.
     if [first, second].iter().any(|offset| slots(ctx, key, *offset, None).len() > 1) {
         return None;
     }
@@ -123,7 +123,7 @@ fn stored(
 ) -> Option<StoredEpoch> {
     let (_, id) = raised.line.as_ref()?.split_once("PID{Id:")?;
     let id: i64 = id.split(',').next()?.parse().ok()?;
-    // Logs are read when clients have ended.
+    // Logs are read after the clients have ended.
     let is_note = |row: &usize| !matches!(ctx.history.process(*row), Some(Process::Client(_)));
     (0..ctx.history.len()).rev().take_while(is_note).find_map(|row| {
         match ctx.history.note(row)? {

@@ -15,13 +15,13 @@ use crate::report::Example;
 /// Where Kafka's coordinators keep what groups committed.
 const OFFSETS: &str = "__consumer_offsets";
 
-/// A coordinator that was replaced may continue for so long until it hears of it.
+/// How long a replaced coordinator may continue until it learns of that.
 const DEPOSED_NS: i64 = 2_000_000_000;
 
 /// No member is expelled for its silence sooner: `group.min.session.timeout.ms` is 6000 by default.
 const HEARD_NS: i64 = 3_000_000_000;
 
-/// Proves why the answer to the example's question was older than the commit before it.
+/// Proves why the example's query returned an offset older than the commit before it.
 pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
     let (committed, asked) = (rows.next()?, rows.next()?);
@@ -54,7 +54,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     Some(Proof { cause, why, key, chain: links })
 }
 
-/// Proves how a member could continue with what had been given to another one: commit it, or read on in it.
+/// Proves how a member could keep committing or reading a topic-partition that had been assigned to another.
 pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let key = example.key.clone()?;
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
@@ -80,8 +80,8 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     Some(Proof { cause, why, key, chain: chain::of_case(ctx, example) })
 }
 
-/// Whether the member that continued with a topic-partition had it, as far as it was told, and was in touch when another one was
-/// given it. `claimed` is the generation that it named, if it named one.
+/// Whether the member that kept a topic-partition still owned it as far as it knew, and was reachable when another was assigned
+/// it. `claimed` is the generation that it sent, if any.
 fn was_not_informed(
     ctx: &Context<'_>,
     key: &str,
@@ -99,13 +99,13 @@ fn was_not_informed(
     Some(owns && !silent && claimed.is_none_or(|generation| generation == last.generation))
 }
 
-/// Proves why a member began behind the committed offset.
+/// Proves why a member began past the committed offset.
 pub(super) fn skipped(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let polled = usize::try_from(*example.ops.last()?).ok()?;
     let starts = &ctx.observed().starts;
     let start = starts.iter().find(|s| s.row == polled && Some(&s.at.1) == example.key.as_ref())?;
     let committed = ctx.observed().commits.get(&start.at)?.between(start.assigned, start.row)?;
-    // Who waits for new records where its group stands may be given the newest alone: only what was there before shows that it
+    // A consumer that waits for new records at its group's position may receive only the newest. Only older records show that it
     // was sent elsewhere.
     let table = ctx.index.key(ctx.key_named(&start.at.1)?);
     let sent = table.slot_at_offset(committed.high).and_then(|slot| table.writer(slot));
@@ -116,7 +116,7 @@ pub(super) fn skipped(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     moved(ctx, example, committed, start.offset)
 }
 
-/// Proves why the coordinator named an offset that nobody had committed.
+/// Proves why the coordinator returned an offset that nobody had committed.
 pub(super) fn answered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let asked = usize::try_from(*example.ops.last()?).ok()?;
     let answers = &ctx.observed().committed;
@@ -126,13 +126,13 @@ pub(super) fn answered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     moved(ctx, example, committed, answer.offset?)
 }
 
-/// What the coordinator made of a committed offset, where only one of two mechanisms can have given this one.
+/// How the coordinator changed a committed offset, if only one of two mechanisms can explain this one.
 fn moved(ctx: &Context<'_>, example: &Example, committed: Range, reply: i64) -> Option<Proof> {
     let key = example.key.clone()?;
     let Range { low, high: offset, proof: row } = committed;
     let table = ctx.index.key(ctx.key_named(&key)?);
     let at = |offset: i64| table.slot_at_offset(offset);
-    // Where the log ended when the commit was made: what stands before had been sent, what stands there was not written yet.
+    // Where the log ended when the commit was made: earlier records had been sent, and the one at the end was not written yet.
     let sent = |slot| table.sent_at(slot).is_some_and(|sent| sent < row);
     let written = |slot| table.writer(slot).is_some_and(|sent| Some(sent) < ctx.invoked(row));
     let is_end = at(reply - 1).is_some_and(sent) && !at(reply).is_some_and(written);

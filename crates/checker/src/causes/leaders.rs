@@ -12,7 +12,7 @@ use crate::facts::replicas::Term;
 use crate::finding::Step;
 use crate::report::Example;
 
-/// Proves why the later of the example's two answers told less.
+/// Proves why the later of the example's two responses had a lower offset.
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let name = example.key.as_deref()?;
     let answer = |op: u64| ctx.observed().ends.iter().find(|e| e.row as u64 == op && e.key == name);

@@ -17,13 +17,13 @@ use crate::rules::observe::Observations;
 use perjury_history::{KeyId, ReplicaStep, may_take_data};
 use std::collections::BTreeSet;
 
-/// A record at an offset that a client was told of.
+/// A record at an offset that a client observed.
 struct Record {
     key: KeyId,
     name: String,
     offset: i64,
     slot: Slot,
-    /// The completion that told it.
+    /// The completion that reported it.
     row: usize,
     time: i64,
     /// Whether it was an acknowledgement; otherwise somebody read it.
@@ -47,17 +47,17 @@ pub(super) fn prove(
     (key, offset, slot): (KeyId, i64, Slot),
 ) -> Option<Proof> {
     prove_before(ctx, seen, (key, offset, slot), i64::MAX).or_else(|| {
-        // Consumers may hear of a record after it was cut off.
+        // Consumers may receive a record after it was truncated.
         let acknowledged = seen.get(key, offset, slot).sent.is_some_and(|row| ctx.is_ok(row));
         let replicas = ctx.around.nodes.of(&ctx.key(key)).filter(|_| !acknowledged)?;
-        // What became of logs before it was sent did not take it.
+        // Changes to logs before it was sent cannot have removed it.
         let sent = ctx.index.key(key).sent_at(slot).and_then(|row| ctx.history.time(row));
         let there = replicas.cut_off(offset)?.max(sent.unwrap_or(i64::MIN));
         prove_before(ctx, seen, (key, offset, slot), there)
     })
 }
 
-/// The same for a value that was there before this time, whenever clients heard of it.
+/// Proves the loss of a value that existed before this time, whenever clients saw it.
 fn prove_before(
     ctx: &Context<'_>,
     seen: &Observations,
@@ -86,8 +86,8 @@ fn prove_before(
     Some(Proof { cause, why, key: record.name, chain: links })
 }
 
-/// Whether another record had this one's place before it, and before that election. Then this one may be the new leader's own, told
-/// before its election was seen.
+/// Whether another record was at this offset before it, and before that election. Then this one may be the new leader's own,
+/// reported before its election was observed.
 fn came_second(ctx: &Context<'_>, seen: &Observations, record: &Record, next: &Term) -> bool {
     let all = slots(ctx, record.key, record.offset, None);
     let others = all.into_iter().filter(|slot| *slot != record.slot);
@@ -147,7 +147,7 @@ fn replaced(
     let (old, new) = (term.node, next.node);
     let promised = if record.acknowledged { "acknowledged" } else { "shown to consumers" };
     let mut links = chain::faults(ctx, record.time, next.time);
-    // The promise may have been under way when the fault struck, or made by a leader that was cut off.
+    // The acknowledgement or read may have been in flight when the fault hit, or may have come from a leader that was cut off.
     links.extend(chain::fault_of(ctx, old, next.time));
     let lack = lack(replicas, new, record, Some(next));
     let forgot = match lack {
@@ -198,12 +198,12 @@ fn replaced(
     Some((cause, why, links))
 }
 
-/// Whether the log that was cut had reached beyond this offset.
+/// Whether the log that was truncated had reached beyond this offset.
 fn had(how: &Happened, offset: i64) -> bool {
     matches!(how.step, ReplicaStep::Truncated { from: Some(from), .. } if from > offset)
 }
 
-/// Whether a fault took from a node what it had written: a process that ends leaves that to the next one.
+/// Whether a fault destroyed data that a node had written. Killing a process does not.
 fn lost_data(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> bool {
     ctx.around.faults.iter().any(|fault| {
         fault.nodes.contains(&node)
@@ -339,7 +339,7 @@ fn first_promise(ctx: &Context<'_>, record: &Record, term: &Term) -> Link {
     operation(ctx, step, *row, Some(node), label, text)
 }
 
-/// Whose copies of the record went when they followed the new leader, each node once.
+/// The replicas that lost their copy of the record when they followed the new leader, each node once.
 fn last_copies(ctx: &Context<'_>, replicas: &Replicas, record: &Record) -> Vec<Link> {
     let mut listed = BTreeSet::new();
     let gone = |s: &Happened| match s.step {
@@ -353,7 +353,7 @@ fn last_copies(ctx: &Context<'_>, replicas: &Replicas, record: &Record) -> Vec<L
     let value = ctx.value(ctx.index.key(record.key), record.slot);
     let link = |how: &Happened| {
         let mut link = cut(ctx, &record.name, how)?;
-        // After later elections, what a node cuts there may be another record.
+        // After later elections, what a node truncates there may be another record.
         let terms = replicas.terms.iter().filter(|t| t.time > record.time && t.time <= how.time);
         if had(how, record.offset) && terms.count() <= 1 {
             link.label = format!("{}, with its copy of {value}", link.label);
@@ -363,7 +363,7 @@ fn last_copies(ctx: &Context<'_>, replicas: &Replicas, record: &Record) -> Vec<L
     cuts.filter_map(link).collect()
 }
 
-/// What a client was told of the same offset later.
+/// What a client later saw at the same offset.
 fn instead(ctx: &Context<'_>, seen: &Observations, record: &Record) -> Option<Link> {
     let others = slots(ctx, record.key, record.offset, None);
     let (row, other) = others.into_iter().filter(|slot| *slot != record.slot).find_map(|slot| {

@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a proof comes to.
+/// The result of a proof.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Proof {
     /// The mechanism's name.
@@ -42,7 +42,7 @@ struct Proof {
     chain: Vec<Link>,
 }
 
-/// What breaks as a consequence of something else, and says by itself nothing of what.
+/// Clauses that break as a consequence of something else, and do not identify a cause by themselves.
 const SYMPTOMS: [Clause; 8] = [
     Clause::PositionBetweenPolls,
     Clause::NoSkipBetweenPolls,
@@ -61,13 +61,13 @@ struct Group<'r> {
 }
 
 impl Group<'_> {
-    /// Whether an anomaly without a proof of its own follows from what this one proves: it speaks of the same operations, or is
-    /// one that says by itself nothing of what broke.
+    /// Whether an anomaly without its own proof follows from this cause: it involves the same operations, or is a symptom that
+    /// does not identify a cause.
     fn explains(&self, name: &str, anomaly: &Anomaly) -> bool {
         let is_consequence = match self.proof.as_ref().map(|proof| proof.cause) {
             // What compaction removed is missing in every other sense, too.
             Some("compaction-kept-older") => name.starts_with("lost-"),
-            // A group goes on where its coordinator says.
+            // A group resumes where its coordinator says.
             Some("end-of-log-committed" | "commit-taken-for-last") => {
                 matches!(name, "skipped-past-commit" | "phantom-commit")
             }
@@ -226,7 +226,7 @@ const SILENT: &str = "The history does not say what the replicas did: which node
                       truncated. Perjury records this when it starts the nodes itself, as with `perjury run --cluster kafka`. On other \
                       Apache Kafka clusters, the brokers log it at level INFO (state.change.logger, UnifiedLog and LogManager).";
 
-/// The same where the nodes spoke.
+/// The text for a history that does have the nodes' reports.
 const UNEXPLAINED: &str = "The elections and log changes that the nodes reported do not explain it. Their requests and responses would: \
                            Apache Kafka's brokers log them with kafka.request.logger at level DEBUG.";
 
@@ -238,7 +238,7 @@ const LOOK_LIKE: [(&str, &str); 4] = [
     ("rebalance-did-not-wait", "old-generation-accepted"),
 ];
 
-/// Where a cause is proved, the cases that it explains as well prove no other, whatever their anomaly.
+/// Once a cause is proved, the cases that it also explains prove no other cause, whatever their anomaly.
 fn overrule(all: &mut BTreeMap<String, Vec<Proof>>) {
     for (cause, other) in LOOK_LIKE {
         let Some(proof) = all.values().flatten().find(|p| p.cause == cause).cloned() else {
@@ -266,7 +266,7 @@ fn violated(report: &Report, name: &str) -> bool {
     report.anomalies.get(name).is_some_and(|a| a.judgement == Judgement::Violation)
 }
 
-/// What was done wrong with sequence numbers: two producers that both count as one send the same.
+/// Causes in the handling of sequence numbers: two producers that both count as one send the same numbers.
 const OF_SEQUENCES: [&str; 5] = [
     "batches-reordered",
     "missing-batch-accepted",
@@ -352,7 +352,7 @@ fn mechanism(
     }
 }
 
-/// Where the records stand that an example speaks of.
+/// The offsets of the records in an example.
 fn places(ctx: &Context<'_>, example: &Example) -> Vec<(KeyId, i64)> {
     let Some(key) = example.key.as_deref().and_then(|key| ctx.key_named(key)) else {
         return Vec::new();

@@ -21,10 +21,10 @@ const WAITED_NS: i64 = 500_000_000;
 /// Entries of an offset index are further apart than this, in records: `index.interval.bytes` is 4096 by default.
 const INDEX_RECORDS: u32 = 16;
 
-/// Of what a poll passed over at once, so many places are looked at.
+/// How many offsets of one gap in a poll are examined.
 const PLACES_MAX: u32 = 64;
 
-/// What records that were left out look like.
+/// The anomalies that skipped records appear as.
 pub(super) const PASSED_OVER: [&str; 6] = [
     "lost-write",
     "truncated-log",
@@ -47,7 +47,7 @@ struct Case {
     node: i32,
 }
 
-/// Proves which kind of fetch passed over records.
+/// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let assigned = assignments(ctx);
     let is_old = |sent: usize, poll: usize| {
@@ -111,7 +111,7 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
     all
 }
 
-/// The first record that was passed over and whose send and poll are as meant.
+/// The first skipped record whose send and poll satisfy the predicate.
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
     let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
@@ -131,7 +131,7 @@ fn case(
     let (table, poll) = (ctx.index.key(key), range.row as usize);
     let slot = table.picked_at(place);
     let sent = table.writer(slot).filter(|row| ctx.is_ok(*row) && is_meant(*row, poll))?;
-    // What nobody was ever given may not have been written at all.
+    // A record that no consumer ever received may not have been written at all.
     let was_read = table.first_read(slot).is_some();
     let stands_once = table.first_and_last(slot) == Some((place, place));
     let may_be_gone = || ctx.may_be_gone(key, slot, Some(poll));
@@ -151,7 +151,7 @@ fn case(
     is_kept.then_some(Case { key, offset, sent, poll, node: term.node })
 }
 
-/// Whether polls passed over records up to places of one topic-partition that are closer together than an index's entries.
+/// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
 fn is_scattered(ctx: &Context<'_>) -> bool {
     ctx.walk.passages.iter().any(|passages| {
         let mut ends: Vec<u32> = passages.iter().map(|passage| passage.end).collect();

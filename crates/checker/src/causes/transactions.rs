@@ -15,7 +15,7 @@ use crate::report::{Example, Report};
 use crate::words::capital;
 use perjury_history::Kind;
 
-/// What a coordinator answers to the producer of a transaction that has ended: Kafka's code and librdkafka's name for it.
+/// The error that a coordinator returns to the producer of a transaction that has ended: Kafka's code and librdkafka's name for it.
 const ENDED: [&str; 2] = ["INVALID_TXN_STATE", "InvalidTransactionalState"];
 
 /// Proves why the example shows more or less of a transaction than was committed.
@@ -92,14 +92,14 @@ fn was_aborted_there(ctx: &Context<'_>, example: &Example) -> Option<bool> {
     let own = |row: &usize| *row > torn && ctx.history.process(*row) == ctx.history.process(torn);
     let mut later = ctx.index.data_completions().filter(own);
     let Some((next, (slot, _))) = later.find_map(|row| Some((row, written(row)?))) else {
-        // The producer of a process that ended goes on in another one.
+        // The producer of a process that ended continues in another one.
         let has_ended = |row: usize| own(&row) && ctx.history.kind(row) == Kind::Info;
         return Some(is_kept && !(torn..ctx.history.len()).any(has_ended));
     };
     Some(is_kept && ctx.is_ok(next) && ctx.index.key(key).first_read(slot).is_some())
 }
 
-/// Whether consumers were given most of the aborted records that stand in a topic-partition.
+/// Whether consumers received most of the aborted records in a topic-partition.
 fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
     let key = ctx.key_named(name)?;
     let (mut served, mut hidden) = (0u64, 0u64);
@@ -115,11 +115,11 @@ fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
     Some(served > hidden)
 }
 
-/// Proves that a position stayed which an aborted transaction had committed: the record at this offset was passed over by it.
+/// Proves that the position of an aborted transaction stayed committed, and skipped the record at this offset.
 pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) -> Option<Proof> {
     let key = example.key.clone()?;
     let position = |row: usize| extension(ctx.history, row, "offsets")?.get(&key)?.as_i64();
-    // An application that starts asks its group where to go on.
+    // An application that starts asks its group where to resume.
     let is_relevant =
         |answer: &&Committed| answer.at.1 == key && answer.offset.is_some_and(|to| to > offset);
     let (answer, aborted) =

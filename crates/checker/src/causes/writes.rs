@@ -36,7 +36,7 @@ impl<'c, 'h> Sent<'c, 'h> {
         ctx.is_ok(row).then(|| Sent { ctx, key, name: ctx.key(key), row, records })
     }
 
-    /// The leader that was given all of it, if it led from before until after and nothing was done to it meanwhile.
+    /// The leader that received all of it, if it led throughout and no fault hit it meanwhile.
     fn leader(&self, offset: i64) -> Option<&'c Term> {
         let term = leader(self.ctx, &self.name, offset, self.row)?;
         let from = self.ctx.history.time(self.ctx.invoked(self.row)?)?;
@@ -61,7 +61,7 @@ impl<'c, 'h> Sent<'c, 'h> {
     }
 }
 
-/// Who wrote what is at this offset, if no later leader's log ended below it.
+/// The leader that wrote this offset, if no later leader's log ended below it.
 fn leader<'c>(ctx: &'c Context<'_>, name: &str, offset: i64, row: usize) -> Option<&'c Term> {
     let replicas = ctx.around.nodes.of(name)?;
     let at = replicas.term_of(offset, ctx.history.time(row)?)?;
@@ -103,7 +103,7 @@ fn out_of_batch(sent: &Sent<'_, '_>, slot: Slot, offset: i64) -> Option<Proof> {
     Some(sent.proof("batch-written-in-part", why, chain))
 }
 
-/// The record was acknowledged without an offset, and what was sent behind it is in the log.
+/// The record was acknowledged without an offset, and what was sent after it is in the log.
 fn whole_batch(sent: &Sent<'_, '_>, slot: Slot, behind: &[(Slot, Option<i64>)]) -> Option<Proof> {
     let read =
         |(slot, _): &&(Slot, Option<i64>)| sent.ctx.index.key(sent.key).first_read(*slot).is_some();

@@ -12,7 +12,7 @@ use perjury_history::History;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-/// A millionth of the unit in which balances are told.
+/// A millionth of the unit of balances.
 const UNIT: i128 = 1_000_000;
 
 /// A balance in millionths; one that is nil holds nothing.
@@ -31,7 +31,7 @@ fn balance(value: &Value) -> Option<i128> {
     }
 }
 
-/// Money as people write it.
+/// Formats an amount of money.
 fn money(millionths: i128) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let (whole, rest) = (millionths.abs() / UNIT, millionths.abs() % UNIT);
@@ -66,7 +66,7 @@ pub(super) fn balances(value: &Value) -> Option<Vec<(String, i128)>> {
     }
 }
 
-/// So many reads tell what all accounts hold together.
+/// How many of the first reads determine the expected total.
 const FIRST_READS: usize = 9;
 
 /// Whether accounts may be overdrawn: certainly if one was before any transfer, and not if a transfer was refused for that.
@@ -112,7 +112,8 @@ fn accounts((read, balances): &Read<'_, '_>) -> usize {
     balances.len() - all.filter(|held| held.is_null()).count()
 }
 
-/// Leaves out the reads that found no account, and those that may have come while the accounts were made; says what they leave open.
+/// Drops the reads that found no account, and those that may have run while the accounts were created. Returns what they leave
+/// undecided.
 fn leave_out_unmade(rows: &[Call<'_>], reads: &mut Vec<Read<'_, '_>>) -> Open {
     let all = reads.iter().map(accounts).max()?;
     let whole = reads.iter().filter(|read| accounts(read) == all).min_by_key(|(r, _)| r.event())?;
@@ -141,12 +142,12 @@ pub(super) fn bank(history: &History, rows: &[Call<'_>], cases: &mut Cases) -> O
     let may_overdraw = may_overdraw(history, rows);
     let reads = rows.iter().filter(|r| r.f == "read" && r.is_ok());
     let mut reads: Vec<_> = reads.filter_map(|r| Some((r, balances(r.answered)?))).collect();
-    // Who asks for some accounts is not told of all.
+    // A read of some accounts does not return all of them.
     let all = reads.iter().map(|(_, balances)| balances.len()).max().unwrap_or_default();
     reads.retain(|(r, of)| r.asked.is_null() || of.len() == all);
     let unmade = leave_out_unmade(rows, &mut reads);
     let reads: Vec<_> = reads.into_iter().map(|(r, balances)| (r.event(), balances)).collect();
-    // What most of the first reads agree on, the first of them if several do: money that vanished stays away.
+    // The total that most of the first reads agree on, the earliest on a tie: money that vanished does not come back.
     let mut totals: FxHashMap<i128, (usize, std::cmp::Reverse<u64>)> = FxHashMap::default();
     let begun = before_any(rows, "transfer").map(Call::event).max();
     let is_early = |read: &&(u64, Vec<_>)| Some(read.0) <= begun && read.1.len() == all;

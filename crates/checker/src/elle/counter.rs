@@ -6,16 +6,16 @@ use crate::calls::Call;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a counter held before anything was added: what the first read answered that ended before that, else nothing.
+/// A counter's initial value: the result of the first read that ended before any addition, or else 0.
 fn initial_sum(rows: &[Call<'_>]) -> i64 {
     let mut reads = before_any(rows, "add").filter(|r| r.f == "read" && r.is_ok());
     reads.find_map(|read| read.answered.as_i64()).unwrap_or_default()
 }
 
-/// What a read of a counter may answer.
+/// The results that a read of a counter may return.
 #[derive(Debug, Clone, Default)]
 struct Sums {
-    /// What had certainly been added when it began, with what was there at first.
+    /// What had certainly been added when it began, including the initial value.
     definite: i64,
     /// The bounds that follow from this and from what else may have been added by its end.
     low: i128,
@@ -24,7 +24,7 @@ struct Sums {
     open: Vec<i64>,
 }
 
-/// So many additions are tried in every combination for each of many reads.
+/// The most additions that are tried in every combination for each of many reads.
 const OPEN_MAX: usize = 12;
 
 impl Sums {
@@ -54,7 +54,7 @@ impl Sums {
     }
 }
 
-/// What these reads may answer, each by the events at which it began and ended.
+/// What these reads may return, each by the events at which it began and ended.
 fn sums(rows: &[Call<'_>], reads: &[&Call<'_>]) -> FxHashMap<(u64, u64), Sums> {
     let adds = rows.iter().filter(|r| r.f == "add" && !r.is_failed());
     let ends = |r: &Call<'_>| if r.is_ok() { r.event() } else { u64::MAX };
@@ -101,8 +101,8 @@ fn sums(rows: &[Call<'_>], reads: &[&Call<'_>]) -> FxHashMap<(u64, u64), Sums> {
     done
 }
 
-/// Of reads that fit what was added, those below what one had answered that ended before they began, although nobody takes
-/// anything away. Final reads may each have asked another node.
+/// Finds reads that fit the additions but are below an earlier completed read, although nothing is subtracted. Final reads may each
+/// have gone to a different node.
 fn steps_back(rows: &[Call<'_>], reads: &[&Call<'_>], cases: &mut Cases) {
     let takes =
         |r: &Call<'_>| r.f == "add" && r.written.as_f64().is_some_and(|amount| amount < 0.0);
@@ -132,8 +132,8 @@ fn steps_back(rows: &[Call<'_>], reads: &[&Call<'_>], cases: &mut Cases) {
     }
 }
 
-/// As [`counter`], in a format that has no mark for final reads: where only earlier reads are wrong than the last one of each process,
-/// the counter may be one that agrees in the end.
+/// As [`counter`], for a format that cannot mark final reads. If each process's last read is right and only earlier ones are wrong,
+/// the counter may be eventually consistent.
 pub(super) fn unmarked(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     let added = rows.iter().filter(|r| r.f == "add").map(|r| r.invoke).max();
     let late = rows.iter().filter(|r| r.f == "read" && r.is_ok() && Some(r.invoke) > added);

@@ -4,7 +4,7 @@ use super::txns::Txns;
 use crate::graph::{Reason, Rel, Source, Span};
 use perjury_history::Kind;
 
-/// Explains an edge between two transactions: kind, start, end, and how the text shall call them.
+/// Explains an edge between two transactions: kind, start, end, and their names in the text.
 pub(super) type Explain<'a> = dyn Fn(Rel, u32, u32, &str, &str) -> Reason + 'a;
 
 /// Transactions that may have happened, with the edges between them. Vertices are transactions.

@@ -12,7 +12,7 @@ use perjury_isolation::{
 use perjury_linear::Budget;
 use std::collections::BTreeMap;
 
-/// How many dependencies may be looked at for one step of a budget: a step takes about a microsecond.
+/// How many dependencies may be visited for one step of a budget: a step takes about a microsecond.
 const WORK_A_STEP: u64 = 32;
 
 /// Elle's name of a level.
@@ -33,7 +33,7 @@ fn model(level: Level) -> &'static str {
 /// Which models were decided.
 pub(super) struct Decided {
     verdicts: Verdicts,
-    /// The anomalies that refute models, whether they are told or not.
+    /// The anomalies that refute models, whether they are reported or not.
     pub(super) refuting: Vec<&'static str>,
 }
 
@@ -48,7 +48,7 @@ impl Decided {
     }
 }
 
-/// The weakest level that implies everything that was asked for, else the strongest.
+/// The weakest level that implies all requested models, else the strongest.
 fn wanted(models: &[String]) -> Level {
     let implies_all = |level: &Level| {
         let mut names = models.iter().map(|name| canonical_model(name).unwrap_or(name));
@@ -57,7 +57,7 @@ fn wanted(models: &[String]) -> Level {
     Level::ALL.into_iter().rev().find(implies_all).unwrap_or(Level::ALL[0])
 }
 
-/// Decides all levels and notes what refutes them, unless it is about orders that nobody asked for.
+/// Decides all levels and records the refutations, except those about orders that were not requested.
 pub(super) fn decide(
     registers: &Registers<'_>,
     asked: Orders,
@@ -92,7 +92,7 @@ struct ProofWriter<'a> {
     refutation: &'a Refutation,
     /// The number of each transaction among all of the history.
     numbers: &'a [u32],
-    /// How the sentence calls each transaction.
+    /// The name of each transaction in the sentence.
     names: BTreeMap<usize, String>,
 }
 
@@ -234,7 +234,7 @@ impl<'a> ProofWriter<'a> {
         Reason { key: Some(names.key(key)), value: Some(names.value(value)), next, text }
     }
 
-    /// Why writes of which the dependencies speak followed each other as they say.
+    /// Why the writes in these dependencies have the stated order.
     fn orders(&self, way: &[&Dependency]) -> String {
         let mut texts = Vec::new();
         way.iter().for_each(|d| self.order(d, &mut texts));
@@ -242,7 +242,7 @@ impl<'a> ProofWriter<'a> {
     }
 
     fn order(&self, dependency: &Dependency, texts: &mut Vec<String>) {
-        // The way from the one writer to the other.
+        // The path from one writer to the other.
         let because = &dependency.because;
         let (Some((key, value, next)), Some(first), Some(last)) =
             (self.on(dependency), because.first(), because.last())

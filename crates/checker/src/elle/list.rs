@@ -25,7 +25,7 @@ use crate::words::counted;
 use perjury_history::Kind;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// What everybody else looks up.
+/// The lookup tables that all checks of lists share.
 pub(super) struct Lists<'t> {
     txns: &'t Txns,
     /// The transaction that appended a value, failed ones included; of several the one that may have happened.
@@ -36,7 +36,7 @@ pub(super) struct Lists<'t> {
     longest: FxHashMap<u32, (u32, u32)>,
     /// How many values a list held before anybody appended to it.
     held: FxHashMap<u32, usize>,
-    /// The same with every value once: the version order.
+    /// The longest list without duplicates: the version order.
     orders: FxHashMap<u32, Vec<u32>>,
     /// The position of a value in it.
     positions: FxHashMap<u64, u32>,
@@ -99,7 +99,7 @@ impl<'t> Lists<'t> {
         Ok(lists)
     }
 
-    /// With how many values that nobody appended all lists read from a key begin.
+    /// How many never-appended values all lists read from a key start with.
     fn held_at_first(&self) -> FxHashMap<u32, usize> {
         let unwritten =
             |k: u32| self.longest(k).iter().take_while(move |v| self.writer(k, **v).is_none());
@@ -122,7 +122,7 @@ impl<'t> Lists<'t> {
         held
     }
 
-    /// Which lists are taken to have held something at first.
+    /// A note on the lists that are assumed to have initial contents.
     pub(super) fn note(&self) -> Option<String> {
         let (key, n) = self.held.iter().filter(|(_, n)| **n > 0).min()?;
         let values = counted(*n as u64, "value", "values");
@@ -148,8 +148,8 @@ impl<'t> Lists<'t> {
         self.writer(key, value).filter(|w| self.txns.txns[*w as usize].is_possible())
     }
 
-    /// The value that stands directly before another in the version order. A value that nobody read stands after all
-    /// that were read. `None` is the initial state.
+    /// The value that comes directly before another in the version order. A value that nobody read comes after all that were read.
+    /// `None` is the initial state.
     fn before(&self, key: u32, value: u32) -> Option<u32> {
         let order = self.orders.get(&key)?;
         match self.positions.get(&pair(key, value)) {
@@ -507,7 +507,7 @@ impl<'t> Lists<'t> {
     /// All dependencies between transactions that may have happened.
     pub(super) fn edges(&self) -> Vec<(u32, u32, Rel)> {
         let mut edges = Vec::new();
-        // Who read a list that ends with this value; `None` stands for the empty list.
+        // The readers of each list that ends with this value; `None` stands for the empty list.
         let mut readers: FxHashMap<(u32, Option<u32>), Vec<u32>> = FxHashMap::default();
         for (t, txn, mop) in self.txns.each().filter(|(_, txn, _)| txn.is_possible()) {
             let Mop::List(k, Some(range)) = mop else { continue };

@@ -13,7 +13,7 @@ struct LastRead<'t> {
     newest: Option<(u64, u32)>,
 }
 
-/// Notes them. `writer` gives the transaction that appended a value to a key, if it may have happened.
+/// Records the lost appends. `writer` returns the transaction that appended a value to a key, if it may have happened.
 pub(super) fn appends(txns: &Txns, writer: impl Fn(u32, u32) -> Option<u32>, cases: &mut Cases) {
     let last = last_reads(txns, writer);
     let there: FxHashSet<u64> =
@@ -29,7 +29,7 @@ pub(super) fn appends(txns: &Txns, writer: impl Fn(u32, u32) -> Option<u32>, cas
     if lost.is_empty() {
         return;
     }
-    // Whoever found one while the last read was under way read another order of the same appends.
+    // A read that found one while the last read was in progress saw another order of the same appends.
     let mut found: FxHashSet<u64> = FxHashSet::default();
     for (_, txn, mop) in txns.each().filter(|(_, txn, _)| txn.is_ok()) {
         let Mop::List(k, Some(range)) = mop else { continue };

@@ -65,8 +65,8 @@ impl Workload {
         Workload::TotalQueue,
     ];
 
-    /// What holds for a workload with an invariant of its own, and the rule in a sentence. `None` for transactions, which
-    /// are judged by consistency models.
+    /// The invariant of a small workload, and the rule in a sentence. `None` for transactions, which are judged by consistency
+    /// models.
     pub(crate) fn invariant(self) -> Option<(&'static str, &'static str)> {
         match self {
             Workload::ListAppend | Workload::RwRegister => None,
@@ -89,8 +89,8 @@ impl Workload {
         }
     }
 
-    /// Whether consistency models promise what holds for this workload. A bank needs reads of one state and no lost updates, a
-    /// counter fresh reads as well; what was confirmed is to stay under any of them.
+    /// Whether these consistency models imply this workload's invariant. A bank needs consistent snapshots and no lost
+    /// updates, a counter also needs fresh reads; acknowledged writes must persist under any model.
     pub(crate) fn is_promised_by(self, models: &[String]) -> bool {
         let needed: &[&str] = match self {
             Workload::Bank => &["G-single", "lost-update"],
@@ -246,7 +246,7 @@ fn written_back(report: &GeneralReport, options: &Options) -> Option<String> {
     })
 }
 
-/// Why there is no answer, if some model that was asked for was not decided.
+/// Why the verdict is unknown, if a requested model was not decided.
 fn undecided(options: &Options, is_decided: impl Fn(&str) -> bool) -> Option<GeneralReason> {
     let is_open = |asked: &&String| !is_decided(canonical_model(asked).unwrap_or(asked));
     let asked = options.consistency_models.iter().find(is_open)?;
@@ -284,7 +284,7 @@ fn check_registers(history: &History, options: &Options, budget: &mut dyn Budget
             .reasons
             .push(GeneralReason { code: "first-values-not-known".into(), message: message.into() });
     }
-    // The history does not say what registers held at first.
+    // The history does not record the registers' initial value.
     if report.verdict == GeneralVerdict::Invalid
         && let Some(registers) = Registers::new(&txns).begun_at_zero()
     {
@@ -327,7 +327,7 @@ fn judge_registers(
     GeneralReport { notes: registers.note().into_iter().collect(), ..report }
 }
 
-/// Reads answer text.
+/// The reason for reads that return strings instead of lists.
 fn no_list(text: &str) -> GeneralReason {
     let message =
         format!("Reads return text such as {text}, not lists. Record what was read as [1, 2, 3].");
@@ -348,7 +348,7 @@ fn nothing_depends() -> GeneralReason {
     }
 }
 
-/// What may not occur.
+/// The prohibited anomalies.
 fn prohibited(options: &Options) -> BTreeSet<&str> {
     let mut names: BTreeSet<&str> =
         prohibited_by(options.consistency_models.iter().map(String::as_str));
@@ -356,7 +356,7 @@ fn prohibited(options: &Options) -> BTreeSet<&str> {
     names
 }
 
-/// What orders transactions beside dependencies, as far as some prohibited anomaly is about it.
+/// Which orders besides dependencies are needed, given the prohibited anomalies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Orders {
     None,
@@ -379,7 +379,7 @@ impl Orders {
     }
 }
 
-/// Notes cycles. Which cycles exist is only told where nothing more definite was found.
+/// Records cycles. A `cycle-exists` anomaly is reported only if nothing more definite was found.
 fn note(findings: &Findings, cases: &mut Cases) -> Vec<GeneralReason> {
     for cycle in &findings.cycles {
         cases.add(cycle.name, || GeneralExample {
@@ -413,7 +413,7 @@ fn note(findings: &Findings, cases: &mut Cases) -> Vec<GeneralReason> {
     reasons
 }
 
-/// Puts the report together. `refuting` names anomalies that count against models without being told; `may_hold` says
+/// Puts the report together. `refuting` lists anomalies that count against models without being reported; `may_hold` says
 /// which models may hold if no anomaly excludes them.
 fn conclude(
     workload: Workload,

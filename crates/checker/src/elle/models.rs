@@ -167,7 +167,7 @@ const DECIDED: [&str; 8] = [
 ];
 
 /// Whether a model holds where dependencies between items show which are refuted: it does if one that implies it is decided and
-/// not refuted. Others may be refuted by what nobody looked for.
+/// not refuted. Others may be refuted by anomalies that were not checked.
 pub(super) fn is_decided(model: &str, is_refuted: impl Fn(&str) -> bool) -> bool {
     let sessions = |name: &str| name.starts_with("strong-");
     let known = |name: &str| DECIDED.contains(&name) || sessions(name);
@@ -260,7 +260,7 @@ fn stronger(model: usize) -> Vec<usize> {
     (0..MODELS.len()).filter(|m| weaker(*m).contains(&model)).collect()
 }
 
-/// The models of which a report names the strongest that is left, each before those that it implies.
+/// The models from which a report lists the strongest unrefuted one, each before those that it implies.
 const LADDER: [&str; 10] = [
     "strict-serializable",
     "strong-session-serializable",
@@ -285,7 +285,7 @@ pub(super) fn strongest(left: impl Fn(&str) -> bool) -> Vec<&'static str> {
     named
 }
 
-/// Whether whatever satisfies one model satisfies the other as well. Both are given by their own names.
+/// Whether whatever satisfies one model satisfies the other as well. Both are given by their canonical names.
 pub(super) fn implies(model: &str, other: &str) -> bool {
     let weakest = find(other);
     find(model).is_some_and(|m| closure(vec![m], weaker).iter().any(|w| Some(*w) == weakest))

@@ -51,7 +51,7 @@ impl External {
     }
 }
 
-/// Who wrote a value to a key.
+/// The writers of one value of a key.
 #[derive(Debug, Clone, Default)]
 struct Writers {
     /// Transactions that may have committed it.
@@ -62,7 +62,7 @@ struct Writers {
     intermediate: Option<u32>,
 }
 
-/// What everybody else looks up.
+/// The lookup tables that all checks of registers share.
 pub(super) struct Registers<'t> {
     pub(super) txns: &'t Txns,
     external: Vec<External>,
@@ -103,8 +103,8 @@ impl<'t> Registers<'t> {
         if is_only { first } else { NIL }
     }
 
-    /// The same with rows that were there before the test, if that may be: no key had two values that nobody wrote, and nothing
-    /// shows that registers begin empty.
+    /// Assumes rows that existed before the test, if that is plausible: no key had two unwritten values, and nothing shows that
+    /// registers start empty.
     pub(super) fn begun_with_rows(mut self) -> Self {
         let mut rows: FxHashMap<u32, u32> = FxHashMap::default();
         let fits = self.initial == NIL
@@ -130,7 +130,7 @@ impl<'t> Registers<'t> {
         at_zero > 0 && 2 * at_zero >= self.rows.len()
     }
 
-    /// The same in a format whose registers hold 0 at first, unless somebody read nil, or several keys show one other first value.
+    /// Assumes the format's initial value 0, unless nil was read or several keys show one other initial value.
     pub(super) fn begun_as_defined(mut self) -> Self {
         let reads = || self.external.iter().flat_map(|e| &e.reads);
         let is_first =
@@ -153,7 +153,7 @@ impl<'t> Registers<'t> {
         (!self.rows.is_empty()).then(|| text.to_owned())
     }
 
-    /// The same with 0 in every register at first, if that may be: nobody read nil, and somebody read 0 where no write of it had
+    /// Assumes that every register starts at 0, if that is plausible: nil was never read, and 0 was read where no write of it had
     /// failed.
     pub(super) fn begun_at_zero(mut self) -> Option<Self> {
         let zero = self.txns.values.int(0).filter(|zero| self.initial != *zero)?;
@@ -315,7 +315,7 @@ impl<'t> Registers<'t> {
         }
     }
 
-    /// Transactions that read one version of a key and each overwrote it. A value that several wrote is no one version.
+    /// Transactions that read one version of a key and each overwrote it. A value that several wrote is not a single version.
     fn lost_updates(&self, cases: &mut Cases) {
         let mut groups: FxHashMap<u64, Vec<u32>> = FxHashMap::default();
         for (t, external) in (0u32..).zip(&self.external) {

@@ -82,7 +82,7 @@ pub struct GeneralReport {
 pub(super) struct Cases {
     pub(super) examples_max: usize,
     pub(super) found: BTreeMap<String, GeneralAnomaly>,
-    /// What is no anomaly, in sentences.
+    /// Notes that are not anomalies, as sentences.
     pub(super) notes: Vec<String>,
 }
 
@@ -106,7 +106,7 @@ impl Cases {
 }
 
 impl GeneralReport {
-    /// A report that only says why there is no answer.
+    /// A report that only says why the verdict is unknown.
     pub(super) fn unknown(model: &str, code: &str, message: String) -> Self {
         GeneralReport {
             model: model.to_owned(),

@@ -122,7 +122,7 @@ pub(super) fn unless(judged: bool) -> Open {
     (!judged).then_some(("no-successful-read", message))
 }
 
-/// Takes back what is only wrong in the end, where the recording stops before the nodes had the time to agree.
+/// Withdraws cases that are only wrong eventually, if the recording stops before the nodes had time to converge.
 fn unless_settled(history: &History, cases: &mut Cases) -> Open {
     history.header.other.get(formats::UNSETTLED)?;
     let early = ["lost-element", "out-of-bounds"].map(|name| cases.found.remove(name).is_some());
@@ -133,7 +133,7 @@ fn unless_settled(history: &History, cases: &mut Cases) -> Open {
 /// The functions that change an object.
 const CHANGES: [&str; 4] = ["add", "broadcast", "enqueue", "transfer"];
 
-/// Why nothing follows from an object that was looked at only before anybody changed it.
+/// Why an object proves nothing, if it was read only before any change.
 fn unless_looked(rows: &[Call<'_>]) -> Open {
     let changed = rows.iter().filter(|r| CHANGES.contains(&r.f)).map(|r| r.invoke).min()?;
     let looks = |r: &Call<'_>| matches!(r.f, "read" | "drain") && r.is_ok() && r.event() > changed;
@@ -142,8 +142,8 @@ fn unless_looked(rows: &[Call<'_>]) -> Open {
     (!rows.iter().any(looks)).then_some(("no-successful-read", message))
 }
 
-/// Why nobody can say that all is well where a read was answered in another form than the workload has. Nil may be a store's word
-/// for nothing; it tells no more than an old read does, unless it is the last word on something that was confirmed.
+/// Why the verdict is unknown, if a read returned a value of an unexpected form. Nil may be a store's way to say "empty"; it counts
+/// as a stale read, unless it is the last read of something that was acknowledged.
 fn unless_understood(workload: Workload, rows: &[Call<'_>]) -> Open {
     let is_understood = |answered: &Value| match workload {
         Workload::Set => answered.is_array(),
@@ -165,7 +165,7 @@ fn unless_understood(workload: Workload, rows: &[Call<'_>]) -> Open {
         .then_some(("answer-not-known", message))
 }
 
-/// A value for people and as a key of tables.
+/// A value as text, for messages and as a table key.
 pub(super) fn text(value: &Value) -> String {
     keyword(value).map_or_else(|| canonical(value), str::to_owned)
 }
@@ -181,7 +181,7 @@ fn unique_ids(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     // "1" is another id than 1.
     let mut seen: FxHashMap<(bool, String), u64> = FxHashMap::default();
     let mut any = false;
-    // A test that does not record its ids answers nil, or whether there was one.
+    // A test that does not record its ids returns nil, or whether there was one.
     let is_id = |answered: &Value| !answered.is_null() && !answered.is_boolean();
     let given = |r: &&Call<'_>| r.f == "generate" && r.is_ok() && is_id(r.answered);
     for row in rows.iter().filter(given) {
@@ -238,7 +238,7 @@ fn set(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     }
     let is_read = |r: &&Call<'_>| r.f == "read" && r.is_ok() && r.answered.is_array();
     let reads: Vec<&Call<'_>> = rows.iter().filter(is_read).collect();
-    // What was broadcast may come by several ways.
+    // A broadcast may arrive by several routes.
     if !adds.iter().any(|(_, add)| add.f == "broadcast") {
         copies(&adds, &reads, cases);
     }
@@ -300,7 +300,7 @@ fn has_arrived(adds: &[(String, &Call<'_>)], reads: &[&Call<'_>]) -> bool {
     !last.is_empty() && last.into_values().map(elements).all(has_all)
 }
 
-/// The elements that a read of a set was answered.
+/// The elements that a read of a set returned.
 fn elements(read: &Call<'_>) -> FxHashSet<String> {
     read.answered.as_array().into_iter().flatten().map(text).collect()
 }
@@ -409,7 +409,7 @@ fn total_queue(rows: &[Call<'_>], cases: &mut Cases) -> Open {
             ("dequeue", true) if !row.answered.is_null() => {
                 elements.entry(text(row.answered)).or_default().out.push(row.event());
             }
-            // One that was broken off may say how far it came.
+            // An interrupted drain may record how far it got.
             ("drain", _) => {
                 for element in row.answered.as_array().into_iter().flatten() {
                     elements.entry(text(element)).or_default().out.push(row.event());
@@ -434,7 +434,7 @@ fn total_queue(rows: &[Call<'_>], cases: &mut Cases) -> Open {
     never_out(rows, &elements, takers, cases)
 }
 
-/// Whether a drain may have taken elements that the history does not name: its outcome is unknown, or it answers a count or the like
+/// Whether a drain may have taken elements that the history does not list: its outcome is unknown, or it returns a count or the like
 /// and its client recorded no dequeues within it.
 fn is_silent(drain: &Call<'_>, rows: &[Call<'_>]) -> bool {
     let is_within = |r: &Call<'_>| {

@@ -26,7 +26,7 @@ pub(super) enum Mop {
 /// A transaction with its outcome. One that never completed counts as info.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Txn {
-    /// The event by which it is named.
+    /// The event index that reports use for it.
     pub(super) event: u64,
     pub(super) invoke: Option<u64>,
     pub(super) kind: Kind,
@@ -129,8 +129,8 @@ pub(super) fn shape(history: &History) -> Option<Shape> {
     read
 }
 
-/// The accesses of a transaction. What it wrote is what was asked for, whatever it was answered, unless the client chose it; some
-/// clients answer the reads alone. What did not certainly happen did no more than it was asked for.
+/// The accesses of a transaction. Its writes come from the invocation, whatever the result, unless the client chose them; some
+/// clients return only the reads. A transaction that is not ok has only the accesses of its invocation.
 fn complete<'v>(asked: Option<&'v [Value]>, answer: &'v [Value], is_ok: bool) -> Vec<&'v Value> {
     let says_all = |asked: &&[Value]| asked.len() >= answer.len() || (!is_ok && !asked.is_empty());
     let Some(asked) = asked.filter(says_all) else {
@@ -163,7 +163,7 @@ impl Txns {
             let (kind, invoke) = match history.kind(i) {
                 Kind::Invoke if history.pair(i).is_some() => continue,
                 Kind::Invoke => (Kind::Info, Some(i as u64)),
-                // Who was not answered does not know whether it happened, whatever its recorder calls it.
+                // A transaction without a response has an unknown outcome, whatever its recorder calls it.
                 Kind::Fail if history.error(i).is_some_and(OpError::leaves_open) => {
                     (Kind::Info, history.pair(i).map(|p| p as u64))
                 }
@@ -208,7 +208,7 @@ impl Txns {
             (Some("append"), _) => Mop::Append(key, self.values.code(value)),
             (Some("w" | "write"), _) => Mop::Write(key, self.values.code(value)),
             (_, Shape::Lists) => {
-                // What did not certainly happen proves nothing by what it read.
+                // The reads of a transaction that is not ok prove nothing.
                 if kind != Kind::Ok {
                     return Mop::List(key, None);
                 }
@@ -217,7 +217,7 @@ impl Txns {
                     if value.is_string() && self.text_read.is_none() {
                         self.text_read = Some(value.to_string());
                     }
-                    // A list that was never appended to is nil; a text is in nobody's format.
+                    // A list that was never appended to is nil; a string fits no known format.
                     return Mop::List(key, value.is_null().then_some((first, first)));
                 };
                 for element in elements {
@@ -289,7 +289,7 @@ impl Txns {
         self.values.name(value)
     }
 
-    /// A list for people, its middle left out when it is long.
+    /// Formats a list, without its middle if it is long.
     pub(super) fn show(&self, list: &[u32]) -> String {
         const ENDS: usize = 8;
         let names = |part: &[u32]| {

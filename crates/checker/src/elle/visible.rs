@@ -29,7 +29,7 @@ const ASKED: [&str; 6] = [
     "parallel-snapshot-isolation",
 ];
 
-/// More transactions than these are not searched for all that each must have seen.
+/// The most transactions for which causal visibility is checked.
 const CAUSAL_MAX: usize = 2000;
 
 /// What a transaction read of a key.
@@ -37,9 +37,9 @@ const CAUSAL_MAX: usize = 2000;
 pub(super) struct Found {
     pub(super) reader: u32,
     pub(super) key: u32,
-    /// Whose writes it found there; none for the initial value.
+    /// The transactions whose writes it found there; none for the initial value.
     pub(super) writers: Vec<u32>,
-    /// Those of them of whose writes to the key it lacked some.
+    /// Those among them of which it missed some writes to the key.
     pub(super) halves: Vec<u32>,
     /// Whether it would have found all that it saw, as in a list.
     pub(super) is_whole: bool,
@@ -104,7 +104,7 @@ pub(super) fn holds(held: &[&str], model: &str) -> bool {
     held.iter().any(|level| implies(level, model))
 }
 
-/// All that a transaction saw, each with the one through which it did.
+/// Every transaction that this one saw, each with the one through which it saw it.
 fn past(reader: u32, saw: &[Vec<u32>], is_causal: bool) -> FxHashMap<u32, u32> {
     let mut by: FxHashMap<u32, u32> = FxHashMap::default();
     let mut open = vec![reader];
@@ -136,10 +136,10 @@ fn missed<'s>(
 
 /// Those that no order explains: the write cannot have come before what was read.
 fn contradictions<'s>(all: &[Missed<'s>], saw: &[Vec<u32>]) -> Vec<Missed<'s>> {
-    /// So many are looked for among those that depend on other orders.
+    /// The most that are searched among those that depend on other orders.
     const MAX: usize = 100;
     let is_overwritten = |m: &&Missed<'_>| !m.found.is_whole && !m.found.writers.is_empty();
-    // Who came before each transaction: those that it saw, and those whose writes it must have overwritten.
+    // The predecessors of each transaction: those that it saw, and those whose writes it must have overwritten.
     let mut before: Vec<Vec<u32>> = saw.to_vec();
     for missed in all.iter().filter(is_overwritten) {
         for writer in &missed.found.writers {

@@ -19,12 +19,12 @@ struct Sends {
     waiting: Option<i64>,
     /// Sends that have yet to complete.
     open: u64,
-    /// The last row that was taken.
+    /// The last row that was processed.
     row: Option<u32>,
 }
 
 impl Sends {
-    /// Takes one row of the history, once however many records it has.
+    /// Processes one row of the history, once however many records it has.
     fn note(&mut self, row: u32, kind: Kind, time: Option<i64>) {
         if self.row.replace(row) == Some(row) {
             return;
@@ -122,7 +122,7 @@ fn sends(history: &History, i: usize) -> bool {
     history.mops(i).any(|m| matches!(m, MopRef::Send { .. }))
 }
 
-/// Measures availability. A history without times gives what its cluster events say and nothing else.
+/// Measures availability. A history without times yields only what its cluster events show.
 pub(crate) fn measure(history: &History, around: &FaultTimeline) -> Availability {
     let keys: Vec<Option<KeyId>> =
         around.faults.iter().map(|f| key_of(history, f.key.as_deref())).collect();

@@ -103,7 +103,7 @@ fn of_key(name: String, key: &KeyIndex, lost: u64) -> KeyCounts {
     KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset }
 }
 
-/// By how many the acknowledged values that no ok operation had polled grew up to each of 256 rows, spread evenly over the history.
+/// The change in the number of acknowledged but unread values up to each of 256 rows, spread evenly over the history.
 fn changes(ctx: &Context<'_>) -> Vec<i64> {
     let width = ctx.history.len().div_ceil(POINTS_MAX);
     let mut change = vec![0i64; POINTS_MAX];
@@ -123,7 +123,7 @@ fn changes(ctx: &Context<'_>) -> Vec<i64> {
     change
 }
 
-/// How many they were at these rows.
+/// The number of acknowledged but unread values at these rows.
 fn series(ctx: &Context<'_>, change: Vec<i64>) -> Vec<UnseenPoint> {
     let rows = ctx.history.len();
     let width = rows.div_ceil(POINTS_MAX);
@@ -140,7 +140,7 @@ fn series(ctx: &Context<'_>, change: Vec<i64>) -> Vec<UnseenPoint> {
     all
 }
 
-/// How long before a fault a write may end that the fault still puts to the test, in nanoseconds.
+/// How long before a fault a write may end and still count as tested by it, in nanoseconds.
 const BEFORE_NS: i64 = 2_000_000_000;
 
 /// Operations that completed as ok and sent, or polled, inside of the bands of witnessed faults; and sends and polls that
@@ -155,12 +155,12 @@ pub(crate) struct OkOps {
     pub(crate) sends_during: u64,
     /// Ok operations with a poll that returned records during faults.
     pub(crate) polls_during: u64,
-    /// Ok operations with a send that a fault may have put to the test: during it, or so shortly before that what it took
-    /// along may not have been safe.
+    /// Ok operations with a send that a fault may have tested: during it, or so shortly before that the record may not have been
+    /// safe yet.
     pub(crate) tested: u64,
 }
 
-/// Disjoint, ascending spans of time, asked about times that mostly ascend.
+/// Disjoint, ascending time spans, for lookups at times that mostly ascend.
 struct Bands<'a> {
     bands: &'a [(i64, i64)],
     /// The first that does not end before the time that was asked about last.

@@ -4,10 +4,10 @@ use super::observed::{text, unsettles};
 use perjury_history::{F, History, KeyId, Kind, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the members of one group were given of one topic-partition.
+/// What the members of one group received from one topic-partition.
 #[derive(Debug, Default)]
 pub(crate) struct Given {
-    /// Ranges of offsets, both ends included, in the order of the polls; neighbours are one.
+    /// Ranges of offsets, both ends included, in the order of the polls; adjacent ranges are merged.
     ranges: Vec<(i64, i64)>,
     /// The row of a poll and the highest offset until then, ascending in both.
     highest: Vec<(usize, i64)>,
@@ -26,19 +26,19 @@ impl Given {
         }
     }
 
-    /// Whether the group was given this offset.
+    /// Whether the group received this offset.
     pub(crate) fn has(&self, offset: i64) -> bool {
         self.ranges.iter().any(|(from, to)| (from..=to).contains(&&offset))
     }
 
-    /// The highest offset that had been given before `row`, and the poll that returned it.
+    /// The highest offset that had been received before `row`, and the poll that returned it.
     pub(crate) fn before(&self, row: usize) -> Option<(usize, i64)> {
         let at = self.highest.partition_point(|(at, _)| *at < row);
         at.checked_sub(1).map(|at| self.highest[at])
     }
 }
 
-/// What groups were given.
+/// What groups received.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
     given: BTreeMap<(String, KeyId), Given>,
@@ -47,7 +47,7 @@ pub(crate) struct Deliveries {
 }
 
 impl Deliveries {
-    /// What this group was given of this topic-partition, if anything.
+    /// What this group received from this topic-partition, if anything.
     pub(crate) fn to(&self, group: &str, key: KeyId) -> Option<&Given> {
         self.given.get(&(group.to_owned(), key))
     }
@@ -66,7 +66,7 @@ impl Deliveries {
     pub(crate) fn find(history: &History) -> Self {
         let mut all = Deliveries::default();
         let mut groups: BTreeMap<Process, String> = BTreeMap::new();
-        // Who is assigned partitions by hand and commits nothing is no member of a group without a name.
+        // A consumer with manually assigned partitions that commits nothing is not a member of the unnamed group.
         let mut alone: BTreeSet<Process> = BTreeSet::new();
         let commits = history.rows_of(|f| matches!(f, F::Other(f) if &**f == "commit"));
         let committing: BTreeSet<Process> =

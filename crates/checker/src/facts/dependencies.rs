@@ -107,7 +107,7 @@ impl Kafka<'_, '_> {
         found
     }
 
-    /// What an edge rests on in this shard, and in which key.
+    /// The evidence for an edge in this shard, and its key.
     fn reason(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Option<(KeyId, Reason)> {
         if rel == Rel::Wr {
             let (id, slot) = self.polled_of(from, to)?;
@@ -124,7 +124,7 @@ impl Kafka<'_, '_> {
         Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
     }
 
-    /// Lets the shard that has the records of a step say what it rests on.
+    /// Lets the shard that has the records of a step supply its evidence.
     fn explain_together(&self, cycles: &mut [Cycle], peers: &Peers<'_>) {
         let vertex = |event: u64| u32::try_from(event - self.history.first()).unwrap_or(u32::MAX);
         let edges = |cycle: &Cycle| -> Vec<_> {

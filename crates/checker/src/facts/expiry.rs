@@ -29,7 +29,7 @@ const UNKNOWN: &str = "The history lacks a generation of the group: an unrecorde
 const MOVED: &str = "With auto-commit a client commits its position, even after the application moved it back (Kafka consumer \
                      configuration, enable.auto.commit).";
 
-/// Why what this operation committed may not be told yet, if it may not.
+/// Why the offsets that this operation committed may not be visible yet, if so.
 pub(crate) fn pending(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
     let is_pending = *ctx.history.f(row) == F::Txn
         && ctx.promises.config.isolation_level != Some(IsolationLevel::ReadCommitted);
@@ -51,16 +51,15 @@ pub(crate) fn is_moved(ctx: &Context<'_>, key: &str, row: usize) -> bool {
     seeks(ctx.history, row) || sought(ctx.history, row, key).is_some()
 }
 
-/// The highest offset to which clients had moved their consumers of a topic-partition by a row. Inside: nothing if nobody knows how
-/// far that was; outside: nothing if nobody moved.
+/// The highest offset that clients had sought in a topic-partition by a row. `Some(None)` if the offset is unknown; `None` if there
+/// was no seek.
 pub(crate) fn sought_before(ctx: &Context<'_>, key: &str, row: usize) -> Option<Option<i64>> {
     let before = ctx.observed().seeks.iter().take_while(|seek| **seek < row);
     let all = before.filter_map(|seek| sought(ctx.history, *seek, key));
     all.reduce(|one, other| Some(one?.max(other?)))
 }
 
-/// Why clients may have committed less by themselves between two rows than what was committed before, if they may have: one
-/// of them was moved.
+/// Why clients may have automatically committed a lower offset between two rows, if so: one of them was moved.
 pub(crate) fn moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> Option<Excuse> {
     let is_moved = |row: usize| sought(ctx.history, row, key).is_some();
     let commits_by_itself = !ctx.promises.names_all_commits();
@@ -88,8 +87,8 @@ pub(crate) fn topic(key: &str) -> &str {
     }
 }
 
-/// Why somebody may have committed for a group between two rows who is not in the history: nothing is known of one of its
-/// generations meanwhile. Recorders of our own have all members.
+/// Why a member that is not in the history may have committed for a group between two rows: one of the generations in between is
+/// unknown. Perjury's recorders record all members.
 pub(crate) fn unknown_members(
     ctx: &Context<'_>,
     group: &str,
@@ -97,7 +96,7 @@ pub(crate) fn unknown_members(
 ) -> Option<Excuse> {
     let Observed { assignments, claims, .. } = ctx.observed();
     let given = assignments.iter().map(|a| (&a.group, a.row, a.generation));
-    // A member that keeps what it has goes through generations in which nobody is given anything (KIP-848).
+    // A member that keeps what it has goes through generations in which nothing is assigned (KIP-848).
     let committed = claims.iter().map(|c| (&c.at.0, c.row, c.generation));
     let known = given.chain(committed).filter(|(of, row, _)| *of == group && *row <= until);
     let known: Vec<(usize, i64)> =
@@ -153,7 +152,7 @@ pub(crate) fn expired(ctx: &Context<'_>, at: &(String, String), from: usize, unt
     by_hand.any(removes) || is_silent(ctx, at, (from, until), kept)
 }
 
-/// Whether the group may have been removed between two rows, so that the next of its name counts its generations again. One
+/// Whether the group may have been removed between two rows, so that the next group with its name restarts its generations. One
 /// that has neither members nor offsets is removed at any time.
 pub(crate) fn was_removed(
     ctx: &Context<'_>,
@@ -201,7 +200,8 @@ fn is_silent(
             (F::Assign, Kind::Ok) => *subscribes = false,
             _ => {}
         }
-        // Whoever asks for the offsets of a group need not be in it. Without members each topic-partition's expire by themselves.
+        // A client that queries a group's offsets need not be a member. Without members, each topic-partition's offset expires
+        // separately.
         let is_member = *subscribes && history.f(row).as_str() != "committed";
         let commits = || {
             let names_key =

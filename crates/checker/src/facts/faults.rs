@@ -15,7 +15,7 @@ pub(crate) struct Fault {
     pub(crate) id: u64,
     /// What was done.
     pub(crate) f: String,
-    /// Whom it was aimed at.
+    /// Its target.
     pub(crate) target: Option<String>,
     /// The nodes it hit.
     pub(crate) nodes: Vec<i32>,
@@ -55,7 +55,7 @@ impl Fault {
         }
     }
 
-    /// Takes in a further step. `leading` says who leads each topic-partition at that time.
+    /// Applies a further step. `leading` holds the leader of each topic-partition at that time.
     fn goes_on(&mut self, note: FaultNote, time: Option<i64>, leading: &BTreeMap<String, i32>) {
         self.target = self.target.take().or(note.target);
         self.key = self.key.take().or(note.key);
@@ -88,7 +88,7 @@ impl Fault {
         self.phrase_of(&self.nodes)
     }
 
-    /// The same of some of its nodes alone.
+    /// The phrase for only some of its nodes.
     pub(crate) fn phrase_of(&self, nodes: &[i32]) -> String {
         let done = match self.f.as_str() {
             "kill" | "kill-all" => "killed".to_owned(),
@@ -129,7 +129,7 @@ pub(crate) struct FinalRead {
     pub(crate) targets: BTreeMap<String, i64>,
     /// The offset up to which each key was read, by the name of the key.
     pub(crate) reached: BTreeMap<String, i64>,
-    /// The offset of the first record that each key may have, by the name of the key, where the cluster told it.
+    /// The offset of the first record that each key may have, by the name of the key, where the cluster reported it.
     pub(crate) beginnings: BTreeMap<String, i64>,
 }
 
@@ -149,13 +149,13 @@ pub(crate) struct Described {
 pub(crate) struct FaultTimeline {
     /// The faults, in order of their beginning.
     pub(crate) faults: Vec<Fault>,
-    /// From when to when the nemesis of another tool was at work, whose rows say no more than its functions do.
+    /// The time span in which another tool's nemesis was active. Its rows have only a function.
     others: Option<(i64, i64)>,
-    /// Whether one of these says that data were taken from storage.
+    /// Whether one of these faults may have destroyed stored data.
     pub(crate) others_take_data: bool,
     /// The changes of leaders, in order: when it was seen, and the topic-partition.
     pub(crate) leaders: Vec<(Option<i64>, String)>,
-    /// When answers about ends of logs named a newer leader epoch than before.
+    /// When responses about log ends had a newer leader epoch than before.
     epochs: Vec<Option<i64>>,
     /// How long the cluster took to form.
     pub(crate) formation_ms: Option<u64>,
@@ -165,7 +165,7 @@ pub(crate) struct FaultTimeline {
     pub(crate) recorder_errors: Vec<(usize, String)>,
     /// Why the run was cut short.
     pub(crate) interrupted: Option<String>,
-    /// When the recorder itself stood still, each from when to when, in order.
+    /// The time spans in which the recorder itself stalled, in order.
     pub(crate) stalls: Vec<(i64, i64)>,
     /// What the cluster said of its settings, in order.
     pub(crate) described: Vec<Described>,
@@ -173,11 +173,11 @@ pub(crate) struct FaultTimeline {
     pub(crate) beginnings: Vec<(usize, BTreeMap<String, i64>)>,
     /// What is known of the nodes and their replicas.
     pub(crate) nodes: Nodes,
-    /// The topics that clients deleted, each with the row by which that may have been done; nothing while somebody is at it.
+    /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     deleted: BTreeMap<String, Option<usize>>,
-    /// The topics that were deleted and made again.
+    /// The topics that were deleted and recreated.
     pub(crate) recreated: BTreeSet<String>,
-    /// The ids that they have at last, where the cluster told them.
+    /// Their final ids, if the cluster reported them.
     pub(crate) new_ids: BTreeMap<String, String>,
     /// The time of the last row.
     pub(crate) end: Option<i64>,
@@ -227,7 +227,7 @@ impl FaultTimeline {
         all
     }
 
-    /// Takes in a step of a fault.
+    /// Applies a step of a fault.
     pub(crate) fn fault(
         &mut self,
         row: usize,
@@ -243,7 +243,7 @@ impl FaultTimeline {
         self.faults[at].goes_on(note, time, leading);
     }
 
-    /// Takes in a row of the nemesis of another tool. What it does lasts until a row says that it is undone.
+    /// Applies a row of another tool's nemesis. Its fault lasts until a row undoes it.
     pub(crate) fn other_fault(&mut self, f: &str, time: Option<i64>) {
         const ENDS: [&str; 3] = ["stop", "heal", "resume"];
         const TAKES_DATA: [&str; 7] =
@@ -291,7 +291,7 @@ impl FaultTimeline {
         }
     }
 
-    /// Follows topics that a client deletes and makes again.
+    /// Follows topics that a client deletes and recreates.
     pub(crate) fn administered(
         &mut self,
         row: usize,
@@ -325,7 +325,7 @@ impl FaultTimeline {
         }
     }
 
-    /// An operation that was invoked in this row wrote to a topic-partition. If its topic had been deleted, it was made again for that
+    /// An operation that was invoked in this row wrote to a topic-partition. If its topic had been deleted, the write recreated it
     /// (Kafka broker configuration, `auto.create.topics.enable`).
     pub(crate) fn written(&mut self, key: &Scalar, invoked: usize) {
         let deleted = self.deleted.get(topic_of(key)).copied().flatten();
@@ -334,7 +334,7 @@ impl FaultTimeline {
         }
     }
 
-    /// Whether the topic of this topic-partition was deleted and made again.
+    /// Whether the topic of this topic-partition was deleted and recreated.
     pub(crate) fn is_recreated(&self, key: &str) -> bool {
         !self.recreated.is_empty()
             && key.rsplit_once('-').is_some_and(|(topic, _)| self.recreated.contains(topic))
@@ -369,8 +369,7 @@ impl FaultTimeline {
         }
     }
 
-    /// How long it was from one time to another, without the time in which the recorder stood still: whoever slept knows
-    /// nothing of what the cluster did.
+    /// The time between two instants, minus the recorder's stalls, during which it cannot know what the cluster did.
     pub(crate) fn between(&self, from: i64, to: i64) -> i64 {
         let asleep = self.stalls.iter().map(|(began, ended)| {
             let (began, ended) = ((*began).max(from), (*ended).min(to));

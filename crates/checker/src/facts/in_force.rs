@@ -36,8 +36,8 @@ pub(crate) struct InForce {
 }
 
 impl InForce {
-    /// From what was stated before, what the cluster described of topics that are in use, and what is said by options.
-    /// `has_others` says whether there are topics in use that it did not describe.
+    /// Builds the settings from the header, the cluster's descriptions of topics in use, and the options. `has_others` says
+    /// whether there are topics in use that it did not describe.
     pub(crate) fn new(
         stated: &Configuration,
         described: &[&Described],
@@ -98,13 +98,13 @@ impl InForce {
         all.reduce(|one, other| one.filter(|_| one == other))?
     }
 
-    /// Whether what decides if acknowledgements last differed between topics, or changed.
+    /// Whether the settings that determine durability differed between topics, or changed.
     pub(crate) fn differs(&self) -> bool {
         let mut all = self.all().map(|period| durable_settings(&period.config));
         all.next().is_some_and(|first| all.any(|other| other != first))
     }
 
-    /// Takes over what makes acknowledgements last the longest of all topics.
+    /// Adopts the most durable settings of all topics.
     pub(crate) fn strengthen(&self, config: &mut Configuration) {
         let all = || self.all().map(|period| &period.config);
         let clean = all().find(|one| one.unclean_leader_election != Some(true));
@@ -117,7 +117,7 @@ impl InForce {
     }
 }
 
-/// The settings that decide whether acknowledgements last.
+/// The settings that determine whether acknowledgements are durable.
 fn durable_settings(config: &Configuration) -> (bool, Option<u32>, bool) {
     let is_unclean = config.unclean_leader_election == Some(true);
     (is_unclean, config.min_insync_replicas, config.fsync_before_ack == Some(true))
@@ -173,7 +173,7 @@ fn configuration(
 ) -> Configuration {
     let mut config = stated.clone();
     for Described { topic, values, .. } in described.into_iter().flatten() {
-        // Topics that somebody makes have as many replicas as they were to have.
+        // Topics that clients create have the replication factor that they requested.
         let settings = values.iter().filter(|(name, _)| *name != "default.replication.factor");
         let of = topic.as_ref().map_or("brokers".into(), |topic| format!("topic {topic}"));
         for (name, Setting { value, source }) in settings {
@@ -182,7 +182,7 @@ fn configuration(
         }
     }
     for (name, value) in &options.config {
-        // Whoever takes options from people looks at them first (`Options::with_setting`).
+        // Options from users are validated earlier (`Options::with_setting`).
         let _ = config.set(name, value, "option");
     }
     config

@@ -32,17 +32,17 @@ pub(crate) fn bound(key: &KeyIndex) -> Option<(u32, Slot)> {
     read.filter_map(|s| Some((key.first_and_last(s)?.0, s))).max()
 }
 
-/// Neighbouring places that were all read, and between which nothing stands.
+/// Adjacent offsets that were all read, with nothing between them.
 #[derive(Debug, Clone, Copy)]
 struct Stretch {
-    /// The first acknowledgement of one of these records; 0 if they stand at the beginning of the log.
+    /// The first acknowledgement of one of these records; 0 if they are at the beginning of the log.
     opened: usize,
     /// The last invocation that sent one of them.
     closed: usize,
 }
 
-/// The stretches of a log. Offsets are given out in order: a record that was sent after one of a stretch had been acknowledged,
-/// and acknowledged before another of it was sent, would have to stand in between.
+/// The stretches of a log. Offsets are assigned in order: a record that was sent after one of a stretch had been acknowledged, and
+/// acknowledged before another of it was sent, would have to be in between.
 fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
     let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
     let mut all: Vec<Stretch> = Vec::new();
@@ -73,9 +73,9 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
     all
 }
 
-/// For each run of offsets that were all read or passed, and each producer, the rows of its first and last acknowledgement of one of them; the
-/// first is 0 at the beginning of the log. Kafka's tools print no invocations, but a producer is answered in the order of its records:
-/// what it was acknowledged in between would have to stand there.
+/// For each run of offsets that were all read or passed, and each producer, the rows of its first and last acknowledgement of one of them;
+/// the first is 0 at the beginning of the log. Kafka's tools print no invocations, but a producer gets acknowledgements in the order of its
+/// records: one acknowledged in between would have to be in that run.
 fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usize, usize)>> {
     let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
     let mut all: BTreeMap<(u32, i64), (usize, usize)> = BTreeMap::new();
@@ -84,7 +84,7 @@ fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usi
         (0u32..).zip(key.picked()).filter(|(_, slot)| key.first_read(*slot).is_some())
     {
         let offset = key.offset_at(place);
-        // What was not acknowledged at its place may be the very record that is looked for. With acks=0 nothing is.
+        // A record that was not acknowledged at its offset may be the missing one. With acks=0 none is acknowledged.
         let is_placed = |mop| matches!(mop, MopRef::Send { offset: at, .. } if at == Some(offset));
         let Some(row) = key.writer(slot).filter(|row| ctx.history.mops(*row).any(is_placed)) else {
             continue;
@@ -111,8 +111,8 @@ fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usi
     turns
 }
 
-/// Whether a record without a place is missing among those that were handed over with it, where their order is kept: everything was
-/// read from the one before it, or from the beginning of the log, to the one behind it.
+/// Whether a record without an offset is missing among those sent with it, if their order is preserved: everything was read from the record
+/// before it, or from the start of the log, to the record after it.
 fn is_left_out(ctx: &Context<'_>, id: KeyId, slot: Slot, writer: usize) -> bool {
     let key = ctx.index.key(id);
     let lasts = wrote_all(ctx, writer) && ctx.promises.durable(ctx.acks(writer));
@@ -150,7 +150,7 @@ fn is_left_out(ctx: &Context<'_>, id: KeyId, slot: Slot, writer: usize) -> bool 
 /// where consumers read.
 fn went_past(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<u32> {
     let passages = ctx.walk.passages.get(id.index()).map(Vec::as_slice).unwrap_or_default();
-    // Who was moved over records because the log had been cut did not go past them.
+    // A consumer that was reset past records because the log had been cut did not skip them.
     let is_moved = |gap: &&Gap| gap.first > 0 && ctx.may_reset(id, gap.first, gap.row as usize);
     let mut passages: Vec<Gap> = passages.iter().filter(|gap| !is_moved(gap)).copied().collect();
     passages.sort_unstable_by_key(|passage| passage.row);
@@ -232,7 +232,7 @@ struct End<'a> {
     reached: i64,
     /// Whether every offset up to there was read.
     whole: OnceCell<bool>,
-    /// The highest offset of each topic-partition that anybody was given since it began.
+    /// The highest offset of each topic-partition that anybody received since it began.
     highest: &'a OnceCell<Vec<Option<i64>>>,
 }
 
@@ -256,7 +256,7 @@ impl End<'_> {
         if !is_missing {
             return None;
         }
-        // What was read is on every in-sync replica.
+        // A record that was read is on every in-sync replica.
         let lasts = key.first_read(slot).is_some() || ctx.promises.durable(ctx.acks(writer));
         Some(lasts && (sees_all(ctx) || !self.is_hidden(offset)))
     }
@@ -266,7 +266,7 @@ impl End<'_> {
         self.ctx.may_be_gone(self.id, slot, Some(self.read.end))
     }
 
-    /// Whether a transaction may have been open where the read ended: nothing behind it is shown to those who read committed.
+    /// Whether a transaction may have been open where the read ended: read_committed consumers see nothing after it.
     fn is_hidden(&self, offset: Option<i64>) -> bool {
         let (ctx, key) = (self.ctx, self.key);
         // Kafka's default is a minute, and brokers look every ten seconds (transaction.max.timeout.ms;
@@ -294,7 +294,7 @@ impl End<'_> {
     }
 }
 
-/// By topic-partition the highest offset that anybody was given from this row on.
+/// The highest offset that any consumer received from this row on, by topic-partition.
 fn highest_since(ctx: &Context<'_>, begin: usize) -> Vec<Option<i64>> {
     let mut highest = vec![None; ctx.index.keys_len()];
     for group in (begin..ctx.history.len()).flat_map(|row| ctx.history.polled(row)) {
@@ -356,8 +356,8 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
     all
 }
 
-/// The same where no final read is marked: records that were acknowledged without an offset, and have no place below the end that
-/// the log was last said to have. Of those with an offset, such an answer is an anomaly by itself.
+/// The lost tails if no final read is marked: records that were acknowledged without an offset, and have no offset below the last reported
+/// end of the log. For records with an offset, such a response is an anomaly by itself.
 fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
     if ctx.options.contract == Contract::Jepsen || ctx.promises.has_transactions {
         return Vec::new();
@@ -370,7 +370,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
         let key = ctx.index.key(id);
         let end = answer.figures[..=HIGH_WATERMARK].iter().flatten().max().copied();
         let Some(end) = end.filter(|end| was_read_whole(key, *end)) else { continue };
-        // A former leader tells an end that is too low, and so does one whose followers need not have the record yet.
+        // A former leader reports an end that is too low, and so does one whose followers need not have the record yet.
         let is_below_end = |writer: usize| {
             writer < answer.invoked
                 && ctx.is_ok(writer)

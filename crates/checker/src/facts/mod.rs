@@ -41,35 +41,35 @@ use serde_json::Map;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-/// What every analysis is given.
+/// The inputs of every analysis.
 pub(crate) struct Context<'a> {
     /// The history.
     pub(crate) history: &'a History,
     /// The shared tables.
     pub(crate) index: Index<'a>,
-    /// Acknowledgements that named an offset which is not that of their record.
+    /// Acknowledgements whose offset is not that of their record.
     pub(crate) misnamed: Vec<Misnamed>,
     /// The jumps of the walk.
     pub(crate) walk: Walk,
     /// Faults, leaders, final read.
     pub(crate) around: &'a FaultTimeline,
-    /// What clients felt of the faults.
+    /// How the faults affected clients.
     pub(crate) availability: &'a Availability,
     /// What the configuration promises.
     pub(crate) promises: &'a Promises,
-    /// What the caller chose.
+    /// The options of the check.
     pub(crate) options: &'a Options,
     /// The checks of the other shards.
     pub(crate) peers: &'a Peers<'a>,
     /// What all shards show together.
     pub(crate) overall: Overall,
-    /// What operations that examples name did in all shards, in words, by row. A whole history tells that when it is asked.
+    /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
     pub(crate) described: OnceLock<BTreeMap<usize, String>>,
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
     passed: OnceLock<Vec<Passed>>,
     observed: Observed,
-    /// Whether records may go from logs without being lost: then each skip is checked against what may be gone. The reference
+    /// Whether records may be removed from logs without being lost: then each skip is checked against what may be gone. The reference
     /// knows nothing of that.
     pub(crate) is_removing: bool,
     /// Whether acknowledged records may be lost legally: then a skip over them proves nothing.
@@ -92,12 +92,12 @@ impl<'a> Context<'a> {
         peers: &'a Peers<'a>,
     ) -> Self {
         let mut tables = Index::tables(history, options.threads);
-        // The reference takes every offset that was named for a place.
+        // The reference checker treats every reported offset as a position in the log.
         let mut misnamed = match options.contract {
             Contract::Kafka => index::take_out(history, around, promises, &mut tables),
             Contract::Jepsen => Vec::new(),
         };
-        // Offsets of a topic that was made anew are those of two logs: nothing follows from them.
+        // Offsets of a recreated topic belong to two logs, so they prove nothing.
         for (id, table) in (0u32..).map(KeyId).zip(&mut tables) {
             if around.is_recreated(&history.key(id).to_string()) {
                 *table = KeyIndex::default();
@@ -164,7 +164,7 @@ impl<'a> Context<'a> {
         key.map_or_else(is_first, |key| self.index.owns(key)).then_some((row, key))
     }
 
-    /// The same by the name of the topic-partition.
+    /// The position of a case, by the name of the topic-partition.
     pub(crate) fn at_named(&self, row: usize, name: &str) -> At {
         self.at(row, self.key_named(name))
     }
@@ -179,12 +179,12 @@ impl<'a> Context<'a> {
         self.lost_tails.get_or_init(|| losses::lost_tails(self))
     }
 
-    /// All values that polls passed over, found once.
+    /// All values that polls skipped, found once.
     pub(crate) fn passed(&self) -> &[Passed] {
         self.passed.get_or_init(|| passed_over::classify(self))
     }
 
-    /// What clients said of groups, transactional ids and ends of logs.
+    /// What clients observed of groups, transactional ids and log ends.
     pub(crate) fn observed(&self) -> &Observed {
         &self.observed
     }
@@ -194,7 +194,7 @@ impl<'a> Context<'a> {
         self.removals.get_or_init(|| Removals::find(self))
     }
 
-    /// What groups were given, found once.
+    /// What groups received, found once.
     pub(crate) fn deliveries(&self) -> &Deliveries {
         self.deliveries.get_or_init(|| Deliveries::find(self.history))
     }
@@ -209,8 +209,9 @@ impl<'a> Context<'a> {
         !self.index.shows_uncommitted || key.writer(slot).is_some_and(|writer| self.is_ok(writer))
     }
 
-    /// Whether every commit of a group is in the history: clients do not commit by themselves, and who recorded it says so, or
-    /// recorded commits. Whoever commits in transactions does not commit otherwise (Java's producer, `sendOffsetsToTransaction`).
+    /// Whether every commit of a group is in the history: clients do not commit automatically, and the recorder states that or
+    /// recorded commits. A client that commits in transactions does not commit otherwise (Java's producer,
+    /// `sendOffsetsToTransaction`).
     pub(crate) fn has_all_commits(&self, group: &str) -> bool {
         match self.promises.config.auto_commit {
             _ if self.promises.commits_positions => false,
@@ -223,9 +224,9 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The end that the log of a topic-partition had when the history ended, if everything that may stand in it is known:
-    /// transactions leave markers, retries without idempotence copies, and sends of unknown outcome may have been written. Where
-    /// nothing is said of transactions, one marker may stand at the end.
+    /// The end of a topic-partition's log when the history ended, if all its contents are known: transactions leave markers, retries
+    /// without idempotence leave copies, and sends of unknown outcome may have been written. If it is unknown whether there are
+    /// transactions, one marker may be at the end.
     pub(crate) fn end_of(&self, id: KeyId) -> Option<i64> {
         let key = self.index.key(id);
         let config = &self.promises.config;
@@ -237,7 +238,7 @@ impl<'a> Context<'a> {
             key.was_sent_again(slot) || (key.first_and_last(slot).is_none() && !has_failed)
         };
         let last = u32::try_from(key.len().checked_sub(1)?).ok()?;
-        // Whoever writes and is not in the history leaves holes.
+        // A producer that is not in the history leaves holes.
         let is_whole = key.offset_at(last).saturating_sub(key.offset_at(0)) == i64::from(last);
         let writes_once = !self.promises.has_transactions && config.idempotence != Some(false);
         let is_known = is_whole && writes_once && !key.slots().any(is_open);
@@ -255,7 +256,7 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the value was written more than once on purpose: several operations sent it, or it was there before anybody in the
-    /// history did and is elsewhere as well. Recorders of our own never write a value again.
+    /// history did and is elsewhere as well. Perjury's recorders never write a value again.
     pub(crate) fn was_written_again(&self, key: &KeyIndex, slot: Slot) -> bool {
         let is_known = self.history.header.workload.is_some();
         let stands_twice = || key.first_and_last(slot).is_some_and(|(first, last)| first < last);
@@ -266,7 +267,7 @@ impl<'a> Context<'a> {
         key.was_sent_again(slot) || (!is_known && stands_twice() && was_there())
     }
 
-    /// Whether the record must have been in its log: it was committed, and somebody read it or its acknowledgement lasts.
+    /// Whether the record must have been in its log: it was committed, and somebody read it or its acknowledgement is durable.
     pub(crate) fn was_there(&self, key: &KeyIndex, slot: Slot) -> bool {
         key.writer(slot).is_some_and(|writer| {
             let lasts = || self.is_ok(writer) && self.promises.durable(self.acks(writer));
@@ -274,10 +275,10 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Whether everybody was shown the record by the row `by`. The end of a transaction is answered before its markers are written,
-    /// and until then, as well as behind an open transaction, who reads committed is shown nothing.
+    /// Whether the record was visible to all consumers by the row `by`. A transaction's end is acknowledged before its markers are
+    /// written. Until then, and after an open transaction, read_committed consumers see nothing.
     pub(crate) fn was_visible(&self, key: &KeyIndex, slot: Slot, by: usize) -> bool {
-        // What the leader alone has is shown to nobody.
+        // Records that only the leader has are visible to nobody.
         let sent = key.writer(slot).is_some_and(|sent| {
             sent < by && self.is_ok(sent) && self.promises.durable(self.acks(sent))
         });
@@ -293,7 +294,7 @@ impl<'a> Context<'a> {
             || self.beginnings().explain(self, id, slot, by)
     }
 
-    /// Whether nothing may have stood at this place any more by the row `by` without a loss.
+    /// Whether this offset may legally have been empty by the row `by`.
     pub(crate) fn may_be_empty(&self, id: KeyId, place: u32, by: usize) -> bool {
         let key = self.index.key(id);
         let slot = key.picked_at(place);
@@ -304,8 +305,8 @@ impl<'a> Context<'a> {
             || self.may_be_gone(id, slot, Some(by))
     }
 
-    /// Whether the log may have been cut by then beyond a consumer that was to read on at this place, so that it was moved to another
-    /// one than the next record that is left: to the end, by default (`auto.offset.reset`).
+    /// Whether the log may have been cut by then past a consumer's position at this offset, so that it was reset to somewhere other
+    /// than the next remaining record: to the end, by default (`auto.offset.reset`).
     pub(crate) fn may_reset(&self, id: KeyId, place: u32, by: usize) -> bool {
         let key = self.index.key(id);
         let is_cut = |place: u32| {
@@ -313,7 +314,7 @@ impl<'a> Context<'a> {
             self.removals().is_deleted(self, id, slot, Some(by))
                 || self.beginnings().explain(self, id, slot, Some(by))
         };
-        // Where there are offsets before the place that nobody was shown, it may have stood there.
+        // If there are unseen offsets before this one, the consumer's position may have been there.
         let before = place
             .checked_sub(1)
             .filter(|before| key.offset_at(place).saturating_sub(key.offset_at(*before)) > 1);
@@ -380,8 +381,8 @@ impl<'a> Context<'a> {
         self.history.value(key.value(slot))
     }
 
-    /// When the operation at `row` was told that this record was acknowledged, in nanoseconds. Records that were handed over
-    /// together are answered one after the other, and the operation completes with the last.
+    /// When the operation at `row` got the acknowledgement of this record, in nanoseconds. Records that were sent together are
+    /// acknowledged one after the other, and the operation completes with the last.
     pub(crate) fn answered_at(&self, row: usize, id: KeyId, slot: Slot) -> Option<i64> {
         let runs = self.history.answered_at(row);
         let mut sends = self.history.mops(row).filter_map(|mop| match mop {
@@ -407,7 +408,7 @@ impl<'a> Context<'a> {
         promises::asked_acks(self.history, row)
     }
 
-    /// How the operation at `row` is spoken of: "send 4071", "poll 5120", "transaction 7".
+    /// The name of the operation at `row` in sentences: "send 4071", "poll 5120", "transaction 7".
     pub(crate) fn op(&self, row: usize) -> String {
         let what = match self.history.f(row) {
             F::Txn if self.promises.config.transactional == Some(false) => "operation",
@@ -423,15 +424,15 @@ impl<'a> Context<'a> {
         self.fault_over(&[row])
     }
 
-    /// The same for the first of these rows, where only all of them together show the damage.
+    /// The fault around the first of these rows, for damage that only all of them together show.
     pub(crate) fn fault_over(&self, rows: &[usize]) -> (String, Option<u64>) {
         let time = rows.first().and_then(|row| self.history.time(*row));
         let until = rows.iter().max().and_then(|row| self.history.time(*row));
         self.related(time.zip(until).and_then(|(time, until)| self.around.around(time, until)))
     }
 
-    /// The same with the fault whose beginning is nearest to a moment, for what a fault destroys. One that began after the
-    /// damage was `visible` is not named.
+    /// The fault whose start is nearest to a moment, for damage that a fault does. A fault that began after the damage was `visible`
+    /// is ignored.
     pub(crate) fn fault_near(
         &self,
         time: Option<i64>,
@@ -441,7 +442,7 @@ impl<'a> Context<'a> {
         self.related(time.and_then(|t| self.around.beginning_near(t, until)))
     }
 
-    /// When somebody first read a record behind this place.
+    /// When somebody first read a record after this offset.
     pub(crate) fn passed_at(&self, key: &KeyIndex, place: u32) -> Option<i64> {
         let mut behind = key.picked().skip(place as usize + 1);
         self.history.time(behind.find_map(|slot| key.first_read(slot))?)

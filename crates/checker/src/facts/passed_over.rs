@@ -18,7 +18,7 @@ use crate::facts::walk::Gap;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
 
-/// The class of a passed-over value.
+/// The class of a skipped value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Class {
     /// Read earlier, and now gone.
@@ -29,10 +29,10 @@ pub(crate) enum Class {
     Resurrected,
 }
 
-/// One passed-over value with its witnesses.
+/// One skipped value with its witnesses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Passed {
-    /// What became of it.
+    /// Its class.
     pub(crate) class: Class,
     /// The topic-partition.
     pub(crate) key: KeyId,
@@ -40,11 +40,11 @@ pub(crate) struct Passed {
     pub(crate) slot: Slot,
     /// The row that proves that the value was there, or was to be there.
     pub(crate) proof: usize,
-    /// The poll that passed over it.
+    /// The poll that skipped it.
     pub(crate) poll: usize,
 }
 
-/// A value that a poll passed over, before it is known who read it when.
+/// A value that a poll skipped, before its reads are known.
 #[derive(Debug, Clone, Copy)]
 struct Candidate {
     /// The completion of the passing poll that was invoked last, and its invocation.
@@ -56,7 +56,7 @@ struct Candidate {
     read: Option<(usize, usize)>,
 }
 
-/// Every value that a poll passed over although an ok operation read it, with its class, by key and value.
+/// Every value that a poll skipped although an ok operation read it, with its class, by key and value.
 pub(crate) fn classify(ctx: &Context<'_>) -> Vec<Passed> {
     let mut candidates: FxHashMap<(KeyId, Slot), Candidate> = FxHashMap::default();
     for (id, key) in ctx.index.keys() {

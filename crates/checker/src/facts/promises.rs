@@ -65,14 +65,14 @@ pub(crate) struct Promises {
     storage_faults: StorageFaults,
 }
 
-/// Where it is known from that there are transactions, if nobody said that every operation is one.
+/// The source to cite for the presence of transactions, if the configuration does not say that every operation is one.
 pub(crate) const IDS: &str = "transactional ids in the history";
 
 /// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
 pub(crate) const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
                                     configuration, max.in.flight.requests.per.connection).";
 
-/// What faults may have taken from the storage of nodes.
+/// The data that faults may have destroyed in the nodes' storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum StorageFaults {
     None,
@@ -106,9 +106,9 @@ impl StorageFaults {
 }
 
 impl Promises {
-    /// The promises of this history under these options. Settings count as the cluster described them, whatever was asked
-    /// for; where they changed, the weaker promise counts. How consumers come by their partitions is taken from the
-    /// header, else from the options, else from what they did.
+    /// The promises of this history under these options. Settings count as the cluster described them, whatever was asked for;
+    /// where they changed, the weaker promise counts. How consumers get their partitions is taken from the header, else from the
+    /// options, else from what they did.
     pub(crate) fn new(history: &History, around: &FaultTimeline, options: &Options) -> Self {
         let header = &history.header;
         let of_use = |one: &&Described| one.topic.as_ref().is_none_or(|t| is_used(history, t));
@@ -171,8 +171,8 @@ impl Promises {
         }
     }
 
-    /// The same with what the topic promises whose acknowledgements last the longest, where topics differ or changed: then
-    /// each case is checked against what was in force for it ([`Promises::of_case`]).
+    /// These promises with the settings of the most durable topic, if topics differ or changed. Each case is then checked against
+    /// what was in force for it ([`Promises::of_case`]).
     pub(crate) fn strongest(mut self) -> Self {
         self.in_force.strengthen(&mut self.config);
         self
@@ -254,14 +254,14 @@ impl Promises {
         process.and_then(|process| own.get(&process).copied()).or(*others)
     }
 
-    /// Whether such an operation takes effect as a whole or not at all. A `txn` is taken for a transaction where the history does
-    /// not say, as the reference does.
+    /// Whether such an operation takes effect as a whole or not at all. A `txn` counts as a transaction if the history does not
+    /// say, as the reference does.
     pub(crate) fn atomic(&self, f: &F) -> bool {
         let is_seen = self.config.sources.get("transactional").is_some_and(|from| from == IDS);
         self.config.transactional.filter(|_| !is_seen).unwrap_or(*f == F::Txn)
     }
 
-    /// The same where it may be so: recorders that say nothing of transactions may run every operation in one.
+    /// Whether such an operation may be atomic: recorders that do not mention transactions may run every operation in one.
     pub(crate) fn may_be_atomic(&self, f: &F) -> bool {
         self.config.transactional.is_none() || self.atomic(f)
     }
@@ -271,7 +271,7 @@ impl Promises {
         self.config.idempotence != Some(false) || self.config.transactional == Some(true)
     }
 
-    /// Whether records that one producer has in flight together are written in the order in which it was handed them.
+    /// Whether records that one producer has in flight together are written in the order in which they were sent.
     pub(crate) fn keeps_order(&self) -> bool {
         self.is_idempotent()
             || self.config.max_in_flight == Some(1)
@@ -286,7 +286,7 @@ impl Promises {
         i64::try_from(kept).ok().filter(|_| is_in_time)
     }
 
-    /// Whether offsets are committed only where the history names them.
+    /// Whether the history lists every committed offset.
     pub(crate) fn names_all_commits(&self) -> bool {
         self.config.auto_commit == Some(false) && !self.commits_positions
     }
@@ -301,7 +301,7 @@ impl Promises {
         self.config.unclean_leader_election == Some(true)
     }
 
-    /// Whether a fault took data from storage that held the only copy.
+    /// Whether a fault destroyed storage that held the only copy.
     pub(crate) fn storage_at_risk(&self) -> bool {
         let alone = self.config.min_insync_replicas.is_none_or(|n| n < 2)
             || self.config.replication_factor == Some(1);
@@ -319,8 +319,8 @@ impl Promises {
     }
 }
 
-/// What clients do that nobody told otherwise, by the versions that the header names (Kafka producer configuration; KIP-679;
-/// librdkafka, configuration properties).
+/// Applies the clients' defaults for the versions in the header (Kafka producer configuration; KIP-679; librdkafka, configuration
+/// properties).
 fn take_defaults(config: &mut Configuration, versions: &Map<String, Value>) {
     let is_native = |name: &str| {
         name.contains("rdkafka") || name.starts_with("confluent-kafka") || name == "kcat"
@@ -351,7 +351,7 @@ fn take_defaults(config: &mut Configuration, versions: &Map<String, Value>) {
     config.isolation_level.get_or_insert(isolation);
 }
 
-/// The `isolation.level` of each consumer that says it beside its operations.
+/// The `isolation.level` of each consumer that records it on its operations.
 pub(crate) fn isolation_levels(history: &History) -> BTreeMap<Process, IsolationLevel> {
     let said = |row: usize| {
         let level = history.extra(row)?.ext.get("isolation_level")?.as_str()?.parse().ok()?;
@@ -369,7 +369,8 @@ pub(crate) fn asked_acks(history: &History, row: usize) -> Option<Acks> {
     }
 }
 
-/// Whether the operation says by itself that its producer is not idempotent: so are all that do not wait for every in-sync replica.
+/// Whether the operation itself shows that its producer is not idempotent, as is every producer that does not wait for all in-sync
+/// replicas.
 fn is_plain(history: &History, row: usize) -> bool {
     let is_off = || extension(history, row, "idempotence").is_some_and(|on| on == false);
     matches!(asked_acks(history, row), Some(Acks::None | Acks::Leader)) || is_off()
@@ -386,7 +387,7 @@ pub(crate) fn is_used(history: &History, topic: &str) -> bool {
     }) || history.keys_len() == 0
 }
 
-/// Whether this is the end of a transaction that a client gave up.
+/// Whether this is the end of a transaction that a client aborted.
 fn aborts(f: &F) -> bool {
     let F::Other(f) = f else { return false };
     let letters = f.chars().filter(char::is_ascii_alphabetic);
@@ -446,8 +447,8 @@ pub(crate) fn is_printed(history: &History) -> bool {
     source == Some(Format::Verifiable.as_str())
 }
 
-/// Whether the history says when groups moved topic-partitions: every process that subscribed and was given records says when it
-/// was given partitions, in polls or in rows of its own; or it is the log of a verifiable consumer, which always does.
+/// Whether the history records rebalances: every process that subscribed and received records also records its assignments, in
+/// polls or in separate rows; or it is the log of a verifiable consumer, which always does.
 fn records_rebalances(history: &History) -> bool {
     let (mut telling, mut reading) = (BTreeSet::new(), BTreeSet::new());
     let mut subscribed = BTreeSet::new();
@@ -472,7 +473,7 @@ fn records_rebalances(history: &History) -> bool {
     !telling.is_empty() && members.is_subset(&telling)
 }
 
-/// How consumers came by their partitions in this history.
+/// How consumers got their partitions in this history.
 fn observed(history: &History) -> Vec<SubVia> {
     let mut found = Vec::new();
     for i in history.rows_of(|f| matches!(f, F::Assign | F::Subscribe)) {

@@ -100,8 +100,7 @@ impl Removals {
         })
     }
 
-    /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have
-    /// stood.
+    /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
     pub(crate) fn is_deleted(
         &self,
         ctx: &Context<'_>,
@@ -114,7 +113,7 @@ impl Removals {
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
         let sent = key.sent_at(slot);
         deletions.iter().any(|deletion| {
-            // What was sent only afterwards did not stand there.
+            // A record that was sent only afterwards was not there.
             by.is_none_or(|by| deletion.invoked < by)
                 && (deletion.ended.is_none() || sent < deletion.ended)
                 && place.zip(deletion.below).is_none_or(|(place, below)| place < below)

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// A node's leadership of a topic-partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Term {
-    /// The leader epoch, where the cluster tells it.
+    /// The leader epoch, where the cluster reports it.
     pub(crate) epoch: Option<i32>,
     /// The leader.
     pub(crate) node: i32,
@@ -20,7 +20,7 @@ pub(crate) struct Term {
     pub(crate) start: Option<i64>,
     /// The high watermark that it knew then.
     pub(crate) watermark: Option<i64>,
-    /// Of how many idempotent producers it knew then what they had sent last.
+    /// How many idempotent producers it had sequence numbers for at that time.
     pub(crate) producers: Option<u64>,
 }
 
@@ -51,18 +51,18 @@ pub(crate) struct Happened {
 /// What is known of the replicas of one topic-partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Replicas {
-    /// Who led it, in order.
+    /// Its leaders' terms, in order.
     pub(crate) terms: Vec<Term>,
     /// What nodes said of their replicas, in order.
     pub(crate) steps: Vec<Happened>,
-    /// Who deleted its replica since it did not know the topic: node, time and row.
+    /// The nodes that deleted their replica because they did not know the topic: node, time and row.
     pub(crate) discards: Vec<(i32, i64, usize)>,
     /// The in-sync replicas, in the order of time.
     in_sync: Vec<InSync>,
 }
 
 impl Replicas {
-    /// The place in [`Replicas::terms`] of the term whose leader gave out this offset, as of this time.
+    /// The index in [`Replicas::terms`] of the term whose leader assigned this offset, as of this time.
     pub(crate) fn term_of(&self, offset: i64, time: i64) -> Option<usize> {
         let gave = |t: &Term| t.time <= time && t.start.is_some_and(|start| start <= offset);
         self.terms.iter().rposition(gave)
@@ -126,7 +126,7 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    /// Takes in what was seen of the cluster.
+    /// Applies a cluster observation.
     pub(super) fn see(&mut self, row: usize, time: Option<i64>, note: &ClusterNote) {
         let at = note.at.and_then(|at| i64::try_from(at).ok());
         let Some(time) = at.or(time) else { return };
@@ -174,7 +174,7 @@ impl Nodes {
             let (epoch, start) = (Some(epoch), Some(start));
             of.lead(Term { epoch, node, time, row, start, watermark, producers });
         }
-        // Where a replica begins nothing came back.
+        // A newly created replica has recovered nothing.
         let is_known = of.steps.iter().any(|s| s.node == node);
         if is_known || !matches!(step, ReplicaStep::Recovered { end: 0 }) {
             of.steps.push(Happened { node, time, row, step });
@@ -193,7 +193,7 @@ impl Nodes {
         self.partitions.get(key)
     }
 
-    /// Who began to lead a partition of this internal topic between two times after another node had.
+    /// The node that took over a partition of this internal topic from another between two times.
     pub(crate) fn successor(&self, topic: &str, from: i64, to: i64) -> Option<(&String, &Term)> {
         let of = |key: &str| key.strip_prefix(topic).is_some_and(|rest| rest.starts_with('-'));
         let all = self.partitions.iter().filter(|(key, _)| of(key));
@@ -204,7 +204,7 @@ impl Nodes {
             .find(|(_, term)| term.time > from && term.time <= to)
     }
 
-    /// Whether any node said from which offset it began to lead.
+    /// Whether any node reported from which offset it began to lead.
     pub(crate) fn spoke(&self) -> bool {
         self.partitions.values().flat_map(|of| &of.terms).any(|term| term.start.is_some())
     }

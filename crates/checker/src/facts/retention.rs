@@ -30,15 +30,15 @@ const DEFAULT_MS: i64 = 7 * 24 * 3_600_000;
 const RECORD_BYTES_MAX: i64 = 2 << 20;
 /// How far the clocks of producers and brokers may be apart, in nanoseconds.
 const CLOCKS_NS: i64 = 1_000_000_000;
-/// The same once a fault has moved them: by minutes or hours, as far as anybody does it.
+/// The clock difference once a fault has moved them: by minutes or hours in practice.
 const MOVED_CLOCKS_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
 /// What the settings of the topics allow to delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Retention {
-    /// After how many nanoseconds a record may go; never if absent.
+    /// After how many nanoseconds a record may be deleted; never if absent.
     age: Option<i64>,
-    /// Beyond how many bytes of a log old records may go at any time; never if absent.
+    /// Beyond how many bytes of a log old records may be deleted at any time; never if absent.
     size: Option<i64>,
     /// Whether the history says so.
     is_known: bool,
@@ -70,7 +70,7 @@ impl Retention {
         }
     }
 
-    /// Whether something that was written at `sent` may have been deleted by `now`, with clocks that are so far apart.
+    /// Whether something that was written at `sent` may have been deleted by `now`, with clocks that are `apart` from each other.
     fn may_delete(self, sent: Option<i64>, now: Option<i64>, apart: i64) -> bool {
         let old = |age: i64| match (sent, now) {
             (Some(sent), Some(now)) => now.saturating_sub(sent).saturating_add(apart) >= age,
@@ -134,28 +134,28 @@ pub(crate) struct Beginning {
     pub(crate) row: usize,
     /// The row after which it was so.
     since: usize,
-    /// How.
+    /// How it was observed.
     pub(crate) shown: Shown,
-    /// Whether somebody had asked to delete what stood before it.
+    /// Whether a client had requested the deletion of the records before it.
     by_request: bool,
 }
 
-/// A consumer that was given nothing yet of topic-partitions to which it came.
+/// A consumer that has not yet received anything from newly assigned topic-partitions.
 #[derive(Debug)]
 struct Coming {
-    /// The row before it came.
+    /// The row before the assignment.
     since: usize,
     /// What the first record shows.
     shown: Shown,
     keys: FxHashSet<KeyId>,
 }
 
-/// Where logs began, as it was told and as it was read.
+/// Log start offsets, as reported and as read.
 #[derive(Debug, Default)]
 pub(crate) struct Beginnings {
-    /// What was told, and read from the beginning.
+    /// The start offsets that were reported, or read after a seek to the beginning.
     seen: BTreeMap<KeyId, Vec<Beginning>>,
-    /// By key the highest beginning that was told and that nobody had asked for.
+    /// The highest reported start offset that no client had requested, by key.
     highest: FxHashMap<KeyId, i64>,
     /// The same as `seen` with what was held, by the rows since which each is known, with the lowest offset from there on. Few
     /// histories need it.
@@ -167,7 +167,7 @@ pub(crate) struct Beginnings {
 }
 
 impl Beginnings {
-    /// Reads answers, final reads, and what consumers were given first.
+    /// Reads responses, final reads, and the first records that consumers received.
     pub(crate) fn find(ctx: &Context<'_>) -> Self {
         let mut all = Beginnings::default();
         for ends in &ctx.observed().ends {
@@ -175,7 +175,7 @@ impl Beginnings {
                 all.note_reported(ctx, id, offset, ends.row, ends.invoked);
             }
         }
-        // Answers during the run do not say when they were asked for: they prove what was gone, not what was still there.
+        // Responses during the run do not record when they were requested: they prove what was gone, not what was still there.
         let during = ctx.around.beginnings.iter().map(|(row, answer)| (answer, *row, 0));
         let last =
             ctx.around.final_read.iter().map(|read| (&read.beginnings, read.end, read.begin));
@@ -213,7 +213,7 @@ impl Beginnings {
         self.seen.entry(id).or_default().push(seen);
     }
 
-    /// What consumers were given first after they had come to a topic-partition: those that were moved to its beginning, or the others.
+    /// The first records that consumers received from a new topic-partition: those that were moved to its beginning, or the others.
     fn read(&mut self, ctx: &Context<'_>, from_beginning: bool) {
         let history = ctx.history;
         let mut waiting: FxHashMap<Process, Coming> = FxHashMap::default();
@@ -240,7 +240,7 @@ impl Beginnings {
                 (F::Poll | F::Txn, Kind::Ok) => {
                     let Some(coming) = waiting.get_mut(&process) else { continue };
                     let Coming { since, shown, ref mut keys } = *coming;
-                    // Whoever waits may be moved to the end when the log is cut.
+                    // A waiting consumer may be reset to the end when the log is cut.
                     if ctx.may_be_moved() {
                         coming.shown = Shown::Held;
                     }
@@ -315,10 +315,10 @@ impl Beginnings {
             || retention.may_delete(sent(ctx, key, slot), now, apart);
         let was_there = |by: usize| {
             let all = self.later(ctx).get(&id).map(Vec::as_slice).unwrap_or_default();
-            // One answer to a client may hold several of the broker's, and the log may have been cut between them.
+            // One poll result may combine several broker responses, and the log may have been cut between them.
             let later = all[all.partition_point(|(seen, _)| seen.since < by)..].iter();
             later.take_while(|(_, lowest)| !is_below(*lowest)).any(|(seen, _)| {
-                // A follower may still hand out what its leader has deleted.
+                // A follower may still serve what its leader has deleted.
                 let is_leaders =
                     seen.shown == Shown::Reported || !ctx.promises.reads_from_followers();
                 is_leaders

@@ -4,7 +4,7 @@ use crate::report::Judgement;
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
 
-/// Why a case is no violation of our own contract although the configuration prohibits the anomaly.
+/// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Excuse {
     /// Allowed or unspecified.
@@ -25,8 +25,7 @@ impl Excuse {
     }
 }
 
-/// How many cases there were, how many of them stand under the stricter reading of our own contract, and the most
-/// telling ones.
+/// How many cases there were, how many of them are sound under Perjury's stricter contract, and the most informative ones.
 #[derive(Debug, Clone)]
 pub(crate) struct Tally<T> {
     /// All cases.
@@ -40,7 +39,8 @@ pub(crate) struct Tally<T> {
 /// Where a case is: its row and its topic-partition. Nothing for one that another shard counts.
 pub(crate) type At = Option<(usize, Option<KeyId>)>;
 
-/// Smaller is more telling. Cases of equal rank are in one shard, so that their order does not depend on how many there are.
+/// Smaller is more informative. Cases of equal rank are in one shard, so that their order does not depend on how many there
+/// are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Rank {
     is_doubtful: bool,
@@ -76,7 +76,7 @@ impl<T> Tally<T> {
         self.cases.truncate(self.max);
     }
 
-    /// The same with fewer sound cases: not those that `is_legal` explains. Every case must have been kept.
+    /// This tally with the cases that `is_legal` explains no longer counted as sound. Every case must have been kept.
     pub(crate) fn without(self, max: usize, is_legal: impl Fn(&T) -> bool) -> Tally<T> {
         let mut tally = Tally::new(max);
         for (Rank { is_doubtful, weight, at }, case) in self.cases {
@@ -85,7 +85,7 @@ impl<T> Tally<T> {
         tally
     }
 
-    /// The same, each case with what explains it. Sound cases have no explanation.
+    /// This tally with an explanation for each case. Sound cases have none.
     pub(crate) fn explained(
         self,
         excuse: impl Fn(&T) -> Option<Excuse>,
@@ -109,13 +109,13 @@ impl<T> Tally<T> {
         }
     }
 
-    /// The most telling cases, best first.
+    /// The most informative cases, best first.
     pub(crate) fn cases(&mut self) -> impl Iterator<Item = &T> {
         self.trim();
         self.cases.iter().map(|(_, case)| case)
     }
 
-    /// The same with their ranks.
+    /// The most informative cases with their ranks.
     pub(crate) fn ranked(mut self) -> Vec<(Rank, T)> {
         self.trim();
         self.cases

@@ -20,7 +20,7 @@ struct Spec {
     over: &'static [usize],
 }
 
-/// The models in the order in which they are tried; each stands after those that it is stronger than (Elle's
+/// The models in the order in which they are tried; each comes after those that it is stronger than (Elle's
 /// `cycle-exists` cases).
 const SPECS: [Spec; 12] = {
     use Rel::{Process, Realtime, Rw, Wr, Ww};
@@ -125,7 +125,7 @@ fn smallest(component: &Component, spec: &Spec) -> Option<Vec<u32>> {
     if realtime {
         nodes += chain(&component.spans, n, &mut edges);
     }
-    // Under snapshot isolation a vertex that an rw edge led to stands in a second layer, which no rw edge leaves.
+    // Under snapshot isolation a vertex that an rw edge led to is in a second layer, which no rw edge leaves.
     let layers = nodes;
     if spec.rw_apart {
         nodes += n;

@@ -98,7 +98,8 @@ pub fn find(source: &dyn Source, options: &Options, budget: &mut dyn Budget) -> 
     find_among(source, options, budget, &Peers::default())
 }
 
-/// The same where every shard has all vertices and some of the edges. They tell each other those that trimming leaves.
+/// Finds cycles across shards, each of which has all vertices and some of the edges. They exchange the edges that
+/// trimming leaves.
 pub(crate) fn find_among(
     source: &dyn Source,
     options: &Options,

@@ -98,7 +98,7 @@ pub(super) struct Component {
     pub(super) vertices: Vec<u32>,
     /// When each ran.
     pub(super) spans: Vec<Span>,
-    /// Edges by start: end and kind. Of several kinds between two vertices the first in the order of [`Rel`] stands.
+    /// Edges by start: end and kind. Of several kinds between two vertices the first in the order of [`Rel`] is kept.
     pub(super) out: Vec<Vec<(u32, Rel)>>,
     /// Whether real-time edges are drawn.
     pub(super) realtime: bool,
@@ -157,7 +157,7 @@ impl Component {
 }
 
 /// Appends the chain through which real-time edges go: each returned vertex leads to a link, links lead to the next, and
-/// the last link before a vertex's invocation leads to it. Gives the number of links.
+/// the last link before a vertex's invocation leads to it. Returns the number of links.
 pub(super) fn chain(spans: &[Span], first: usize, edges: &mut Vec<(u32, u32)>) -> usize {
     let small = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     let mut returns: Vec<(u64, u32)> =

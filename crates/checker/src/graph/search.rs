@@ -75,7 +75,7 @@ struct Marks {
 struct Entered {
     /// It was entered from here on,
     from: usize,
-    /// but for these positions.
+    /// except for these positions.
     left_out: Vec<usize>,
 }
 
@@ -154,7 +154,7 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Calls `each` with every vertex that an edge leads to and the marks of the longer walk; gives the work done.
+    /// Calls `each` with every vertex that an edge leads to and the marks of the longer walk; returns the work done.
     fn each_next(
         &self,
         (vertex, marks): (u32, Marks),
@@ -240,7 +240,7 @@ impl Search<'_> {
     }
 }
 
-/// The vertices from `start` to `at`, unless one stands twice.
+/// The vertices from `start` to `at`, unless one occurs twice.
 fn path(parents: &Parents, start: u32, at: (u32, Marks)) -> Option<Vec<u32>> {
     let mut vertices = Vec::new();
     let mut at = at;

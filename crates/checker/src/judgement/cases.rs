@@ -14,7 +14,7 @@ use perjury_history::History;
 /// How many cases of an anomaly are looked at one by one.
 pub(crate) const CASES_MAX: usize = 100_000;
 
-/// The same cases, without those as violations that were not prohibited where and when they happened.
+/// The same cases, but those that were not prohibited where and when they happened no longer count as violations.
 pub(crate) fn by_case(
     judge: &Judge<'_>,
     history: &History,

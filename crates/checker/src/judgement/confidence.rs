@@ -20,9 +20,9 @@ use perjury_history::Kind;
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{Beta, ContinuousCDF};
 
-/// The rule of three says something from here on, and an interval does not reach nearly from 0 to 1.
+/// The fewest trials for which the rule of three is meaningful and an interval does not span nearly 0 to 1.
 const TRIALS_MIN: u64 = 4;
-/// What both ends of an interval at 95 % leave out.
+/// The probability in each tail of a 95 % interval.
 const TAIL: f64 = 0.025;
 
 /// The acknowledged writes that belong to one fault.
@@ -83,7 +83,7 @@ fn share_lost(clusters: &[Cluster]) -> Option<[f64; 2]> {
     if acknowledged == 0 {
         return None;
     }
-    // So many faults would have lost all of their writes.
+    // The equivalent number of faults that lost all their writes.
     let successes = trials * lost as f64 / acknowledged as f64;
     let quantile = |a: f64, b: f64, p: f64| Some(Beta::new(a, b).ok()?.inverse_cdf(p));
     let low = if lost == 0 { 0.0 } else { quantile(successes, trials - successes + 1.0, TAIL)? };

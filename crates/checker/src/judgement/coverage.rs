@@ -58,12 +58,12 @@ impl CoverageCheck {
     }
 }
 
-/// Whether a recorder of ours made the history.
+/// Whether Perjury recorded the history.
 pub(crate) fn is_native(history: &History) -> bool {
     history.header.workload.is_some() || !history.header.nemesis.is_empty()
 }
 
-/// Why a shard says nothing without the others; nothing for a history that is none.
+/// Why a shard proves nothing without the others; `None` for a history that is not a shard.
 pub(crate) fn lone_shard(history: &History) -> Option<ReasonDetail> {
     let of = history.header.shard?.of;
     let message = format!(
@@ -243,9 +243,8 @@ fn shape(history: &History, native: bool, gate: &mut CoverageCheck) {
     let reversed =
         |p: &Problem| matches!(p.kind, ProblemKind::ReversedTime | ProblemKind::ClockNoise);
     gate.time_reversed = problems.iter().any(reversed);
-    // Every judgement goes by the order of rows, which clocks that differ by a little leave as it is.
-    // Recorders of other objects go on with a process whose operation ended in info: that one has no end either way. What a
-    // consumer reads next depends on it.
+    // Every judgement uses the order of rows, which small clock differences do not affect. Recorders of other objects reuse a process whose
+    // operation ended in info; that operation has no end either way. But what a consumer reads next depends on it.
     let harmless = |kind: ProblemKind| match kind {
         ProblemKind::ClockNoise => true,
         ProblemKind::RetiredProcess => history.mops_len() == 0,
@@ -320,9 +319,8 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
     }
 }
 
-/// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last
-/// record that anybody ever saw below its target.
-/// Gives what is not so, as a sentence.
+/// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last record that
+/// anybody ever saw below its target. Returns a sentence if that is not so.
 pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     let read = ctx.around.final_read.as_ref().filter(|read| read.completed)?;
     let mut highest = vec![i64::MIN; ctx.index.keys_len()];
@@ -338,7 +336,7 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     for (id, key) in ctx.index.keys() {
         let name = ctx.key(id);
         let Some(target) = read.targets.get(&name) else {
-            // Topics that come and go in mid-run are nobody's to read in the end.
+            // Topics that are created and deleted in mid-run need no final read.
             let is_meant =
                 read.targets.is_empty() || read.targets.keys().any(|k| topic(k) == topic(&name));
             if is_meant && key.slots().any(|slot| key.was_sent(slot, Kind::Ok)) {
@@ -368,8 +366,8 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     (!behind.is_empty()).then_some(message)
 }
 
-/// How many acknowledged records were passed over that compaction may have removed, if nobody says whether their topics are
-/// compacted, as a sentence.
+/// How many acknowledged records were skipped that compaction may have removed, if nobody says whether their topics are compacted, as a
+/// sentence.
 pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
     if !ctx.may_be_compacted {
         return None;
@@ -401,7 +399,7 @@ fn topic(key: &str) -> &str {
     key.rsplit_once('-').map_or("", |(topic, _)| topic)
 }
 
-/// Did the faults bite, and did clients work meanwhile?
+/// Did the faults take effect, and did clients work meanwhile?
 fn bitten(history: &History, around: &FaultTimeline, ok: OkOps, gate: &mut CoverageCheck) {
     let asked = asked(history);
     if asked.is_empty() {

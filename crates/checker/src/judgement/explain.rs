@@ -64,7 +64,8 @@ fn violations(report: &Report) -> Vec<(&'static Entry, &Anomaly)> {
     all
 }
 
-/// "33 acknowledged records lost", in the words of the history's world. Beside violations no legal case is counted.
+/// "33 acknowledged records lost", in the vocabulary of the history's kind. If there are violations, legal cases are not
+/// counted.
 pub(crate) fn counted(report: &Report, entry: &Entry, anomaly: &Anomaly) -> String {
     let counted = words::counted(anomaly.listed(), entry.counted.0, entry.counted.1);
     if report.contract.models.is_empty() { counted } else { catalogue::of_objects(&counted) }
@@ -209,9 +210,9 @@ impl SummaryWriter<'_> {
         let lost = lost.map(|anomaly| anomaly.count).sum();
         parts.push(match (counts.unseen, counts.unseen.saturating_sub(lost)) {
             (0, _) => format!("{acked}, every one of them read"),
-            // Nobody will read them: they are told below.
+            // They will never be read, and are reported below.
             (_, 0) => acked,
-            // Some are gone, so that nobody will.
+            // Some are gone, so they will never be read.
             (_, n) if report.anomalies.contains_key("lost-head") => {
                 format!("{acked}, {} of them unread", words::count(n))
             }
@@ -234,7 +235,7 @@ impl SummaryWriter<'_> {
         parts.join(" · ")
     }
 
-    /// What was found and is no violation, but for `unseen` and what every correct log shows.
+    /// The anomalies that are not violations, except `unseen` and those that every correct log shows.
     fn legal(&self, report: &Report) -> Vec<String> {
         let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));
         let says_something = |e: &Entry| e.name != "unseen" && e.clause != Clause::Interleaving;
@@ -306,7 +307,7 @@ impl SummaryWriter<'_> {
         report.model.clone()
     }
 
-    /// What anomalies of this world are counted by.
+    /// The unit in which anomalies of this kind of history are counted.
     fn places(&self, report: &Report) -> (&'static str, &'static str) {
         if report.contract.models.is_empty() {
             ("partition", "partitions")

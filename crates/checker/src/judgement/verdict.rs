@@ -10,7 +10,7 @@ use crate::report::{Anomaly, Judgement, Report, Verdict};
 use crate::rules::Found;
 use std::collections::BTreeSet;
 
-/// Judges what was found and puts it into the report. Gives the verdict of the analysis.
+/// Judges what was found and puts it into the report. Returns the verdict of the analysis.
 pub(crate) fn record(
     judge: &Judge<'_>,
     report: &mut Report,
@@ -34,7 +34,7 @@ pub(crate) fn record(
         found.cases.into_iter().map(|case| (case.example, case.excuse)).unzip();
     let (judgement, violations, text) = match rule.judgement {
         Judgement::Violation if prohibited > 0 => {
-            // Beside violations each legal case says why it is none.
+            // If there are violations, each legal case says why it is not one.
             for (example, excuse) in examples.iter_mut().zip(excuses) {
                 if let Some(Excuse { judgement, rule }) = excuse
                     && prohibited < found.count

@@ -237,7 +237,7 @@ fn held_first<'k>(keys: &'k [Object<Kvs>], body: &'k Kvs) -> Option<&'k str> {
     (!is_written && !is_copy).then_some(found)
 }
 
-/// What the operations on registers say of the value that these hold at first.
+/// What the operations on registers show about their initial value.
 fn seen_of(registers: &[Object<Register>]) -> Vec<Seen> {
     let mut seen = Vec::new();
     for (register, Object { body, .. }) in (0u32..).zip(registers) {
@@ -268,7 +268,7 @@ fn lack_values(seen: &[Seen]) -> bool {
     tried.len() >= writes && found.len() >= MANY && !found.iter().any(is_written)
 }
 
-/// Says so where what fits nowhere is the read of a value that nobody tried to write.
+/// Adds an explanation if the operation that fits nowhere read a value that was never written.
 fn never_written(violation: &mut Violation, seen: &[Seen], name: &dyn Fn(u32) -> String) {
     let Some(ret) = violation.op.ret.filter(|_| violation.rule == "cannot-be-placed") else {
         return;
@@ -289,7 +289,7 @@ fn inferred_note(value: &str) -> String {
     )
 }
 
-/// What an operation says of the value that registers hold at first.
+/// What an operation shows about the registers' initial value.
 #[derive(Debug, Clone, Copy)]
 struct Seen {
     /// The register.
@@ -301,7 +301,7 @@ struct Seen {
     failed: bool,
 }
 
-/// The value that all registers may have held at first when it cannot have been nil: the only one that was found and that nobody
+/// The value that all registers may have held initially when it cannot have been nil: the only one that was found and that nobody
 /// tried to write; or 0, which tests begin with and write as well, unless it was found where a write of it had failed.
 fn inferred(seen: &[Seen], zero: Option<u32>) -> Option<u32> {
     let found = || seen.iter().filter_map(|s| Some((s.register, s.found?)));
@@ -347,7 +347,7 @@ fn decide_queues(history: &History, options: &Options, budget: &mut dyn Budget) 
 /// Checks queues that may return their elements in any order, by treating each value as a separate queue. An empty dequeue
 /// contradicts every value that was in the queue, unless a dequeue of unknown outcome may have taken it.
 pub fn decide_unordered(history: &History, budget: &mut dyn Budget) -> Outcome {
-    /// So many answers that the queue was empty are checked against each value.
+    /// The most empty dequeues that are checked against each value.
     const EMPTY_MAX: usize = 1000;
     let (queues, codes) = convert::queues(history);
     let name = |code: u32| codes.name(code);
@@ -377,7 +377,7 @@ pub fn decide_unordered(history: &History, budget: &mut dyn Budget) -> Outcome {
     Outcome::of(ModelName::Queue, objects, Vec::new())
 }
 
-/// Decides locks. Where nobody asked for a plain one, it may let its owner in again.
+/// Checks locks. Unless a plain lock was requested, it may be reentrant.
 fn decide_locks(
     history: &History,
     options: &Options,
@@ -401,7 +401,7 @@ fn decide_locks(
                 "The argument of `acquire` may be a number of semaphore permits, a share of the lock or the number of another lock",
             );
         }
-        // What goes further explains more.
+        // The variant that gets further explains more.
         for (object, again) in objects.iter_mut().zip(decide(true)?) {
             if object.is_broken() && again.reach() > object.reach() {
                 *object = again;
@@ -478,7 +478,7 @@ fn decide_multi(
     Ok(Outcome::of(ModelName::MultiRegister, vec![outcome], notes))
 }
 
-/// What transactions say of the value that registers hold at first.
+/// What transactions show about the registers' initial value.
 fn seen_by(multi: &MultiHistory) -> Vec<Seen> {
     let mut seen: Vec<Seen> = multi
         .aborted

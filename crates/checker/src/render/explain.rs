@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// How many cases of each anomaly are told.
+/// How many cases of each anomaly are shown.
 const CASES_MAX: usize = 2;
 /// How many events of a case are shown.
 const EVENTS_MAX: usize = 12;
@@ -171,7 +171,7 @@ fn harmless(out: &mut String, name: &str, anomaly: &Anomaly) {
     }
 }
 
-/// What was looked for, and why nothing of it counts.
+/// What was checked, and why none of it is a violation.
 fn kept(out: &mut String, report: &Report, history: &History) {
     let names: Vec<&String> = report.analyses.keys().collect();
     out.push_str("\nNo broken promise was found. What was checked:\n");
@@ -188,7 +188,7 @@ fn kept(out: &mut String, report: &Report, history: &History) {
     }
 }
 
-/// Whether the history holds anything that this anomaly could show in: what it does not speak of was not checked.
+/// Whether the history holds anything that this anomaly could show in: what it does not cover was not checked.
 fn was_tried(history: &History, observed: &Observed, report: &Report, name: &str) -> bool {
     match name {
         "commit-regression" => !observed.committed.is_empty(),
@@ -314,7 +314,7 @@ fn line(history: &History, row: usize) -> String {
     plain(&format!("[{}]{time} {who}: {f} {how}{what}{error}", event.index))
 }
 
-/// What an operation says beside its value that proofs about groups, transactions and seeks rest on.
+/// The additional fields of an operation that proofs about groups, transactions and seeks depend on.
 fn extension_texts(event: &Event) -> Vec<String> {
     let mut said = Vec::new();
     let field = |name: &str| event.ext.get(name);

@@ -29,7 +29,7 @@ pub use ticket::title;
 
 use crate::report::Judgement;
 
-/// How a judgement is said to a reader.
+/// The wording of a judgement for readers.
 fn judged(judgement: Judgement) -> &'static str {
     match judgement {
         Judgement::Violation => "violation",

@@ -64,7 +64,7 @@ impl Origin {
     }
 }
 
-/// Whether a shell makes nothing of this but one `perjury run`: readers are invited to paste it, and a stranger may have written it.
+/// Whether a shell runs this as exactly one `perjury run`: readers are invited to paste it, and it may be untrusted.
 fn is_one_run(command: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || " _.:,/=@%+-".contains(c);
     let mut unquoted = command.split('\'').step_by(2);

@@ -7,7 +7,7 @@ use crate::report::{Judgement, Report};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The artifact that every result points to: results belong to the history that stands beside the report.
+/// The artifact that every result points to: results belong to the history stored next to the report.
 const HISTORY: &str = "history.jsonl";
 
 /// The report as a SARIF log, in JSON.

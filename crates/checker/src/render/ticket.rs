@@ -67,7 +67,7 @@ fn worst(report: &Report) -> Option<(&str, &Anomaly)> {
     report.worst().filter(|_| report.verdict == Verdict::Invalid)
 }
 
-/// "3 acknowledged records lost", in the words of the history's world.
+/// "3 acknowledged records lost", in the vocabulary of the history's kind.
 fn counted(report: &Report, name: &str, anomaly: &Anomaly) -> String {
     let Some(entry) = catalogue::entry(name) else { return anomaly.title.clone() };
     if report.contract.name == "invariant" {
@@ -77,7 +77,7 @@ fn counted(report: &Report, name: &str, anomaly: &Anomaly) -> String {
     explain::counted(report, entry, anomaly)
 }
 
-/// Writes the ticket with as many events as leave it within 60 lines. `write` gives the lines of one block.
+/// Writes the ticket with as many events as leave it within 60 lines. `write` returns the lines of one block.
 pub(super) fn fit(
     report: &Report,
     origin: &Origin,

@@ -38,7 +38,7 @@ fn told_before(ctx: &Context<'_>, before: &Committed, seen: &Committed) -> Optio
     (stays && !is_undone).then_some(offset)
 }
 
-/// Why what was committed by the row `proof` may be gone, or not told yet.
+/// Why what was committed by the row `proof` may be gone, or not visible yet.
 fn excuse(ctx: &Context<'_>, seen: &Committed, proof: usize) -> Option<Excuse> {
     // What has expired is gone, and only a new commit puts anything in its place.
     let has_polled = || (proof..seen.row).any(|row| reads_count(ctx.history.f(row)));

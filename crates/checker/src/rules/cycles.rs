@@ -20,7 +20,7 @@ use perjury_linear::Budget;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// Searches for cycles and gives what was found, by name.
+/// Searches for cycles and returns what was found, by name.
 pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     let options = KafkaOptions { ww: ctx.options.ww_deps, ..KafkaOptions::default() };
     let findings = find_indexed(&ctx.index, &options, budget, ctx.peers);
@@ -59,7 +59,7 @@ pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     Cycles { found, given_up }
 }
 
-/// What the search for cycles gave.
+/// The result of the search for cycles.
 #[derive(Debug)]
 pub(crate) struct Cycles {
     /// Cycles by name.

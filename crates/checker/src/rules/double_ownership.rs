@@ -54,7 +54,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     found.and(overlapping(ctx), ctx.options.examples_max)
 }
 
-/// Whether the topic-partition had been taken from its owner by then, or the group had been removed: the next of its name begins
+/// Whether the topic-partition had been taken from its owner by then, or the group had been removed: the next group with its name begins
 /// with generation 1 again.
 fn has_left(ctx: &Context<'_>, owner: &Assignment, by: usize) -> bool {
     if was_removed(ctx, &(owner.group.clone(), owner.key.clone()), owner.row, by) {
@@ -67,7 +67,7 @@ fn has_left(ctx: &Context<'_>, owner: &Assignment, by: usize) -> bool {
     })
 }
 
-/// Members that read on in what had been given to another one.
+/// Members that kept reading what had been assigned to another.
 fn overlapping(ctx: &Context<'_>) -> Found {
     let observed = ctx.observed();
     let mut tally = Tally::new(ctx.options.examples_max);

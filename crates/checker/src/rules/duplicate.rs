@@ -38,7 +38,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
-            // A copy tells most where the application was told that all went well.
+            // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             tally.add(is_once && excuse.is_none(), weight, ctx.at(row, id), ((id, slot), excuse));
         }

@@ -55,7 +55,7 @@ fn reads_committed(ctx: &Context<'_>, read: usize) -> bool {
     level == Some(IsolationLevel::ReadCommitted)
 }
 
-/// Values that were read at or above a last stable offset which was told afterwards; the first for each answer.
+/// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
 fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
     let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
     asked.sort_by_key(|e| e.invoked);

@@ -78,7 +78,7 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
             outputs.extend(at(&pair[2], &pair[3]).map(|output| (output, row)));
         }
         if ctx.history.kind(row) == Kind::Info {
-            // It may have made nothing of the rest and committed its position.
+            // It may have produced no output for the rest and committed its position.
             ctx.index.for_each_read(row, |id, slot, _| {
                 flow.outputs.entry((id, slot)).or_default();
             });

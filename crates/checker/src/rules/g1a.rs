@@ -29,20 +29,20 @@ const UNSAID: &str = "The history does not say whether this consumer uses read_c
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
 
-/// What became of the sends of one value.
+/// The outcomes of the sends of one value.
 #[derive(Debug, Default)]
 struct Sends {
     /// The first one that failed.
     failed: Option<usize>,
-    /// Where the others stand.
+    /// The offsets of the others.
     others: Vec<i64>,
-    /// How many of the others may stand anywhere.
+    /// How many of the others may be at any offset.
     anywhere: usize,
-    /// Whether one that failed as a whole was told where this record stands.
+    /// Whether an operation that failed as a whole got an offset for this record.
     is_answered: bool,
 }
 
-/// Whether of the records that an operation sent together some were acknowledged and others not, and each stands for itself.
+/// Whether of the records that an operation sent together some were acknowledged and others not, and each is independent.
 fn is_divided(ctx: &Context<'_>, row: usize) -> bool {
     let has = |answered: bool| {
         let is_such = |mop| matches!(mop, MopRef::Send { done, .. } if done == answered);
@@ -85,7 +85,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
 
 /// Whether the error of an operation that failed says nothing of whether it took effect.
 fn leaves_open(ctx: &Context<'_>, row: usize) -> bool {
-    // Recorders of our own say when a commit was asked for.
+    // Perjury's recorders record when a commit was invoked.
     let is_known = ctx.history.header.workload.is_some();
     let may_commit = ctx.promises.atomic(ctx.history.f(row))
         && (!is_known || extension(ctx.history, row, "commit_at").is_some());

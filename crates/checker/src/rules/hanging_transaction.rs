@@ -24,7 +24,7 @@ const TIMEOUT_MAX_MS: u64 = 900_000;
 const UNSAID: &str = "The history does not say how long a transaction may stay open: the default is 60 s, and brokers allow up to 15 min \
                       (Kafka producer configuration, transaction.timeout.ms; Kafka broker configuration, transaction.max.timeout.ms).";
 
-/// How long a last stable offset may stand still with this timeout, in nanoseconds.
+/// How long a last stable offset may stay the same with this timeout, in nanoseconds.
 fn limit(timeout_ms: u64) -> i64 {
     let ms = timeout_ms.saturating_add(GRACE_MS);
     i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000)

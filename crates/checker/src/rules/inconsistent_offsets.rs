@@ -32,7 +32,7 @@ struct Case {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    // Whether the acknowledgement of a value is one that lasts.
+    // Whether the acknowledgement of a value is durable.
     let lasts = |key: &KeyIndex, slot: &u32| {
         ctx.promises.durable(key.writer(Slot(*slot)).and_then(|writer| ctx.acks(writer)))
     };
@@ -63,17 +63,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     found.and(peeked(ctx), ctx.options.examples_max)
 }
 
-/// Who was given another value than expected, and who expected it.
+/// The peek that returned an unexpected value, and the source of the expected one.
 #[derive(Debug)]
 struct Peeked {
     key: KeyId,
     offset: i64,
-    /// What the log holds, or what an earlier look at this row was given.
+    /// What the log holds, or what an earlier peek at this row returned.
     expected: (Scalar, Option<usize>),
     given: (Scalar, usize),
 }
 
-/// Every record of every look at uncommitted records: key, offset, value and row.
+/// Every record of every peek: key, offset, value and row.
 fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)> {
     ctx.observed().peeks.iter().flat_map(move |row| {
         let seen = ctx.history.json(*row).and_then(Value::as_object);

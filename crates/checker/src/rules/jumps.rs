@@ -34,8 +34,8 @@ const SILENT: &str = "Consumers subscribe, and the history does not say when the
 const REBALANCED: &str = "A rebalance happened between these polls: the new owner of a partition resumes at the committed offset (Kafka \
                           consumer, group management).";
 
-/// Turns skips of polls into findings. They are also excused where all that was passed over may be gone by then, or may have
-/// been lost legally.
+/// Turns skips of polls into findings. They are also excused where all that was skipped may be gone by then, or may have been lost
+/// legally.
 pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
     if !ctx.is_removing && !ctx.may_lose {
         return polls(ctx, tally);
@@ -98,8 +98,8 @@ fn removal(ctx: &Context<'_>, jump: &Jump) -> String {
     format!("{} {BEHIND}.", retention.rule())
 }
 
-/// Whether everything that the consumer passed over may have been gone when it read on, or the record at which it stood, so that it
-/// was moved.
+/// Whether everything that the consumer skipped may have been gone when it continued, or the record at its position was, so that it
+/// was reset.
 fn is_gone(ctx: &Context<'_>, jump: &Jump) -> bool {
     let places = passed(ctx, jump);
     let by = jump.row as usize;

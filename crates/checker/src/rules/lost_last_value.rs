@@ -92,6 +92,6 @@ fn wrong(
         return None;
     }
     let older = register.sends.iter().rev().skip(1).find(|send| sees(send)).copied();
-    // A tombstone may go with all that it deletes.
+    // A tombstone may be removed with all that it deletes.
     (!last.tombstone || older.is_some()).then_some(older)
 }

@@ -129,8 +129,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// The first record from one offset on and below another that the group was not given, if it was still there in this row. Nothing if
-/// the log may have been cut beyond the first offset, so that whoever stood there was moved.
+/// The first record from one offset on and below another that the group did not receive, if it still existed at this row. `None` if the log
+/// may have been cut past the first offset, so that a consumer there was reset.
 pub(super) fn left_out(
     ctx: &Context<'_>,
     id: KeyId,

@@ -79,21 +79,21 @@ impl From<Example> for Listed {
 pub(crate) struct Found {
     /// All cases.
     pub(crate) count: u64,
-    /// The cases that no legal behaviour explains: only these can be violations of our own contract.
+    /// The cases that no legal behaviour explains: only these can be violations of the Kafka contract.
     pub(crate) sound: u64,
-    /// The most telling cases first.
+    /// The most informative cases first.
     pub(crate) cases: Vec<Listed>,
     /// Whether a sound case is one of a record that somebody had read: it must stay, whatever its acknowledgement promised.
     pub(crate) was_read: bool,
 }
 
 impl Found {
-    /// What was tallied, each case told by `example`.
+    /// Converts a tally, with `example` describing each case.
     fn of<T>(tally: Tally<T>, example: impl FnMut(T) -> Example) -> Self {
         Found::excused(tally.explained(|_| None), example)
     }
 
-    /// The same for cases with reasons of their own.
+    /// Converts a tally whose cases have their own excuses.
     fn excused<T>(
         tally: Tally<(T, Option<Excuse>)>,
         mut example: impl FnMut(T) -> Example,
@@ -105,13 +105,13 @@ impl Found {
         Found { count, sound, cases: cases.collect(), was_read: false }
     }
 
-    /// These and then cases of another kind, with so many examples at most. Those that no legal behaviour explains come first.
+    /// These and then cases of another kind, with at most `max` examples. Those that no legal behaviour explains come first.
     fn and(mut self, other: Found, max: usize) -> Self {
         self.cases.iter_mut().for_each(|case| case.rank.weight -= 1);
         self.merge(other, max)
     }
 
-    /// These and the cases of another shard, with so many examples at most.
+    /// These and the cases of another shard, with at most `max` examples.
     pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.count += other.count;
         self.sound += other.sound;
@@ -131,7 +131,7 @@ impl Found {
 /// Finds the cases of one anomaly.
 pub(crate) type Rule = fn(&Context<'_>) -> Found;
 
-/// Every anomaly of Kafka histories with its rule, but for cycles, which one search finds together ([`cycles::search`]).
+/// Every anomaly of Kafka histories with its rule, except cycles, which one search finds together ([`cycles::search`]).
 pub(crate) const RULES: [(&Entry, Rule); 43] = [
     (&durability::LOST_WRITE, lost_write::run),
     (&durability::LOST_TAIL, lost_tail::run),

@@ -28,7 +28,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     jumps::sends(ctx, &tally)
 }
 
-/// Holds each acknowledged record against the one that its producer was handed before, in another operation that had not ended.
+/// Compares each acknowledged record with the one that its producer sent before, in another operation that had not ended.
 fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
     let history = ctx.history;
     let mut last: FxHashMap<(u64, KeyId), (usize, Slot, i64)> = FxHashMap::default();

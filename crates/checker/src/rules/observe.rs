@@ -84,7 +84,7 @@ impl Observations {
         }
     }
 
-    /// Who saw this value there.
+    /// The operations that saw this value there.
     pub(crate) fn get(&self, key: KeyId, offset: i64, slot: Slot) -> Seen {
         self.seen.get(&(key, offset, slot)).copied().unwrap_or_default()
     }

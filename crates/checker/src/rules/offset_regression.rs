@@ -146,8 +146,8 @@ fn beyond(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// Holds every answer against the highest that ended before it was asked: the client's own, and anybody's. Answers come
-/// in order of their rows.
+/// Compares every response with the highest that ended before it was invoked: the client's own, and any client's. Responses come in order
+/// of their rows.
 fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
     let mut asked: Vec<&Ends> = ends.to_vec();
     asked.sort_by_key(|e| e.invoked);

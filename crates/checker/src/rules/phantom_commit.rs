@@ -89,15 +89,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// The row by which somebody of the group was given anything after it was asked for its offset: the generation that held then is the
-/// one before.
+/// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query
+/// is the one before.
 fn next_given(ctx: &Context<'_>, seen: &Committed) -> usize {
     let mut given = ctx.observed().assignments.iter().filter(|a| a.group == seen.at.0);
     given.find(|a| a.row > seen.row).map_or(seen.row, |a| a.row)
 }
 
-/// Whether no client can have committed this offset by itself: it commits its position, and an application's own commits are
-/// recorded where any are, or where the configuration speaks of commits.
+/// Whether no client can have committed this offset automatically: it commits its position, and an application's own commits are
+/// recorded where any are, or where the configuration mentions commits.
 fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
     let Some(id) = ctx.key_named(&seen.at.1) else { return false };
     let config = &ctx.promises.config;
@@ -127,8 +127,8 @@ fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
         && from.is_some_and(|from| left_out(ctx, id, (from, offset, seen.row), got).is_some())
 }
 
-/// Whether the member to which this poll belongs still had the topic-partition when the question was answered, as far as the
-/// history tells of rebalances: another one may have begun at the end of the log.
+/// Whether the member to which this poll belongs still had the topic-partition when the query returned, as far as the history
+/// records rebalances: another one may have begun at the end of the log.
 fn keeps(ctx: &Context<'_>, seen: &Committed, poll: usize) -> bool {
     let (group, key) = &seen.at;
     let mut since = ctx.observed().assignments.iter().filter(|a| poll < a.row && a.row < seen.row);

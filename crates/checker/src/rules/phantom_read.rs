@@ -57,7 +57,7 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
     all
 }
 
-/// For each of them why somebody may have sent it who is not in the history.
+/// For each of them, why a producer outside the history may have sent it.
 fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<&'static str>> {
     if ctx.history.first() > 0 || ctx.history.header.workload.is_some() {
         return vec![(ctx.history.first() > 0).then_some(EARLIER); phantoms.len()];

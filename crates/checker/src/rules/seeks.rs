@@ -19,11 +19,11 @@ use std::collections::BTreeMap;
 const STEADY: [&str; 8] =
     ["poll", "txn", "send", "commit", "committed", "list-offsets", "pause", "resume"];
 
-/// The first record that a consumer was given after a seek.
+/// The first record that a consumer received after a seek.
 #[derive(Debug, Clone, Copy)]
 struct Landing {
     key: KeyId,
-    /// The row of the seek, and the offset that it named.
+    /// The row of the seek, and the offset that it requested.
     seek: (usize, i64),
     /// The row of the poll, and the offset of the record.
     poll: (usize, i64),
@@ -69,7 +69,7 @@ fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
         && (offset < named || left_out(ctx, id, (named, offset, poll), |_| false).is_some())
 }
 
-/// What was found between polls, and the consumers that continued at this side of the offset that their seek named.
+/// The cases found between polls, plus the consumers that resumed on this side of their seek's offset.
 pub(super) fn beside(found: Found, ctx: &Context<'_>, side: Ordering) -> Found {
     let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
     if ctx.observed().seeks.is_empty() || is_silent || ctx.options.contract == Contract::Jepsen {

@@ -62,7 +62,7 @@ fn between(ctx: &Context<'_>, id: KeyId, from: Resumes, start: &Start) -> Option
     Some((key.offset_at(place), key.picked_at(place)))
 }
 
-/// Where the member may have begun by what the group had committed, or been given.
+/// Where the member may have begun given what the group had committed or received.
 ///
 /// Where nobody had committed anything, that is the beginning of the log, or its end.
 fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start) -> Option<Resumes> {
@@ -89,7 +89,7 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start) -> Option<Resumes> {
         Some((row, highest)) => {
             Some(Resumes { offset: highest.saturating_add(1), row, shown: Shown::Given })
         }
-        // Clients commit by themselves no more than they were given.
+        // Clients automatically commit no more than they received.
         None => {
             let begins = ctx.promises.config.from_beginning == Some(true) && begins_empty();
             begins.then_some(nothing)

@@ -54,12 +54,12 @@ fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
     all
 }
 
-/// Why the end of a log may be told below what was known of it.
+/// Why the reported end of a log may be below what was known of it.
 fn lags(ctx: &Context<'_>, ends: &Ends, (_, is_read, row): Known) -> Option<Excuse> {
     if !is_read && !ctx.promises.durable(ctx.acks(row)) {
         return Some(Excuse::allowed(UNREPLICATED));
     }
-    // Who reads committed is told the last stable offset.
+    // A read_committed client gets the last stable offset.
     if ends.figures[HIGH_WATERMARK].is_none() && ctx.promises.hides_uncommitted {
         return Some(Excuse::allowed(UNSTABLE));
     }

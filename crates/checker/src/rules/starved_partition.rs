@@ -39,7 +39,7 @@ const OPEN: &str =
 const MOVED: &str = "The group may have given the partition to another member, and the history does not say whether it did (Kafka \
                      consumer, group management).";
 
-/// Who is to be given every record: one consumer, or the members of a group together.
+/// Who must receive every record: one consumer, or the members of a group together.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 enum Reader {
     Alone(Process),
@@ -49,18 +49,18 @@ enum Reader {
 /// The last ok poll of each process: its invocation and its row.
 type Polls = FxHashMap<Process, (i64, usize)>;
 
-/// Where a reader is in one topic-partition.
+/// A reader's position in one topic-partition.
 #[derive(Debug, Clone, Copy)]
 struct Stand {
-    /// The offset that it is to be given next.
+    /// The next offset that it must receive.
     next: i64,
     /// Since when, and the row that shows it.
     since: (i64, usize),
-    /// Who polls there now.
+    /// The process that polls there now.
     owner: Option<Process>,
-    /// The member from which it was taken, as long as nobody else was given it.
+    /// The member from which it was revoked, until it is assigned to another.
     former: Option<Process>,
-    /// The last ok poll of those who did before: its invocation and its row.
+    /// The last ok poll of the previous owners: its invocation and its row.
     polled: Option<(i64, usize)>,
     /// For how long since then nobody had the topic-partition and polled, in nanoseconds.
     away: i64,
@@ -71,20 +71,20 @@ impl Stand {
         Stand { next, since, owner: Some(owner), former: None, polled: None, away: 0 }
     }
 
-    /// The last ok poll since the reader stands here: its invocation and its row.
+    /// The last ok poll since the reader reached this position: its invocation and its row.
     fn last_poll(&self, polls: &Polls) -> Option<(i64, usize)> {
         let own = self.owner.and_then(|owner| polls.get(&owner)).copied();
         let own = own.filter(|(_, row)| *row >= self.since.1);
         own.into_iter().chain(self.polled).max_by_key(|(_, row)| *row)
     }
 
-    /// Its owner does not ask for records any more.
+    /// Its owner stops polling it.
     fn rest(&mut self, polls: &Polls) {
         self.polled = self.last_poll(polls);
         self.owner = None;
     }
 
-    /// Somebody asks for them again.
+    /// An owner polls it again.
     fn resume(&mut self, owner: Process, now: (i64, usize), polls: &Polls) {
         if self.next == ANYWHERE {
             *self = Stand::at(owner, ANYWHERE, now);
@@ -108,7 +108,7 @@ struct Starved {
     ns: i64,
 }
 
-/// How long a reader that stood here had starved when it polled for the last time.
+/// How long a reader at this position had starved when it polled for the last time.
 fn starved(
     ctx: &Context<'_>,
     who: &Reader,
@@ -133,7 +133,7 @@ fn starved(
     let (offset, sent) = behind.find_map(|(offset, slot)| {
         let sent = table.writer(slot).filter(|writer| ctx.is_ok(*writer))?;
         (table.sent_at(slot).and_then(|row| history.time(row)) >= placed).then_some(())?;
-        // What nobody read must be there to stay, and no final read may have found it missing.
+        // An unread record must be durable, and no final read may have found it missing.
         let is_there = ctx.around.final_read.is_none()
             && ctx.promises.durable(ctx.acks(sent))
             && !ctx.may_be_gone(key, slot, Some(poll));
@@ -142,7 +142,7 @@ fn starved(
     })?;
     let since = stand.since.0.max(ctx.history.time(sent)?);
     let ns = ctx.around.between(since, last).saturating_sub(stand.away);
-    // Who did not poll for long may be given nothing at first: then the time counts from the first poll.
+    // A consumer that did not poll for a long time may get nothing at first: then the time counts from its first poll.
     let first = (stand.since.1.max(sent) + 1..=poll).find(is_poll).filter(|_| stand.away == 0);
     let first = first.and_then(|row| history.time(ctx.invoked(row)?));
     if first.is_some_and(|first| {
@@ -159,10 +159,10 @@ struct Walk<'a, 'h> {
     ctx: &'a Context<'h>,
     limit: i64,
     stands: FxHashMap<Reader, FxHashMap<KeyId, Stand>>,
-    /// What members of groups have.
+    /// The assignments of group members.
     owned: FxHashMap<Process, (String, BTreeSet<KeyId>)>,
     polls: Polls,
-    /// No poll was invoked later, and nobody was given a topic-partition later.
+    /// The time of the latest poll invocation or assignment.
     latest: i64,
     /// The row in which each process last subscribed or was assigned something.
     came: FxHashMap<Process, usize>,
@@ -184,7 +184,7 @@ impl Walk<'_, '_> {
     }
 
     fn tally_up(&mut self, who: &Reader, key: KeyId, stand: Stand) {
-        // Most are given something again soon.
+        // Most receive something again soon.
         if self.latest.saturating_sub(stand.since.0) <= self.limit {
             return;
         }
@@ -256,7 +256,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// The application names what its consumer is to read.
+    /// The application assigns or subscribes its consumer.
     fn come(&mut self, process: Process, row: usize, time: i64) {
         let ctx = self.ctx;
         let (sought, who) = (seeks(ctx.history, row), Reader::Alone(process));
@@ -291,8 +291,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// The application keeps its consumer from being given anything of some topic-partitions, or lets it
-    /// be given them again.
+    /// The application pauses or resumes some topic-partitions of its consumer.
     fn pause(&mut self, process: Process, row: usize, time: i64) {
         let ctx = self.ctx;
         for id in keys(ctx.history, row).iter().filter_map(|key| ctx.key_named(key)) {
@@ -306,7 +305,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Topic-partitions come to a member of a group or leave it.
+    /// Topic-partitions are assigned to a group member or revoked from it.
     fn rebalance(&mut self, process: Process, row: usize, time: i64) {
         let ctx = self.ctx;
         let moved = moves(ctx.history, row);
@@ -342,7 +341,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// A member is given a topic-partition: its group continues where it was, or where it had committed.
+    /// A member is assigned a topic-partition: its group continues where it was, or where it had committed.
     fn take_over(&mut self, member: Process, group: &str, id: KeyId, now: (i64, usize)) {
         self.latest = self.latest.max(now.0);
         let ctx = self.ctx;
@@ -350,7 +349,7 @@ impl Walk<'_, '_> {
         let commits = ctx.observed().commits.get(&(group.to_owned(), ctx.key(id)));
         let committed = commits.and_then(|commits| commits.between(now.1, now.1));
         let stood = self.stands.get_mut(&who).and_then(|stands| stands.get_mut(&id));
-        // Of a topic that is new, a group that was given nothing of it has committed nothing, and begins at the beginning.
+        // A group that has received nothing from a new topic has committed nothing, and starts at the beginning.
         let begins = ctx.promises.config.from_beginning == Some(true)
             && commits.is_none_or(|commits| !commits.has_begun(now.1))
             && ctx.deliveries().to(group, id).is_none_or(|given| given.before(now.1).is_none())
@@ -380,7 +379,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// A process was given records, so that it, or its group, comes after them.
+    /// A process received records, so its position, or its group's, is after them.
     fn given(&mut self, process: Process, records: RecordsRef<'_>, now: (i64, usize)) {
         let key = records.key;
         let new = records.highest().map(|last| Stand::at(process, last.saturating_add(1), now));
@@ -388,7 +387,7 @@ impl Walk<'_, '_> {
         let stands = self.stands.entry(who.clone()).or_default();
         let is_behind = |stood: &Stand| new.is_some_and(|new| new.next <= stood.next);
         if matches!(who, Reader::Group(_)) && stands.get(&key).is_some_and(is_behind) {
-            // Its new owner does again what the one before had not committed.
+            // Its new owner reprocesses what the previous one had not committed.
             return;
         }
         let stood = match new {
@@ -411,7 +410,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let (stands, owned, polls, came) = Default::default();
     let mut walk = Walk { ctx, limit, stands, owned, polls, came, latest: i64::MIN, tally };
     let history = ctx.history;
-    // Who is in no group cannot have starved for longer than it lived.
+    // A consumer outside a group cannot have starved for longer than it lived.
     let are_alone = history.is_timed() && ctx.observed().assignments.is_empty();
     let lived = |(process, rows): (Process, RangeInclusive<usize>)| {
         (history.time(*rows.end())?.saturating_sub(history.time(*rows.start())?) > limit)

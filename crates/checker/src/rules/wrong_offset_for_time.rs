@@ -30,7 +30,7 @@ const MARKER: &str = "The history does not say whether there are transactions: t
 /// By topic-partition and offset: the timestamp of the record, in milliseconds; nothing where polls disagree.
 type Times = BTreeMap<(KeyId, i64), Option<i64>>;
 
-/// What was asked and answered of one topic-partition.
+/// One query and its result for one topic-partition.
 #[derive(Debug, Clone, Copy)]
 struct Answer {
     key: KeyId,
@@ -109,7 +109,7 @@ fn times(ctx: &Context<'_>, answers: &[Answer]) -> Times {
     all
 }
 
-/// The first record that the answer passed over.
+/// The first record that the response skipped.
 fn passed(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<(Evidence, Option<Excuse>)> {
     let Answer { key, asked, invoked, row, .. } = *answer;
     let table = ctx.index.key(key);

@@ -27,7 +27,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for claim in &observed.claims {
         let (group, key) = &claim.at;
-        // -1 is that of whoever commits for a group that has no members.
+        // Generation -1 is used to commit for a group without members.
         let given =
             given.get(&(group.as_str(), key.as_str())).filter(|_| claim.generation >= Some(0));
         let Some(given) = given else { continue };

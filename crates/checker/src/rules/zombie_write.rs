@@ -56,7 +56,7 @@ fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
     (is_long_ago(by.invoked) && uses.all(is_long_ago)).then(|| Excuse::allowed(EXPIRED))
 }
 
-/// Whom the operation of this process, invoked at this row and completed at `row`, was fenced by.
+/// The takeover that fenced this process's operation, invoked at this row and completed at `row`.
 fn fenced(
     ctx: &Context<'_>,
     inits: &[Init],

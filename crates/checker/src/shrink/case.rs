@@ -44,7 +44,7 @@ const FACTS: [&str; 7] =
     ["values", "offsets", "rule", "attempts", "corrupt", "figure", "found_instead"];
 
 impl Case {
-    /// The most telling case of the anomaly of this name, else of the worst violation.
+    /// The most informative case of the anomaly of this name, else of the worst violation.
     pub(super) fn of(report: &Report, wanted: Option<&str>) -> Result<Self, ShrinkError> {
         let name = match wanted {
             Some(name) => name.to_owned(),
@@ -108,14 +108,14 @@ impl Case {
     }
 }
 
-/// The lasting facts of an example. Rows inside of them are left out, since they are compared as operations.
+/// The stable facts of an example. Rows inside of them are left out, since they are compared as operations.
 fn facts(example: &Example) -> Vec<(String, Value)> {
     let known =
         FACTS.iter().filter_map(|name| Some(((*name).to_owned(), example.more.get(*name)?)));
     known.map(|(name, value)| (name, bare(value))).collect()
 }
 
-/// Of the attempts of a search only the states that they end in: the rest names rows.
+/// Keeps only the final states of a search's attempts: the rest refers to rows.
 fn bare(value: &Value) -> Value {
     let states = value.as_array().map(|items| items.iter().filter_map(|i| i.get("state")));
     match states.map(|s| s.cloned().collect::<Vec<Value>>()) {

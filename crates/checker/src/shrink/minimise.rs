@@ -184,7 +184,8 @@ impl<'a> Search<'a> {
         self.ddmin(kept, groups)
     }
 
-    /// Delta debugging by complements over groups of units: many groups at once, then fewer, until no single one can go.
+    /// Delta debugging by complements over groups of units: many groups at once, then fewer, until no single one can be
+    /// removed.
     fn ddmin(&mut self, mut kept: Vec<usize>, mut groups: Vec<Vec<usize>>) -> Vec<usize> {
         let mut chunks = 2;
         while !groups.is_empty() && !self.is_stopped {

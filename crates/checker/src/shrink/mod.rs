@@ -71,9 +71,9 @@ pub enum ShrinkError {
     /// The anomaly does not occur.
     #[error("the history does not show {wanted}; it shows {}", shown(.found))]
     NotFound {
-        /// What was asked for.
+        /// The requested anomaly.
         wanted: String,
-        /// What there is.
+        /// The anomalies that were found.
         found: Vec<String>,
     },
     /// The anomaly has no case to preserve.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 pub(super) struct Unit {
     /// Its rows in the whole history, ascending.
     pub(super) rows: Vec<usize>,
-    /// The process that did it: a client's number, nothing for nemesis, cluster and nobody.
+    /// The client's number; `None` for the nemesis, the cluster and rows without a process.
     pub(super) process: Option<u32>,
 }
 

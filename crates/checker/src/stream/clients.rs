@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 pub(super) struct Stand {
     pub(super) event: u64,
     pub(super) offset: i64,
-    /// Whether what it sent was acknowledged so that it stays: an operation of unknown outcome may take effect later.
+    /// Whether its send was acknowledged durably: an operation of unknown outcome may take effect later.
     pub(super) lasts: bool,
 }
 

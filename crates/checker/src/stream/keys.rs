@@ -18,28 +18,28 @@ pub(super) struct Known {
     pub(super) failed: Option<u64>,
     /// The first ok operation that read it.
     pub(super) read: Option<u64>,
-    /// Where it stands.
+    /// Its offset.
     pub(super) offset: Option<i64>,
     /// Several operations sent it.
     pub(super) again: bool,
-    /// It is listed as standing twice.
+    /// It has been reported as a duplicate.
     pub(super) twice: bool,
-    /// It is counted as passed over.
+    /// It has been counted as skipped.
     pub(super) passed: bool,
 }
 
 /// One topic-partition.
 #[derive(Debug, Default)]
 pub(super) struct Key {
-    /// Values come and go here at the same pace for hours. In a plain hash map what goes leaves marks behind, for which
-    /// a map that is nearly full doubles in the end; here only its index of nine bytes an entry does.
+    /// Values are inserted and removed at the same pace for hours. In a plain hash map, removals leave tombstones that
+    /// eventually make a nearly full map double; here only its index of nine bytes per entry does.
     pub(super) values: IndexMap<Scalar, Known, FxBuildHasher>,
     pub(super) places: Places,
     /// The highest offset that was forgotten: what is at or below it is not judged.
     pub(super) floor: Option<i64>,
     /// Something was forgotten: a value that is read now may be it.
     pub(super) is_hazy: bool,
-    /// Some value stands twice or some offset holds two: then order is no matter of offsets alone.
+    /// Some value appears twice or some offset holds two values: then offsets alone do not determine the order.
     pub(super) is_odd: bool,
     /// Somebody sent to it.
     pub(super) is_written: bool,
@@ -143,7 +143,8 @@ impl Keys {
             let Some(known) = key.values.swap_remove(&value) else { continue };
             key.is_hazy = true;
             key.floor = key.floor.max(known.offset);
-            // A value that stands twice is known by one of its offsets: all below the floor goes, not that one alone.
+            // A duplicated value is known by one of its offsets: everything below the floor is dropped, not only that
+            // one.
             if let Some(floor) = key.floor {
                 key.places.forget(floor);
             }

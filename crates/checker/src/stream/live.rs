@@ -75,7 +75,7 @@ pub struct Status {
 #[derive(Debug)]
 pub struct Live {
     rules: Rules,
-    /// What the rules follow from, with the settings that the cluster has described so far.
+    /// The inputs of the rules, with the settings that the cluster has described so far.
     given: (Header, Options, FaultTimeline),
     options: LiveOptions,
     pub(super) keys: Keys,
@@ -97,7 +97,7 @@ struct Run {
     last: Option<i64>,
 }
 
-/// Notes the next offset, and gives the one before.
+/// Records the next offset, and returns the previous one.
 fn go_on(runs: &mut BTreeMap<usize, Run>, n: usize, offset: Option<i64>) -> Option<i64> {
     match runs.get_mut(&n) {
         Some(run) => std::mem::replace(&mut run.last, offset),
@@ -203,7 +203,7 @@ impl Live {
             || (self.rules.says_nothing_of_topics() && names_keys())
     }
 
-    /// A client did or saw something to topics and logs as wholes.
+    /// A client changed or observed whole topics or logs.
     fn administered(&mut self, event: &Event) {
         let value = if let Payload::Json(value) = &event.value { Some(value) } else { None };
         let row = usize::try_from(self.at).unwrap_or(usize::MAX);
@@ -220,10 +220,9 @@ impl Live {
         }
     }
 
-    /// Settings that the cluster describes decide from then on what counts as a violation, and so does that a topic was made
-    /// again, or that a fault took data.
+    /// Updates what counts as a violation when the cluster describes settings, a topic is recreated, or a fault destroys data.
     fn described(&mut self, event: &Event) {
-        // Other notes are many, and reading them is dear.
+        // Other notes are frequent, and parsing them is expensive.
         let f = event.f.as_str();
         let takes_data = event.process == Some(Process::Nemesis) && may_take_data(f);
         if !(takes_data || matches!(f, "settings" | "topic-recreated")) {
@@ -322,7 +321,7 @@ impl Live {
         let reads = matches!(event.f, F::Poll | F::Txn);
         let moved = rebalanced(event);
         let answered = |mop: &Mop| matches!(mop, Mop::Send { offset: Some(_), .. });
-        // Of records that were handed over together, those without an answer stay open.
+        // Of records that were sent together, those without an acknowledgement stay open.
         let partly = event.f == F::Send && event.kind == Kind::Ok && mops.iter().any(answered);
         let mut sent: BTreeMap<usize, Run> = BTreeMap::new();
         let mut polled: BTreeMap<usize, Run> = BTreeMap::new();
@@ -331,7 +330,7 @@ impl Live {
         let is_divided = mops.iter().any(answered) && mops.iter().any(is_open);
         for mop in mops {
             match mop {
-                // Without a transaction each record stands for itself.
+                // Without a transaction each record is independent.
                 Mop::Send { offset: Some(_), .. }
                     if is_divided && event.kind == Kind::Fail && !self.rules.atomic(&event.f) => {}
                 Mop::Send { offset: None, .. } if partly => {}
@@ -367,7 +366,7 @@ impl Live {
     ) {
         let at = self.at;
         let known = self.keys.value(n, value);
-        // The same operation's invocation is no second send.
+        // The same operation's invocation is not a second send.
         known.again |= open.is_none() && known.sent.is_some();
         known.sent.get_or_insert(open.map_or(at, |open| open.event));
         let (read, again) = (known.read, known.again);
@@ -375,7 +374,7 @@ impl Live {
             let invoked = usize::try_from(open.event).unwrap_or(usize::MAX);
             self.given.2.written(self.keys.name(n), invoked);
         }
-        // What a producer that is not idempotent sends may stand twice, and be overtaken.
+        // Records of a producer that is not idempotent may be duplicated and reordered.
         let is_plain = !self.rules.is_durable(event)
             || event.ext.get("idempotence").is_some_and(|on| on == false);
         let known = self.keys.value(n, value);
@@ -488,8 +487,8 @@ impl Live {
         Some((self.keys.get(n).places.get(offset)?.value.clone(), offset))
     }
 
-    /// A completed assign or subscribe: the process keeps its place only in the topic-partitions that it names, and only
-    /// if it was not sent elsewhere.
+    /// A completed assign or subscribe: the process keeps its position only in the topic-partitions that it lists, and only if it
+    /// was not moved elsewhere.
     fn assigned(&mut self, process: Option<u32>, event: &Event) {
         let (Some(process), false) = (process, event.kind == Kind::Fail) else { return };
         let keys = match &event.value {
@@ -503,8 +502,8 @@ impl Live {
         client.sends.retain(|n, _| named.contains(n));
     }
 
-    /// Whether whoever wrote what is at this offset is in the history, and before its readers: it has invocations, and somebody
-    /// who was recorded had written to the log before that.
+    /// Whether the writer of this offset is in the history, and before its readers: the history has invocations, and a recorded
+    /// client had written to the log before that.
     pub(super) fn knows_sender(&self, n: usize, offset: Option<i64>) -> bool {
         let (header, ..) = &self.given;
         let lowest = self.keys.get(n).lowest;

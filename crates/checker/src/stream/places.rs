@@ -10,7 +10,7 @@ pub(super) struct Place {
     /// The event that shows it.
     pub(super) event: u64,
     pub(super) polled: bool,
-    /// Whether it must stay: it was polled, or its acknowledgement lasts.
+    /// Whether it must stay: it was polled, or its acknowledgement is durable.
     pub(super) lasts: bool,
     /// It is listed as holding two values.
     pub(super) torn: bool,
@@ -33,12 +33,12 @@ impl Places {
         }
     }
 
-    /// What stands there.
+    /// The value at this offset.
     pub(super) fn get(&self, offset: i64) -> Option<&Place> {
         self.find(offset).ok().map(|at| &self.ring[at].1)
     }
 
-    /// What stands there; if nothing is known, `place` from now on.
+    /// The value at this offset; inserts `place` if none is known.
     pub(super) fn get_or_insert(
         &mut self,
         offset: i64,

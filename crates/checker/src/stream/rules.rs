@@ -18,7 +18,8 @@ use std::collections::BTreeSet;
 #[derive(Debug)]
 pub(super) struct Rules {
     promises: Promises,
-    /// Whether consumers may be shown records of aborted transactions. Those of others may each read as they like.
+    /// Whether consumers may see records of aborted transactions. In imported histories each consumer may have its own isolation
+    /// level.
     pub(super) shows_aborted: bool,
     violations: BTreeSet<&'static str>,
     /// Whether the header says that consumers are assigned their topic-partitions and never subscribe.
@@ -36,9 +37,9 @@ impl Rules {
             || !promises.durable(None)
             || (promises.has_transactions && !shows_committed);
         let mut open = if may_skip { vec!["poll-skip", "int-poll-skip"] } else { Vec::new() };
-        // Nor is known before for how long a producer was sending.
+        // How long a producer kept sending is also known only at the end.
         open.extend(promises.forgets_producers().map(|_| "duplicate"));
-        // Nor whether what a producer without idempotence sent will be read where it was acknowledged, and only there.
+        // So is whether a record of a producer without idempotence is read at its acknowledged offset, and only there.
         let is_sure = promises.durable(None) && promises.is_idempotent();
         open.extend((!is_sure).then_some("int-nonmonotonic-send"));
         let broken = |e: &&catalogue::Entry| {
@@ -126,7 +127,7 @@ impl Live {
         self.stand(n, offset, value);
     }
 
-    /// A value is at an offset: does it stand elsewhere as well?
+    /// A value is at an offset: is it elsewhere as well?
     fn stand(&mut self, n: usize, offset: i64, value: &Scalar) {
         let event = self.at();
         let known = self.keys.value(n, value);

@@ -79,8 +79,8 @@ impl<'a> Copier<'a> {
 }
 
 impl HistoryBuilder {
-    /// Appends the rows of a history that was read apart, as if they had been read after those that are here: completions
-    /// find their invocations, and records that were polled before are kept once.
+    /// Appends the rows of a history that was read separately, as if they had been read after those that are here:
+    /// completions find their invocations, and records that were polled before are kept once.
     pub(crate) fn append(&mut self, mut part: History) {
         let moved = std::mem::take(&mut part.extras).into_iter().map(|extra| self.share(extra));
         let extras = (0..).zip(moved).collect();

@@ -47,7 +47,7 @@ pub struct Extra {
     pub ext: serde_json::Map<String, serde_json::Value>,
 }
 
-/// A micro-operation in 12 bytes: what it is stands in the two upper bits of `head`, the key of a send in the others.
+/// A micro-operation in 12 bytes: its kind is in the two upper bits of `head`, the key of a send in the others.
 #[derive(Debug, Clone, Copy)]
 #[repr(C, packed(4))]
 struct MopRow {
@@ -110,7 +110,7 @@ pub enum MopRef<'a> {
         key: KeyId,
         /// The value.
         value: ValueId,
-        /// Whether it was answered, that is, stands as `[offset, v]`.
+        /// Whether it was acknowledged, that is, has the form `[offset, v]`.
         done: bool,
         /// The offset that the acknowledgement carried.
         offset: Option<i64>,

@@ -33,7 +33,7 @@ impl Shard {
     }
 }
 
-/// The partitions of a topic go to the shards in turn, from one that follows from its name.
+/// The partitions of a topic are assigned to the shards round-robin, starting at one derived from its name.
 fn owner(key: &Scalar, of: NonZeroU32) -> u32 {
     let name = key.to_string();
     let topic = name.trim_end_matches(|c: char| c.is_ascii_digit());

@@ -32,7 +32,7 @@ impl<'a> Cursor<'a> {
         self.text.get(from..to).unwrap_or_default()
     }
 
-    /// The next byte of a datum, not consumed; 0 at the end. Passes white space, comments and discarded data.
+    /// The next byte of a datum, not consumed; 0 at the end. Skips white space, comments and discarded data.
     pub(crate) fn peek(&mut self) -> Result<u8, Fault> {
         loop {
             match self.bytes.get(self.at) {
@@ -48,8 +48,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Passes tags (`#inst`, `#jepsen.history.Op`, …) and metadata in front of a datum: what they mark is read as it
-    /// stands.
+    /// Skips tags (`#inst`, `#jepsen.history.Op`, …) and metadata in front of a datum: what they mark is read as is.
     pub(crate) fn pass_tags(&mut self) -> Result<u8, Fault> {
         loop {
             match self.peek()? {
@@ -70,13 +69,13 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Whether something stands here that Clojure prints and EDN does not know: a regular expression, a var, or an object as old
+    /// Whether the cursor is at something that Clojure prints but EDN lacks: a regular expression, a var, or an object as old
     /// versions print it, `#<Class text>`.
     pub(crate) fn is_at_literal(&self) -> bool {
         matches!(self.bytes.get(self.at..), Some([b'#', b'"' | b'\'' | b'<', ..]))
     }
 
-    /// Such a literal as its text; the cursor stands on its `#`.
+    /// Such a literal as its text; the cursor is at its `#`.
     pub(crate) fn literal(&mut self) -> Result<&'a str, Fault> {
         let (start, mark) = (self.at, self.bytes[self.at + 1]);
         self.at += 2;
@@ -104,7 +103,7 @@ impl<'a> Cursor<'a> {
         Ok(found)
     }
 
-    /// Consumes this byte or says that it is missing.
+    /// Consumes this byte or fails.
     pub(crate) fn expect(&mut self, byte: u8) -> Result<(), Fault> {
         if self.eat(byte)? {
             Ok(())
@@ -113,7 +112,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The fault that something else stands here.
+    /// The error for unexpected input here.
     pub(crate) fn unexpected(&mut self, wanted: &str) -> Fault {
         match self.text.get(self.at..).and_then(|t| t.chars().next()) {
             None => Fault::edn(self.at, format!("the text ends where {wanted} is expected")),
@@ -127,7 +126,7 @@ impl<'a> Cursor<'a> {
         Ok(self.at >= self.bytes.len())
     }
 
-    /// A symbol, keyword, number, `nil`, `true` or `false`, as text; empty when something else stands here.
+    /// A symbol, keyword, number, `nil`, `true` or `false`, as text; empty when the cursor is at something else.
     pub(crate) fn token(&mut self) -> &'a str {
         let start = self.at;
         while self.bytes.get(self.at).is_some_and(|b| !is_delimiter(*b)) {
@@ -136,7 +135,7 @@ impl<'a> Cursor<'a> {
         self.slice((start, self.at))
     }
 
-    /// An integer of at most 64 bits; `None`, and nothing consumed, when another kind of datum stands here.
+    /// An integer of at most 64 bits; `None`, and nothing consumed, when the cursor is at another kind of datum.
     pub(crate) fn integer(&mut self) -> Result<Option<i64>, Fault> {
         self.peek()?;
         let start = self.at;
@@ -172,7 +171,7 @@ impl<'a> Cursor<'a> {
         Ok(false)
     }
 
-    /// A string; the cursor stands on its quote.
+    /// A string; the cursor is at its quote.
     pub(crate) fn string(&mut self) -> Result<std::borrow::Cow<'a, str>, Fault> {
         let start = self.at + 1;
         let mut at = start;
@@ -197,7 +196,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Skips one datum and gives its extent, tags included.
+    /// Skips one datum and returns its extent, tags included.
     pub(crate) fn skip(&mut self) -> Result<(usize, usize), Fault> {
         self.peek()?;
         let start = self.at;
@@ -284,7 +283,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A character literal; the cursor stands on its backslash.
+    /// A character literal; the cursor is at its backslash.
     pub(crate) fn character(&mut self) -> &'a str {
         let start = self.at;
         let first = self.text.get(start + 1..).and_then(|t| t.chars().next());
@@ -298,7 +297,7 @@ impl<'a> Cursor<'a> {
         self.at += memchr::memchr(b'\n', rest).unwrap_or(rest.len());
     }
 
-    /// Says that the datum which begins here is not what is wanted.
+    /// The error for a datum of the wrong kind that begins here.
     pub(crate) fn not(&mut self, wanted: &str) -> Fault {
         match self.skip() {
             Ok(span) => {
@@ -336,7 +335,7 @@ fn unescape(raw: &str, start: usize) -> Result<String, Fault> {
                     ));
                 };
                 chars.nth(3);
-                // Halves of surrogate pairs stand alone in EDN; no character replaces them exactly.
+                // EDN allows lone surrogates; no character represents them exactly.
                 char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER)
             }
             _ => return Err(Fault::edn(start + at, "this escape is unknown")),

@@ -76,7 +76,7 @@ fn atom(c: &mut Cursor<'_>) -> Result<Value, Fault> {
     let at = c.at;
     let token = c.token();
     match token {
-        // What is no number keeps its text.
+        // A non-finite number keeps its text.
         "Inf" | "-Inf" | "NaN" if symbolic => Ok(Value::String(token.to_owned())),
         _ if symbolic => Err(Fault::edn(at, "## must be followed by Inf, -Inf or NaN")),
         "" => {
@@ -132,7 +132,7 @@ pub(crate) fn name(text: &str) -> &str {
     }
 }
 
-/// Takes the colons off the keywords that name the fields of maps, and off keywords that stand as values.
+/// Strips the colons from keywords, both map keys and values.
 pub(crate) fn without_colons(value: Value) -> Value {
     match value {
         Value::String(s) => Value::String(name(&s).to_owned()),

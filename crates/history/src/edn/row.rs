@@ -76,7 +76,7 @@ impl RowReader {
         };
         let f = match (fields.f.take(), fields.value) {
             (Some(f), _) => f,
-            // Histories of transactions alone may leave it out.
+            // Histories with only transactions may omit it.
             (None, Some(span)) if Cursor::part(text, span).peek()? == b'[' => F::Txn,
             (None, _) => return Err(Fault::field(start, "the operation has no :f")),
         };
@@ -104,7 +104,7 @@ impl RowReader {
             let name = c.skip()?;
             // Symbols and strings name a field as keywords do.
             let field = datum::name(c.slice(name)).trim_matches('"');
-            // Beside the field itself one with a namespace is about something else.
+            // If the plain field exists, a namespaced one of the same name means something else.
             if c.slice(name).contains('/') && fields.has(field) {
                 c.skip()?;
                 continue;
@@ -120,7 +120,7 @@ impl RowReader {
                 }
                 "time" => {
                     fields.time = c.integer()?;
-                    // What is no number of nanoseconds, such as a date, says no more than the order of rows.
+                    // A time that is not a number of nanoseconds, such as a date, adds nothing to the order of rows.
                     if fields.time.is_none() {
                         c.skip()?;
                     }
@@ -161,7 +161,7 @@ fn build_extra(text: &str, f: &F, rare: Rare<'_>) -> Result<Extra, Fault> {
     Ok(extra)
 }
 
-/// A name: that of a keyword or symbol, a string as it stands, or the text of any other datum.
+/// A name: that of a keyword or symbol, a string as is, or the text of any other datum.
 fn plain_name(c: &mut Cursor<'_>) -> Result<String, Fault> {
     if c.pass_tags()? == b'"' {
         return Ok(c.string()?.into_owned());
@@ -172,7 +172,7 @@ fn plain_name(c: &mut Cursor<'_>) -> Result<String, Fault> {
     }
 }
 
-/// Fields of Jepsen's that our own recorder writes under other names.
+/// Jepsen's fields that Perjury's recorder writes under other names.
 fn known(name: &str, value: Value) -> (String, Value) {
     match name {
         "seek-to-beginning?" => ("seek_to_beginning".into(), value),
@@ -194,7 +194,7 @@ fn payload(text: &str, span: Span, f: &F) -> Result<Payload, Fault> {
     }
 }
 
-/// The keys of an assign or subscribe; `None` when the datum is no collection.
+/// The keys of an assign or subscribe; `None` when the datum is not a collection.
 fn keys(c: &mut Cursor<'_>) -> Result<Option<Vec<Scalar>>, Fault> {
     let close = match c.pass_tags()? {
         b'[' => b']',
@@ -237,7 +237,7 @@ pub(crate) fn error(datum: &Value) -> Option<OpError> {
     }
 }
 
-/// Reads who did it. What is no small number, such as the id of a thread or a pair of node and client, is a name.
+/// Reads the process. Anything but a small number, such as a thread id or a pair of node and client, is a name.
 pub(crate) fn process(
     c: &mut Cursor<'_>,
     builder: &mut HistoryBuilder,
@@ -265,7 +265,7 @@ pub(crate) fn named_process(name: &str, builder: &mut HistoryBuilder) -> Process
     }
 }
 
-/// Reads where the operation stands.
+/// Reads the event type.
 pub(crate) fn kind(c: &mut Cursor<'_>) -> Result<Kind, Fault> {
     c.pass_tags()?;
     let at = c.at;
@@ -328,7 +328,7 @@ fn is_kafka(c: &mut Cursor<'_>) -> Result<bool, Fault> {
     Ok(true)
 }
 
-/// Consumes the bracket of a vector or list and gives the one that closes it.
+/// Consumes the bracket of a vector or list and returns the one that closes it.
 fn open_sequence(c: &mut Cursor<'_>) -> Result<Option<u8>, Fault> {
     let close = match c.pass_tags()? {
         b'[' => b']',

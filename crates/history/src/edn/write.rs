@@ -76,7 +76,7 @@ fn general(to: &mut impl Write, mops: &[Value]) -> io::Result<()> {
         match mop.as_array().and_then(|parts| parts.split_first()) {
             Some((Value::String(name), rest)) => {
                 to.write_all(b"[")?;
-                // Under their own names those of Kafka would be read as such, which they are not when they stand here.
+                // Under their own names they would be read as Kafka micro-operations, which they are not here.
                 match super::name(name) {
                     "send" | "poll" => string(to, name)?,
                     plain => keyword(to, plain)?,

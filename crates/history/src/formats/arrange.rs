@@ -11,7 +11,7 @@ pub(super) struct Timed {
 }
 
 /// Puts invocations and completions into the order of their times. Operations that touch overlap; of several that one process has
-/// open at a time, the later ones get processes of their own.
+/// open at a time, the later ones get separate processes.
 pub(super) fn arrange(operations: &[Timed], builder: &mut HistoryBuilder) {
     let mut order: Vec<(i128, bool, usize)> = Vec::new();
     for (at, operation) in operations.iter().enumerate() {
@@ -44,11 +44,11 @@ pub(super) fn arrange(operations: &[Timed], builder: &mut HistoryBuilder) {
     }
 }
 
-/// Times below are not those of a clock that counts from 1970, whatever their unit: they begin again with each client.
+/// Smaller times are not Unix times in any unit: they restart with each client.
 const SINCE_1970: i64 = 1_000_000_000_000;
 
-/// One history of what several clients wrote, each with one operation at a time into a file of its own. `None` where a file is not
-/// like that, or does not tell times by a clock that all share.
+/// Merges the files of several clients, each with one operation at a time, into one history. `None` if a file is not like that, or
+/// its times are not from a shared clock.
 pub(super) fn together(clients: &[(&str, History)]) -> Option<History> {
     let mut builder = HistoryBuilder::default();
     let mut operations = Vec::new();
@@ -74,8 +74,8 @@ pub(super) fn together(clients: &[(&str, History)]) -> Option<History> {
     Some(builder.finish())
 }
 
-/// The history in the order of its times, if it is made of the logs of several clients, one behind the other: no client with a name
-/// is in two of them, and where one ends, time goes back to when it was in progress. The noise of clocks is less than an operation.
+/// The history sorted by time, if it is a concatenation of the logs of several clients: no named client is in two of them, and
+/// where one ends, time goes back to when it was in progress. Clock noise is less than an operation.
 pub(super) fn merged(history: &History) -> Option<History> {
     let times: Option<Vec<i64>> = (0..history.len()).map(|i| history.time(i)).collect();
     let times = times.filter(|times| !times.is_sorted() && history.mops_len() == 0)?;

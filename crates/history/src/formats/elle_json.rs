@@ -52,7 +52,7 @@ fn operation(
         return Err(Fault::field(0, "an operation must be an object"));
     };
     if fields.get("perjury").is_some_and(|what| what == "history") {
-        // Passed over as other objects about the run are, it would take its settings with it.
+        // Skipping it like other objects about the run would lose its settings.
         let message = "this is the header of a native history: it must be the first line of its file and begin with \"perjury\"";
         return Err(Fault::field(0, message));
     }
@@ -68,7 +68,7 @@ fn operation(
     event(fields, clock, builder).map(Some).map_err(|message| Fault::field(0, message))
 }
 
-/// What recorders call the argument of an operation, and what it was answered.
+/// The field names that recorders use for an operation's argument and its result.
 pub(super) const ASKED: [&str; 6] = ["value", "arg", "args", "argument", "input", "request"];
 pub(super) const ANSWERED: [&str; 6] = ["value", "result", "output", "ret", "returned", "response"];
 
@@ -90,7 +90,7 @@ struct Clock {
 }
 
 impl Clock {
-    /// A time in nanoseconds. What is no number, such as a date, says no more than the order of rows.
+    /// A time in nanoseconds. A time that is not a number, such as a date, adds nothing to the order of rows.
     fn read(&mut self, time: &Value) -> Option<i64> {
         let number = time.as_f64()?;
         match *self.in_seconds.get_or_insert(time.is_f64()) {
@@ -109,7 +109,7 @@ fn event(
     clock: &mut Clock,
     builder: &mut HistoryBuilder,
 ) -> Result<Event, String> {
-    // Beside the field itself one with a namespace is about something else.
+    // If the plain field exists, a namespaced one of the same name means something else.
     let (spaced, plain): (Vec<_>, Vec<_>) =
         fields.into_iter().partition(|(field, _)| field.contains('/'));
     let fields = spaced.into_iter().chain(plain);

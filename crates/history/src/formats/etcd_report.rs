@@ -191,7 +191,7 @@ struct Store<'o> {
     leases: FxHashMap<i64, Vec<(&'o Put, bool)>>,
 }
 
-/// The register that holds the last revision of the store that a response told.
+/// The register that holds the last revision of the store that a response reported.
 const REVISION: &str = "(revision)";
 
 /// What a key holds that was deleted at this revision.
@@ -253,7 +253,7 @@ impl<'o> Store<'o> {
             let revision = op.output.revision;
             let is_last = |put: &Put| store.value(&put.key, revision - 1) == Some(&put.value);
             let ended: Vec<_> = store.leased(op).filter(|(put, _)| is_last(put)).collect();
-            // What changed nothing has the revision of something else.
+            // An operation that changed nothing has the revision of another.
             if !ended.is_empty() && !store.changes.contains_key(&revision) {
                 store.changes.insert(revision, lease.id);
                 store
@@ -366,7 +366,7 @@ impl<'o> Store<'o> {
     }
 }
 
-/// What was asked for: the values of reads are not known yet.
+/// The invocation's value: the results of reads are not known yet.
 fn asked(mops: &[Value]) -> Value {
     let open = |mop: &Value| if mop[0] == "r" { json!(["r", mop[1], null]) } else { mop.clone() };
     mops.iter().map(open).collect()
@@ -379,7 +379,7 @@ pub(super) fn is_one(text: &str) -> bool {
     text.lines().take(3).any(|line| line.contains("\"ClientId\":")) && is_request()
 }
 
-/// Takes in the operations of one client. Gives whether the last one was cut off.
+/// Reads the operations of one client. Returns whether the last one was cut off.
 fn operations(
     source: impl BufRead,
     name: &str,

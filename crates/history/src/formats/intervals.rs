@@ -14,13 +14,13 @@ use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use serde_json::{Map, Value};
 use std::io::BufRead;
 
-/// How the fields of call and return begin, in small letters. What follows is a unit, or one of [`ENDINGS`].
+/// How the fields of call and return begin, in lower case. What follows is a unit, or one of [`ENDINGS`].
 const CALLS: [&str; 5] = ["call", "start", "invoke", "invocation", "begin"];
 const RETURNS: [&str; 5] = ["return", "end", "finish", "complete", "completion"];
 const ENDINGS: [&str; 12] =
     ["", "d", "ed", "time", "timestamp", "at", "edat", "dat", "ns", "us", "ms", "timens"];
 
-/// The functions that ask for something rather than write it.
+/// The functions that read rather than write.
 const READING: [&str; 4] = ["read", "get", "dequeue", "pop"];
 
 /// What times are multiplied by, so that parts of a second or of a millisecond count.
@@ -56,7 +56,7 @@ pub(super) fn is_one(text: &str) -> bool {
     !is_row && has(&CALLS) && has(&RETURNS)
 }
 
-/// Takes the first field of one of these names out, whatever its capitals.
+/// Removes and returns the first field with one of these names, ignoring case.
 fn take(fields: &mut Map<String, Value>, names: &[&str]) -> Value {
     let find = |name: &&str| fields.keys().find(|field| small(field) == small(name)).cloned();
     let field = names.iter().find_map(find);
@@ -75,7 +75,7 @@ fn content(mut fields: Map<String, Value>) -> Value {
     }
 }
 
-/// What an operation was answered. A response may say besides whether it happened, or whether there was anything to read.
+/// The result of an operation. A response may also say whether it happened, or whether there was anything to read.
 fn answer(output: Value, is_reading: bool) -> Value {
     let Value::Object(mut output) = output else { return output };
     match take(&mut output, &["ok", "success", "succeeded", "swapped", "found", "exists"]) {
@@ -133,7 +133,7 @@ fn operation(
     };
     let event = |kind: Kind, value: Value, error: Option<OpError>| Event {
         index: 0,
-        // In which unit it is nobody says.
+        // The unit is unknown.
         time: None,
         process,
         kind,

@@ -94,7 +94,7 @@ impl std::fmt::Display for Format {
 impl std::str::FromStr for Format {
     type Err = String;
     fn from_str(name: &str) -> Result<Self, Self::Err> {
-        // elle-cli's EDN and Jepsen's are one.
+        // elle-cli's EDN is the same as Jepsen's.
         let name = if name == "elle-edn" { "jepsen-edn" } else { name };
         Format::ALL.into_iter().find(|f| f.as_str() == name).ok_or_else(|| {
             let names = Format::ALL.map(Format::as_str).join(", ");
@@ -412,8 +412,8 @@ fn read_format(
     }
 }
 
-/// Puts the logs of several clients into one order, unless their recorder numbered the rows. Names the source where clocks go back
-/// otherwise, which readers of the native form accept from nobody but others.
+/// Merges the logs of several clients into one order, unless their recorder numbered the rows. Otherwise records the source if
+/// clocks go back, since the native reader accepts that only in imported histories.
 fn recorded((history, numbering): (History, Numbering), format: Format) -> History {
     let mut history = unnamed::attribute(history);
     if !numbering.is_used()

@@ -37,7 +37,7 @@ const LOGGERS: [&str; 12] = [
     "util",
 ];
 
-/// Whether a log tells of the test of another system than etcd.
+/// Whether a log is from the test of a system other than etcd.
 pub(super) fn is_of_another_system(log: &str) -> bool {
     let is_jepsens = |name: &str| LOGGERS.iter().any(|logger| name.starts_with(logger));
     !log.contains("etcd") && !log.split(" jepsen.").skip(1).all(is_jepsens)
@@ -58,7 +58,7 @@ pub(super) fn as_logged(line: &str) -> Cow<'_, str> {
     is_object.then(from_object).flatten().map_or_else(|| plain(line), Cow::Owned)
 }
 
-/// What the lines so far say of those to come.
+/// The parser state that earlier lines set for later ones.
 #[derive(Default)]
 struct Course {
     /// Whether the last operation ended in an error.
@@ -71,7 +71,7 @@ struct Course {
 }
 
 impl Course {
-    /// Takes in a line of a log that is no operation.
+    /// Processes a log line that is not an operation.
     fn follow(&mut self, line: &str) {
         self.is_maelstrom |= line.contains("maelstrom.");
         self.is_final |= self.is_maelstrom && line.contains("Waiting for recovery");
@@ -87,7 +87,7 @@ pub(super) fn logged(line: &str) -> Option<&str> {
     Some(stamped.map_or(rest, |(_, rest)| rest.trim_start()))
 }
 
-/// Reads such a history; with `log` the operations stand between other lines.
+/// Reads such a history; with `log` the operations are mixed with other lines.
 pub(super) fn read(
     source: impl BufRead,
     name: &str,
@@ -182,7 +182,7 @@ fn operation(
     let f = F::parse(edn::name(f));
     let rest = text.get(c.at..).unwrap_or_default().trim();
     let mut extra = match read_value(text, c, &f, builder) {
-        // A nemesis may answer any object, printed over any number of lines.
+        // A nemesis may return any object, printed over any number of lines.
         Err(_) if process == Some(Process::Nemesis) && !matches!(f, F::Send | F::Poll | F::Txn) => {
             builder.abandon_row();
             Extra { payload: Payload::Json(rest.into()), ..Extra::default() }
@@ -198,7 +198,7 @@ fn operation(
     Ok(())
 }
 
-/// Reads the value and the error behind a function.
+/// Reads the value and the error after a function.
 fn read_value(
     text: &str,
     mut c: Cursor<'_>,

@@ -4,7 +4,7 @@ use crate::columns::{History, HistoryBuilder, is_answer};
 use crate::event::{Kind, Process};
 use rustc_hash::FxHashMap;
 
-/// Among more open invocations none is looked for.
+/// The most open invocations that are searched for a match.
 const OPEN_MAX: usize = 256;
 
 /// Gives each completion without a process that of the only open invocation which it can answer.
@@ -33,7 +33,8 @@ pub(super) fn attribute(history: History) -> History {
     builder.finish()
 }
 
-/// Who waits for this completion: the only one who invoked its function, or else the only one whose value it fits.
+/// The process that this completion belongs to: the only one that invoked its function, or else the only one whose
+/// value it fits.
 fn asker(history: &History, open: &FxHashMap<Process, usize>, end: usize) -> Option<Process> {
     let mut rows: Vec<usize> =
         open.values().copied().filter(|i| history.f(*i) == history.f(end)).collect();

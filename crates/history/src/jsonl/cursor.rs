@@ -38,7 +38,7 @@ impl<'a> Cursor<'a> {
         found
     }
 
-    /// Consumes this byte or says that it is missing.
+    /// Consumes this byte or fails.
     pub(super) fn expect(&mut self, byte: u8) -> Result<(), Fault> {
         if self.eat(byte) {
             Ok(())
@@ -47,7 +47,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The fault that something else stands here.
+    /// The error for unexpected input here.
     pub(super) fn unexpected(&mut self, wanted: &str) -> Fault {
         self.peek();
         match self.slice(self.at, self.text.len()).chars().next() {
@@ -106,8 +106,8 @@ impl<'a> Cursor<'a> {
         decode(self.slice(start, self.at), start)
     }
 
-    /// An integer of at most 64 bits written without fraction and exponent; `None`, and nothing consumed, when
-    /// another kind of value stands here.
+    /// An integer of at most 64 bits written without fraction and exponent; `None`, and nothing consumed, when the
+    /// cursor is at another kind of value.
     pub(super) fn integer(&mut self) -> Option<i64> {
         self.peek();
         let negative = self.bytes.get(self.at) == Some(&b'-');
@@ -129,7 +129,7 @@ impl<'a> Cursor<'a> {
         Some(n)
     }
 
-    /// Skips one value by its brackets and quotes and gives its extent. What is inside is not validated.
+    /// Skips one value by its brackets and quotes and returns its extent. What is inside is not validated.
     pub(super) fn skip(&mut self) -> Result<(usize, usize), Fault> {
         self.peek();
         let start = self.at;
@@ -179,7 +179,7 @@ impl<'a> Cursor<'a> {
         Err(Fault::json(self.at, "the line ends inside a string"))
     }
 
-    /// Says that the value which begins here is not what is wanted.
+    /// The error for a value of the wrong kind that begins here.
     pub(super) fn not(&mut self, wanted: &str) -> Fault {
         match self.skip() {
             Ok((from, to)) => {

@@ -180,7 +180,7 @@ fn check_order(
     if let Some((found, at)) = parsed.index.filter(|(i, _)| *i != expected) {
         return Err(Fault { at, kind: ReadErrorKind::Index { expected, found } });
     }
-    // What came from elsewhere keeps the clocks that it had: its order is judged with everything else.
+    // An imported history keeps its original times: their order is judged with everything else.
     let ours = !builder.so_far().header.other.contains_key(SOURCE);
     if let Some((time, at)) = parsed.time.filter(|(t, _)| ours && *t < last_time) {
         return Err(Fault { at, kind: ReadErrorKind::ReversedTime { time, before: last_time } });
@@ -231,7 +231,7 @@ pub(crate) fn parse_header(bytes: &[u8]) -> Result<Header, Fault> {
         }
         Some(_) => {}
     }
-    // Only the text can say in which column a mistake stands.
+    // Only the text can show the column of a mistake.
     let header = match raw.get_mut("config").is_some_and(crate::config::retype) {
         true => serde_json::from_value(raw.clone()),
         false => serde_json::from_str(text),

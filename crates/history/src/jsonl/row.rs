@@ -9,19 +9,19 @@ use crate::intern::{KeyId, ValueId};
 use crate::read_error::Fault;
 use serde_json::Value;
 
-/// What a line holds beside its micro-operations, which are in the builder already.
+/// The fields of a line other than its micro-operations, which are in the builder already.
 pub(super) struct Parsed {
-    /// The index that the line names, and where.
+    /// The line's index, and its position.
     pub(super) index: Option<(u64, usize)>,
-    /// The time that the line names, and where.
+    /// The line's time, and its position.
     pub(super) time: Option<(i64, usize)>,
-    /// The process that did it.
+    /// The process.
     pub(super) process: Option<Process>,
-    /// Asked, or how it ended.
+    /// The event type.
     pub(super) kind: Kind,
-    /// What was asked.
+    /// The function.
     pub(super) f: F,
-    /// What few rows have.
+    /// The extra fields, which few rows have.
     pub(super) extra: Option<ExtraId>,
 }
 
@@ -41,7 +41,7 @@ struct Fields {
     f: Option<F>,
     /// The value, unless its micro-operations are in the builder already.
     value: Option<Span>,
-    /// Whether the value stood before the function, so that nobody looked for micro-operations yet.
+    /// Whether the value came before the function, so that it has not been checked for micro-operations yet.
     value_early: bool,
     error: Option<Span>,
     seen: u8,
@@ -263,7 +263,7 @@ fn mops(c: &mut Cursor<'_>, f: &F, builder: &mut HistoryBuilder) -> Result<bool,
     Ok(true)
 }
 
-/// Whether the first micro-operation is plainly none of Kafka's.
+/// Whether the first micro-operation is plainly not a Kafka one.
 fn is_foreign(c: &mut Cursor<'_>) -> bool {
     c.eat(b'[') && c.eat(b'[') && c.string().is_ok_and(|name| name != "send" && name != "poll")
 }
@@ -384,8 +384,8 @@ fn offset(c: &mut Cursor<'_>) -> Result<Option<i64>, Fault> {
     }
 }
 
-/// Keys name the fields of polls, where only text can stand: in canonical decimal form it is an integer, there and
-/// everywhere else.
+/// Keys are the field names of polls, which must be strings. A string in canonical decimal form is an integer, there
+/// and everywhere else.
 fn named_key(name: &str, builder: &mut HistoryBuilder) -> KeyId {
     match event_json::integer_key(name) {
         Some(i) => builder.int_key(i),

@@ -14,7 +14,7 @@ pub(crate) struct Commit {
     pub(crate) row: usize,
     /// The generation in which it was made, if that was said.
     pub(crate) generation: Option<i64>,
-    /// The row by which the topic-partition had been given to somebody in a later generation: from then on it is refused.
+    /// The row by which the topic-partition had been assigned in a later generation: from then on it is refused.
     pub(crate) closed: Option<usize>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Commits {
     unknown: Vec<Commit>,
 }
 
-/// What the committed offset can have been while somebody looked.
+/// The range of values that the committed offset can have had during a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Range {
     /// The lowest.
@@ -49,7 +49,7 @@ impl Commits {
         }
     }
 
-    /// Tells what became of those of unknown outcome.
+    /// Resolves the commits of unknown outcome.
     pub(super) fn settle(&mut self, taken: impl Fn(usize) -> Option<usize>) {
         for mut commit in std::mem::take(&mut self.unknown) {
             commit.ended = taken(commit.row);
@@ -57,14 +57,15 @@ impl Commits {
         }
     }
 
-    /// Tells the rows by which the topic-partition was given to somebody, each with its generation, in order.
+    /// Records the rows at which the topic-partition was assigned, each with its generation, in order.
     pub(super) fn close(&mut self, given: impl Iterator<Item = (usize, i64)>) {
         if self.unknown.is_empty() {
             return;
         }
         let given: Vec<(usize, i64)> = given.collect();
         for commit in &mut self.unknown {
-            // A group that was removed counts its generations anew: only what was given since its own began is a later one.
+            // A removed group restarts its generations: only assignments since the commit's own generation began count as
+            // later.
             let own = |(row, generation): &(usize, i64)| {
                 *row < commit.invoked && Some(*generation) == commit.generation
             };
@@ -95,7 +96,7 @@ impl Commits {
 
     /// Whether any commit that was invoked before this row has this offset.
     pub(crate) fn has(&self, offset: i64, row: usize) -> bool {
-        // What is told was committed shortly before, as a rule.
+        // A returned offset was usually committed shortly before.
         let begun = &self.known[..self.known.partition_point(|commit| commit.invoked < row)];
         begun
             .iter()
@@ -104,14 +105,14 @@ impl Commits {
             .any(|commit| commit.invoked < row && commit.offset == offset)
     }
 
-    /// The same for such offsets, and commits that may have taken effect after the row `from`.
+    /// Whether a commit of a matching offset may have taken effect after the row `from`.
     pub(crate) fn has_since(&self, from: usize, is_it: impl Fn(i64) -> bool, row: usize) -> bool {
         let may_be_later = |c: &&Commit| c.ended.is_none_or(|ended| ended > from);
         let mut all = self.known.iter().chain(&self.unknown).filter(may_be_later);
         all.any(|commit| commit.invoked < row && is_it(commit.offset))
     }
 
-    /// Whether any commit was invoked before this row, but for that of the operation which ends in it.
+    /// Whether any commit was invoked before this row, except that of the operation which ends in it.
     pub(crate) fn has_begun(&self, row: usize) -> bool {
         self.known.iter().chain(&self.unknown).any(|c| c.invoked < row && c.row != row)
     }
@@ -122,18 +123,18 @@ impl Commits {
         self.known.iter().chain(&self.unknown).any(|c| between(c) && c.offset <= offset)
     }
 
-    /// What was committed for somebody who looked between the rows `from` and `until`. Nothing where no commit had
-    /// certainly ended before `from`: then the group may have had no offset at all.
+    /// The possible committed offsets for a query between the rows `from` and `until`. `None` if no commit had certainly ended
+    /// before `from`: then the group may have had no offset at all.
     ///
-    /// A commit is void once another that was invoked after its end has ended. One of unknown outcome may take effect at
-    /// any later time, but not once the topic-partition is somebody's in a later generation than its own. What the operation
-    /// that ended in `until` committed itself it did not see.
+    /// A commit is void once another that was invoked after its end has ended. One of unknown outcome may take effect at any
+    /// later time, but not once the topic-partition is assigned in a later generation than its own. The operation that ended
+    /// in `until` did not see its own commit.
     pub(crate) fn between(&self, from: usize, until: usize) -> Option<Range> {
         self.range(from, until, |_| true)
     }
 
-    /// The same for somebody who was told this offset, where all commits are known. A commit of unknown outcome leaves its own
-    /// offset, so it explains no other one that was committed and is void.
+    /// The possible committed offsets for a query that returned this offset, if all commits are known. A commit of unknown
+    /// outcome leaves its own offset, so it explains no other one that was committed and is void.
     pub(crate) fn beside_answer(&self, from: usize, until: usize, told: i64) -> Option<Range> {
         let was_committed = self.has(told, until);
         self.range(from, until, |offset| offset == told || !was_committed)
@@ -197,7 +198,7 @@ mod tests {
         commits.add(commit(8, 20, Some(21)));
         commits.finish();
         assert_eq!(commits.between(90, 91), Some(Range { low: 3, high: 8, proof: 21 }));
-        // Once the topic-partition was given to somebody in the next generation, the open commit is refused.
+        // Once the topic-partition was assigned in the next generation, the open commit is refused.
         commits.close([(10, 2)].into_iter());
         assert_eq!(commits.between(90, 91), Some(Range { low: 8, high: 8, proof: 21 }));
     }

@@ -4,7 +4,7 @@ use super::{Move, extension, moves, sought, text, to_text};
 use perjury_history::{F, History, Kind, Process, Scalar};
 use std::collections::BTreeMap;
 
-/// A member was given a topic-partition.
+/// A member was assigned a topic-partition.
 #[derive(Debug, Clone)]
 pub(crate) struct Assignment {
     /// The group.
@@ -19,7 +19,7 @@ pub(crate) struct Assignment {
     pub(crate) row: usize,
 }
 
-/// The first record that a member read of a topic-partition since it was given it.
+/// The first record that a member read from a topic-partition after its assignment.
 #[derive(Debug, Clone)]
 pub(crate) struct Start {
     /// Group and topic-partition.
@@ -30,17 +30,17 @@ pub(crate) struct Start {
     pub(crate) row: usize,
     /// The record's offset.
     pub(crate) offset: i64,
-    /// Where the member itself had stood, if the poll may have gone on from there: the topic-partition was taken from it and
-    /// given to it within that poll.
+    /// The member's own earlier position, if the poll may have resumed from there: the topic-partition was revoked and reassigned within
+    /// that poll.
     pub(crate) stood: Option<i64>,
 }
 
-/// A member read on in a topic-partition long after another one had been given it in a later generation.
+/// A member kept reading a topic-partition long after a later generation had assigned it to another.
 #[derive(Debug, Clone)]
 pub(crate) struct Overlap {
     /// The assignment to the other one, as a position among all.
     pub(crate) assignment: usize,
-    /// The member that read on.
+    /// The member that kept reading.
     pub(crate) member: String,
     /// Its generation.
     pub(crate) generation: i64,
@@ -48,18 +48,18 @@ pub(crate) struct Overlap {
     pub(crate) row: usize,
 }
 
-/// How long a member that was cut off may take to notice, in nanoseconds: it gives up by itself when its session ends,
-/// which is when its group gives what it had to another one.
+/// How long a member that was cut off may take to notice, in nanoseconds: it gives up by itself when its session ends, which is when its
+/// group reassigns its partitions.
 const NOTICE: i64 = 3_000_000_000;
 
 #[derive(Debug, Default)]
 struct Member {
     group: String,
-    /// The topic-partitions that it has, each with the generation and the row in which it was given them.
+    /// The topic-partitions that it has, each with the generation and the row of its assignment.
     owned: BTreeMap<String, (Option<i64>, usize)>,
     /// Topic-partitions that were assigned and of which nothing was read yet, with the row before that.
     waiting: BTreeMap<String, usize>,
-    /// The offset behind the last record that it was given of each topic-partition.
+    /// The offset after the last record that it received from each topic-partition.
     stood: BTreeMap<String, i64>,
     /// The rows of its seeks since it polled last. One that a rebalance listener makes may be recorded before the rebalance.
     seeks: Vec<usize>,
@@ -69,7 +69,7 @@ struct Member {
 #[derive(Debug, Default)]
 pub(super) struct Members {
     by_process: BTreeMap<u32, Member>,
-    /// What processes say that their members are called, wherever they say it.
+    /// The member name of each process, from whichever row records it.
     names: BTreeMap<u32, String>,
     pub(super) assignments: Vec<Assignment>,
     pub(super) starts: Vec<Start>,
@@ -103,7 +103,7 @@ impl Members {
         self.by_process.is_empty()
     }
 
-    /// The group for which the operation at `row` speaks.
+    /// The group of the operation at `row`.
     pub(super) fn group(&self, history: &History, row: usize) -> String {
         if let Some(group) = text(history, row, "group") {
             return group.to_owned();
@@ -112,7 +112,7 @@ impl Members {
         member.map_or_else(String::new, |member| member.group.clone())
     }
 
-    /// The member for which the operation at `row` speaks.
+    /// The member of the operation at `row`.
     pub(super) fn name(&self, history: &History, row: usize) -> String {
         let named = |process| self.names.get(&process).cloned();
         let of = |process: u32| named(process).unwrap_or_else(|| process.to_string());
@@ -136,7 +136,7 @@ impl Members {
         }
     }
 
-    /// The consumer was moved on purpose: where it reads on says nothing of its group.
+    /// The consumer was moved on purpose: where it resumes says nothing about its group.
     pub(super) fn sought(&mut self, history: &History, row: usize) {
         if let Some(process) = client(history, row) {
             let member = self.by_process.entry(process).or_default();
@@ -182,12 +182,12 @@ impl Members {
         let Some(&assignment) = self.newest.get(&at) else { return };
         let newest = &self.assignments[assignment];
         let name = self.name(history, row);
-        // A group that was removed counts its generations anew: what was given before is no later one.
+        // A removed group restarts its generations: an earlier assignment does not count as a later generation.
         if newest.generation <= Some(generation) || newest.member == name || newest.row < since {
             return;
         }
         let invoked = history.pair(row).and_then(|row| history.time(row));
-        // Java's classic consumer reads on as long as leaders answer it: only the clients of recorders of ours give up.
+        // Java's classic consumer keeps reading as long as leaders respond: only Perjury's own clients give up.
         if let (Some(invoked), Some(given)) = (invoked, history.time(newest.row))
             && history.header.workload.is_some()
             && invoked - given > NOTICE

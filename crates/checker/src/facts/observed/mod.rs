@@ -12,7 +12,7 @@ use perjury_history::{F, History, Kind, OpError, Payload, Process, Scalar};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What functions of administrators begin with that remove groups or their offsets, or set these.
+/// The prefixes of admin functions that remove groups or their offsets, or set offsets.
 const REMOVALS: [&str; 7] = [
     "delete-consumer-group",
     "delete-group",
@@ -30,14 +30,14 @@ pub(crate) fn rebalance_log(history: &History, row: usize) -> Option<&Vec<Value>
     REBALANCE_LOGS.iter().find_map(|name| extra.ext.get(*name))?.as_array()
 }
 
-/// What a group did with topic-partitions of a member.
+/// A change to a member's assignment.
 #[derive(Debug)]
 pub(crate) struct Move {
     /// Whether the member has them from now on.
     pub(crate) assigned: bool,
-    /// The topic-partitions, as far as they are named.
+    /// The topic-partitions, if they are listed.
     pub(crate) keys: Vec<String>,
-    /// Whether they are: otherwise it may have been any.
+    /// Whether they are listed: otherwise it may have been any.
     names_keys: bool,
     /// The generation, or the epoch of the group, if that was said.
     pub(crate) generation: Option<i64>,
@@ -61,8 +61,8 @@ pub(crate) fn is_seek(f: &F) -> bool {
     f.trim_start_matches(':').get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("seek"))
 }
 
-/// Whether a consumer may continue elsewhere after such an operation, in all its topic-partitions: it forgot its positions, or was
-/// given a record that the history does not name.
+/// Whether a consumer may continue elsewhere after such an operation, in all its topic-partitions: it forgot its positions, or
+/// received a record that the history does not list.
 pub(crate) fn unsettles(f: &F, error: Option<&OpError>) -> bool {
     match f {
         F::Other(f) => matches!(f.trim_start_matches(':'), "unsubscribe" | "close"),
@@ -135,7 +135,7 @@ pub(crate) fn seeks(history: &History, row: usize) -> bool {
         && SEEKS.iter().any(|name| extension(history, row, name).is_some_and(|said| said == true))
 }
 
-/// One answer about the end of a topic-partition.
+/// One response about the end of a topic-partition.
 #[derive(Debug, Clone)]
 pub(crate) struct Ends {
     /// The topic-partition.
@@ -146,9 +146,9 @@ pub(crate) struct Ends {
     pub(crate) row: usize,
     /// The client that invoked it.
     pub(crate) process: Option<u32>,
-    /// End offset, high watermark, last stable offset and leader epoch, as far as they were told.
+    /// End offset, high watermark, last stable offset and leader epoch, as far as they were reported.
     pub(crate) figures: [Option<i64>; 4],
-    /// The offset of the first record that may be there, if it was told.
+    /// The offset of the first record that may be there, if it was reported.
     pub(crate) beginning: Option<i64>,
 }
 
@@ -162,7 +162,7 @@ pub(crate) const LAST_STABLE: usize = 2;
 /// The place of the leader epoch in [`Ends::figures`].
 pub(crate) const LEADER_EPOCH: usize = 3;
 
-/// One answer about a committed offset.
+/// One response about a committed offset.
 #[derive(Debug, Clone)]
 pub(crate) struct Committed {
     /// Group and topic-partition.
@@ -175,7 +175,7 @@ pub(crate) struct Committed {
     pub(crate) offset: Option<i64>,
 }
 
-/// A commit that was accepted in some member's name.
+/// An accepted commit of a member.
 #[derive(Debug, Clone)]
 pub(crate) struct Claim {
     /// Group and topic-partition.
@@ -190,7 +190,7 @@ pub(crate) struct Claim {
     pub(crate) row: usize,
     /// The offset.
     pub(crate) offset: i64,
-    /// Whether the client committed its own position, since nobody named an offset.
+    /// Whether the client committed its own position, with no explicit offset.
     pub(crate) is_position: bool,
 }
 
@@ -199,7 +199,7 @@ pub(crate) struct Claim {
 pub(crate) struct Deletion {
     /// The topic-partition.
     pub(crate) key: String,
-    /// All records below this offset; nothing where all that stood there were asked for and no answer says how far that was.
+    /// All records below this offset; `None` if deletion of all records was requested and no response says how far that was.
     pub(crate) below: Option<i64>,
     /// The row of the invocation.
     pub(crate) invoked: usize,
@@ -210,7 +210,7 @@ pub(crate) struct Deletion {
 /// A process took over a transactional id.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Init {
-    /// Who.
+    /// The process.
     pub(crate) process: u32,
     /// The row of the invocation.
     pub(crate) invoked: usize,
@@ -218,7 +218,7 @@ pub(crate) struct Init {
     pub(crate) row: usize,
 }
 
-/// All of it, in the order of the history.
+/// All these observations, in the order of the history.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     /// Answers about ends.
@@ -229,13 +229,13 @@ pub(crate) struct Observed {
     pub(crate) transactional: BTreeSet<String>,
     /// Answers about committed offsets.
     pub(crate) committed: Vec<Committed>,
-    /// Who was given which topic-partition.
+    /// The assignments of topic-partitions to members.
     pub(crate) assignments: Vec<Assignment>,
-    /// Who read on in what was another member's.
+    /// Members that kept reading another member's topic-partition.
     pub(crate) overlaps: Vec<Overlap>,
     /// Where consumers of groups began to read.
     pub(crate) starts: Vec<Start>,
-    /// Who took over which transactional id.
+    /// The takeovers of each transactional id.
     pub(crate) inits: BTreeMap<String, Vec<Init>>,
     /// Commits that are ok.
     pub(crate) claims: Vec<Claim>,
@@ -243,7 +243,7 @@ pub(crate) struct Observed {
     pub(crate) deletions: Vec<Deletion>,
     /// Operations that say from which inputs their outputs were derived, each with the group for which it consumed.
     pub(crate) derived: Vec<(usize, String)>,
-    /// Answers of looks at records that may be uncommitted.
+    /// The rows of `peek` results, whose records may be uncommitted.
     pub(crate) peeks: Vec<usize>,
     /// Operations by which clients moved their consumers on purpose.
     pub(crate) seeks: Vec<usize>,
@@ -259,12 +259,12 @@ pub(crate) fn extension<'h>(history: &'h History, row: usize, name: &str) -> Opt
     said(row).or_else(|| history.pair(row).and_then(said))
 }
 
-/// The same as text.
+/// A further field of the row, as text.
 pub(crate) fn text<'h>(history: &'h History, row: usize, name: &str) -> Option<&'h str> {
     extension(history, row, name).and_then(Value::as_str)
 }
 
-/// A key or value as people write it.
+/// A key or value as text.
 pub(crate) fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -296,7 +296,7 @@ pub(crate) fn keys(history: &History, row: usize) -> Vec<String> {
 }
 
 impl Observed {
-    /// Reads the rows of clients. `taken` gives the row by which an operation of unknown outcome had certainly taken effect.
+    /// Reads the rows of clients. `taken` returns the row by which an operation of unknown outcome had certainly taken effect.
     pub(crate) fn read(history: &History, taken: impl Fn(usize) -> Option<usize>) -> Self {
         let rows = |names: &[&str]| {
             let is_meant = |f: &F| {
@@ -453,7 +453,7 @@ impl Observed {
             commits.add(commits::Commit { offset, invoked, ended, row, generation, closed: None });
             if let Some(row) = ended.filter(|row| !is_alteration(history, *row)) {
                 let member = members.name(history, row);
-                // What a transaction commits its application named.
+                // The offsets that a transaction commits come from its application.
                 let is_position = matches!(history.f(row), F::Other(_))
                     && invoked != row
                     && history.json(invoked).is_none();

@@ -18,14 +18,14 @@ pub(super) fn rule(p: &Promises, clause: Clause) -> Rule {
         return ruling(Unspecified, ABORTED_APART);
     }
     let own = promise(p, clause);
-    // What is no promise with logs that keep everything has a reason of its own.
+    // A clause that is not promised even by lossless logs keeps its own reason.
     if own.judgement != Violation || !rests_on_logs(clause) {
         return own;
     }
     cut(p).unwrap_or(own)
 }
 
-/// Why what a member of a share group was given says nothing of what it was not.
+/// Why the records that a share-group member received say nothing about those that it did not.
 const SHARED: &str = "Members of a share group take turns on a partition: each receives records that no other member holds at that time, \
                       and some records are delivered again (KIP-932).";
 
@@ -49,7 +49,7 @@ fn rests_on_sends(clause: Clause) -> bool {
     )
 }
 
-/// Whether it is judged by what consumers passed over on their way through a log, or by the offsets that groups commit.
+/// Whether it is judged by what consumers skipped in a log, or by the offsets that groups commit.
 fn rests_on_positions(clause: Clause) -> bool {
     matches!(
         clause,

@@ -36,8 +36,8 @@ impl Codes {
         }
     }
 
-    /// The code of a value; nil is [`NIL`]. Who wrote 1 may be answered "1" or 1.0, and who wrote `:a` may be answered "a":
-    /// stores and formats have types of their own.
+    /// The code of a value; nil is [`NIL`]. A write of 1 may be read as "1" or 1.0, and `:a` as "a": stores and formats
+    /// have their own types.
     pub(crate) fn code(&mut self, value: &Value) -> u32 {
         #[expect(clippy::cast_possible_truncation, reason = "a history has fewer than 2^32 values")]
         let next = self.names.len() as u32;
@@ -71,7 +71,7 @@ impl Codes {
         }
     }
 
-    /// How people know a code.
+    /// Formats a code for messages.
     pub(crate) fn name(&self, code: u32) -> String {
         self.names.get(code as usize).cloned().unwrap_or_else(|| code.to_string())
     }

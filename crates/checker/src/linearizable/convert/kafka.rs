@@ -114,7 +114,7 @@ impl Builder<'_> {
             ));
         };
         for (key, reply) in ends {
-            // A leader may tell its high watermark alone, which says nothing of the end that appends reach.
+            // A leader may report only its high watermark, which says nothing of the end that appends reach.
             let Some(length) = (if reply.is_object() { reply.get("end") } else { Some(reply) })
             else {
                 continue;

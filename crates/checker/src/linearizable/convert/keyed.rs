@@ -102,7 +102,7 @@ pub(in crate::linearizable) fn registers(
     Ok(Registers { objects: objects.list, codes, not_swapped })
 }
 
-/// The two values of a compare-and-set. Behind a key they may stand without a bracket of their own.
+/// The two values of a compare-and-set. After a key they may appear without their own brackets.
 fn swapped<'h>(call: &Call<'h>) -> Option<(&'h Value, &'h Value)> {
     match call.written.as_array().map(Vec::as_slice) {
         Some([_, from, to]) if call.key.is_some() => Some((from, to)),
@@ -167,7 +167,7 @@ pub(in crate::linearizable) fn kvs(history: &History) -> Vec<Object<Kvs>> {
         let (mut key, asked) = split(history, row.invoke);
         if matches!(f, "get" | "delete") && key.is_none() {
             if asked.is_null() && is_keyed {
-                // What it found of many keys at once is told in nobody's format.
+                // A result for many keys at once fits no known format.
                 continue;
             }
             key = (!asked.is_null()).then(|| scalar(asked));
@@ -194,7 +194,7 @@ pub(in crate::linearizable) fn kvs(history: &History) -> Vec<Object<Kvs>> {
     objects.list
 }
 
-/// Whether a write failed for certain, or was answered that it did not happen.
+/// Whether a write definitely failed, or its result says that it did not happen.
 pub(super) fn did_not_happen(history: &History, row: Row) -> bool {
     let is_open = |end| history.error(end).is_some_and(OpError::leaves_open);
     row.failed().is_some_and(|end| !is_open(end))

@@ -77,8 +77,8 @@ pub(in crate::linearizable) fn may_be_shared(history: &History) -> bool {
     })
 }
 
-/// How many had this lock at once, if it was the rule that somebody else had it already when an owner got it: so it is with the
-/// permits of a semaphore, while a lock fails now and then. Where all clients had it at once, nothing was limited.
+/// The most simultaneous holders of this lock, if it was usually already held when an owner got it. That is typical of a semaphore,
+/// while a broken lock fails only occasionally. If all clients held it at once, nothing was limited.
 pub(in crate::linearizable) fn owners_at_once(lock: &Lock) -> Option<usize> {
     const SHARED_MIN: usize = 10;
     let event = |op: &Op<MutexCall>| match op.call {
@@ -111,7 +111,7 @@ fn name<'h>(call: &Call<'h>) -> Option<&'h str> {
     named.unwrap_or(call.asked).as_str()
 }
 
-/// The number with which the lock was given away.
+/// The number that the acquisition returned.
 fn token(call: &Call<'_>) -> Option<i64> {
     let names = |name: &&String| name.contains("fenc") || name.ends_with("token");
     match call.answered {
@@ -123,13 +123,13 @@ fn token(call: &Call<'_>) -> Option<i64> {
     }
 }
 
-/// Whether the numbers that acquires were answered are fencing tokens.
+/// Whether the numbers that acquires returned are fencing tokens.
 fn has_tokens(calls: &[Call<'_>]) -> bool {
     let acquired = calls.iter().filter(|call| call.f == "acquire" && call.is_ok());
     if acquired.clone().any(|call| call.answered.is_object()) {
         return true;
     }
-    // Some answer who has the lock.
+    // Some return the lock's holder.
     let is_owner = |call: &&Call<'_>| token(call) == call.process.map(i64::from);
     if acquired.clone().all(|call| is_owner(&call)) {
         return false;
@@ -140,7 +140,7 @@ fn has_tokens(calls: &[Call<'_>]) -> bool {
     distinct.len() == tokens.len() && last.abs_diff(*first) < 4 * tokens.len() as u64
 }
 
-/// The event from which on the time of an acquisition may be over, if it is limited.
+/// The earliest event at which a lease may have expired, if the acquisition has one.
 fn end(history: &History, call: &Call<'_>) -> Result<Option<u64>, Malformed> {
     let row = usize::try_from(call.invoke).unwrap_or_default();
     let extensions = history.extra(row).map(|extra| &extra.ext);
@@ -171,7 +171,7 @@ fn lease((name, value): (&String, &Value)) -> Option<i64> {
     value.as_i64().filter(|_| is_limit).map(|n| n.saturating_mul(unit))
 }
 
-/// The acquires whose owners were told afterwards that they had the lock no more, by their invocations.
+/// The acquires whose owners later learned that they had lost the lock, by their invocations.
 fn lost(history: &History, calls: &[Call<'_>]) -> BTreeSet<u64> {
     let mut lost = BTreeSet::new();
     for (n, call) in calls.iter().enumerate().filter(|(_, call)| call.f == "release") {

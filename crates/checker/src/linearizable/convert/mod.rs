@@ -74,8 +74,8 @@ pub(super) fn recognise(history: &History) -> Option<ModelName> {
     kafka_only.then_some(ModelName::Log)
 }
 
-/// Whether reads answer what writes wrote. Where they answer rows of a table, several registers at once, or something that no
-/// operation of the history wrote, these are objects of another kind.
+/// Whether reads return what writes wrote. Where they return rows of a table, several registers at once, or something that no operation of
+/// the history wrote, these are objects of another kind.
 fn holds_registers(history: &History) -> bool {
     let calls = calls(history);
     let is_collection = |value: &Value| value.is_array() || value.is_object();
@@ -103,7 +103,7 @@ pub(super) fn has_ok(history: &History) -> bool {
     (0..history.len()).any(|i| history.kind(i) == Kind::Ok && is_client(history, i))
 }
 
-/// Whether any operation was told what an object of this kind held, and any says a value.
+/// Whether any operation observed the state of an object of this kind, and any has a value.
 pub(crate) fn has_answer(history: &History, model: ModelName) -> bool {
     let tells = |f: &str| match model {
         ModelName::CasRegister => matches!(f, "read" | "cas"),
@@ -117,7 +117,7 @@ pub(crate) fn has_answer(history: &History, model: ModelName) -> bool {
     are_said && calls.iter().any(|call| call.is_ok() && tells(call.f))
 }
 
-/// Whether each read asks for the value that it is answered. It may look whether that is there, beside others.
+/// Whether each read is invoked with the value that it returns. It may be testing whether that value is present among others.
 pub(super) fn looks_up(history: &History) -> bool {
     let calls = calls(history);
     let mut reads = calls.iter().filter(|call| call.f == "read" && call.is_ok()).peekable();

@@ -22,7 +22,7 @@ struct Committed {
 #[derive(Debug, Default)]
 pub(super) struct Commits {
     committed: BTreeMap<Scalar, Committed>,
-    /// Where some group may stand nevertheless: the last commits of former clients, and commits that were not answered.
+    /// Other offsets at which some group may be: the last commits of former clients, and commits without a response.
     open: BTreeSet<(Scalar, i64)>,
     /// What was assigned, and of which nothing was read since.
     waiting: BTreeSet<Scalar>,
@@ -51,7 +51,7 @@ impl Commits {
         self.open.insert((key, offset));
     }
 
-    /// Somebody committed who may be of any group.
+    /// A client of an unknown group committed.
     pub(super) fn forget(&mut self, key: &Scalar) {
         self.committed.remove(key);
     }
@@ -66,7 +66,7 @@ impl Commits {
         let key = self.waiting.take(key)?;
         let before = self.committed.get(&key)?;
         let is_same_group = before.process == process || before.earlier.contains(&offset);
-        // The newest line of a file may stand first.
+        // The newest line of a file may come first.
         let is_behind = offset < before.last && before.time < time;
         (is_same_group && is_behind && !self.open.contains(&(key.clone(), offset))).then(|| {
             let commit = Act::Other("commit", json!({key.to_string(): before.last}));

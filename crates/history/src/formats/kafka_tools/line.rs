@@ -64,7 +64,7 @@ pub(super) type Span = (Scalar, i64, i64, i64);
 /// A line that a tool printed.
 #[derive(Debug, PartialEq)]
 pub(super) struct Printed {
-    /// The process that printed it, as far as what comes before the line tells.
+    /// The process that printed it, according to the line's prefix.
     pub(super) process: String,
     /// Milliseconds since the Unix epoch.
     pub(super) time: Option<i64>,
@@ -109,7 +109,7 @@ fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<V
     Value::deserialize(deserializer).map(Some)
 }
 
-/// A text; anything else is as good as nothing.
+/// A string; anything else counts as absent.
 fn text_or_none<'de, D: serde::Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<String>, D::Error> {
@@ -168,8 +168,8 @@ fn is_record(text: &str) -> bool {
         && (has("\"payload\":") || (has("\"value\":") && !has("\"name\":")))
 }
 
-/// Reads a line and hands on what tools printed there: nothing of those that only people read, mostly one thing, and several
-/// where two programs wrote at once.
+/// Parses a line and passes on what tools printed there: nothing for human-readable lines, usually one entry, and several if
+/// two programs wrote at once.
 ///
 /// # Errors
 /// When a JSON object of a tool is damaged: left out, it could look like a lost record.
@@ -199,13 +199,13 @@ pub(super) fn parse(line: &str, found: &mut dyn FnMut(Printed)) -> Result<(), Fa
     Ok(())
 }
 
-/// Reads the JSON object with which this begins, and says how long it is; no error for those of others.
+/// Parses the JSON object at the start of the text, and returns its length. Objects of other programs are not an error.
 fn object(text: &str) -> Result<(Option<i64>, Option<Entry>, usize), Fault> {
     let mut objects = serde_json::Deserializer::from_str(text).into_iter::<Fields>();
     match objects.next() {
         Some(Ok(fields)) => {
             let length = objects.byte_offset();
-            // Of a record without a name it is the time at which it was made.
+            // For a record without a name, the timestamp is its creation time.
             let time = fields.timestamp.filter(|_| fields.name.is_some());
             Ok((time, fields.entry(&text[..length])?, length))
         }
@@ -232,7 +232,7 @@ impl Fields {
         let said = match name {
             "startup_complete" => Entry::Began,
             "shutdown_complete" => Entry::Ended,
-            // Partition -1 names no place: the record stands somewhere in its topic.
+            // Partition -1 is not a partition: the record is somewhere in its topic.
             "producer_send_success" if self.partition.is_some_and(|partition| partition < 0) => {
                 Entry::Acknowledged {
                     value: self.value(name)?,
@@ -321,8 +321,8 @@ fn scalar(value: &Value) -> Scalar {
     }
 }
 
-/// A value by which readers know each other's records: white space at its end is lost where lines are printed, and so is what
-/// follows its first line.
+/// Normalises a value so that readers' records can be matched: printing loses trailing white space and everything after the
+/// first line.
 pub(super) fn named(text: &str) -> Scalar {
     json_key(text.lines().next().unwrap_or_default().trim_end())
 }

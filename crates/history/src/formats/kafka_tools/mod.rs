@@ -68,7 +68,7 @@ struct Logs {
     sharing: BTreeSet<u32>,
     /// The processes that printed what a replica has.
     listing: BTreeSet<u32>,
-    /// By the folders of log files the processes that stand for their lists.
+    /// The process that represents the dump of each folder of log files.
     folders: FxHashMap<String, u32>,
     /// Records in batches whose checksum is wrong.
     corrupt: BTreeSet<(Scalar, i64)>,
@@ -83,11 +83,11 @@ struct Logs {
     torn: u64,
 }
 
-/// The processes that print to a source, by the heading under which they stand and their names.
+/// The processes that print to a source, by heading and name.
 #[derive(Debug, Default)]
 struct Streams {
     headings: Vec<String>,
-    /// The heading that holds.
+    /// The current heading.
     heading: usize,
     all: FxHashMap<(usize, String), Stream>,
     /// Where kcat last found the ends of partitions.
@@ -127,13 +127,13 @@ struct Stream {
     is_corrupt: bool,
     /// Whether a client began and has not printed anything else yet.
     is_new: bool,
-    /// How many clients began and did not end: they are at work, or crashed.
+    /// How many clients began and did not end: they are running, or crashed.
     running: u32,
     /// The kinds of clients that printed something since one ended.
     sides: FxHashSet<Side>,
     /// Whether several clients may print side by side without names.
     is_mixed: bool,
-    /// Where the producer and the consumer stand, and where they stood when the last client began.
+    /// The positions of the producer and the consumer, now and when the last client began.
     stands: FxHashMap<(Side, Scalar), i64>,
     stood: FxHashMap<(Side, Scalar), i64>,
     commits: Commits,
@@ -146,7 +146,7 @@ enum Side {
 }
 
 impl Stream {
-    /// A client began. Where another one did just before, both are at work.
+    /// A client began. Where another one did just before, both are running.
     fn begin(&mut self) {
         let is_mixed = self.is_new || (self.is_mixed && self.running > 0);
         let (running, sides) = (self.running + 1, std::mem::take(&mut self.sides));
@@ -161,7 +161,7 @@ impl Stream {
         self.sides.clear();
     }
 
-    /// Notes who printed this. It may be a client that began earlier and did not end, unless that one had read further.
+    /// Records which client printed this. It may be one that began earlier and did not end, unless that one had read further.
     fn hear(&mut self, said: &Entry) {
         let (side, may_be_former) = match said {
             Entry::Acknowledged { .. } | Entry::GivenUp { .. } => (Side::Sends, true),
@@ -189,7 +189,7 @@ impl Stream {
         }
     }
 
-    /// No client goes back: of several without names it is another one.
+    /// No client goes backwards, so among several unnamed ones this is another client.
     fn separate(&mut self, side: Side, key: &Scalar, offset: i64) {
         if self.stands.insert((side, key.clone()), offset) >= Some(offset) && self.is_mixed {
             self.stands.retain(|(other, at), _| *other != side || at == key);
@@ -207,7 +207,7 @@ pub(super) fn read(
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
     let mut logs = Logs::default();
-    // Where the errors of a client have a file of their own, it is empty as a rule.
+    // A separate error file of a client is usually empty.
     let mut any = false;
     for (name, source) in sources.iter_mut() {
         let mut streams = Streams::default();
@@ -249,7 +249,7 @@ pub(super) fn read(
     Ok(records::history(logs))
 }
 
-/// Turns the rows of a file round whose newest line stands first, as in what is exported from a collection of logs.
+/// Reverses the rows of a file whose newest line comes first, as in exports from log collectors.
 fn oldest_first(rows: &mut [Row]) {
     let times: Vec<i64> = rows.iter().filter_map(|row| row.time).collect();
     let steps = |is_step: fn(&[i64]) -> bool| times.windows(2).filter(|pair| is_step(pair)).count();
@@ -304,7 +304,7 @@ impl Logs {
                 }
             }
             Entry::Assigned(keys) => {
-                // What it had and is given anew was taken from it without a word: where it goes on is not known.
+                // A partition that it had and is assigned again was revoked silently: where it resumes is unknown.
                 if keys.iter().any(|key| stream.assigned.contains(key)) {
                     stream.assigned.retain(|key| !keys.contains(key));
                     self.subscribe(stream, time);
@@ -317,7 +317,7 @@ impl Logs {
                 stream.assigned.retain(|key| !keys.contains(key));
                 self.subscribe(stream, time);
             }
-            // Who is told so by other lines goes on with these.
+            // A client whose other lines report its assignments continues with those.
             Entry::Rebalanced if stream.assigned.is_empty() => stream.consumer = None,
             Entry::Reset(key) => drop(self.reset.insert(key)),
             Entry::Shares { begins } => {
@@ -334,7 +334,7 @@ impl Logs {
         }
     }
 
-    /// A consumer was given a record.
+    /// A consumer received a record.
     fn given(
         &mut self,
         stream: &mut Stream,
@@ -392,7 +392,7 @@ impl Logs {
 
     fn subscribe(&mut self, stream: &mut Stream, time: Option<i64>) {
         stream.listed.clear();
-        // Nobody knows whose partitions these are, nor who reads on.
+        // It is unknown whose partitions these are, and which client continues.
         if stream.is_mixed {
             stream.consumer = None;
             return;

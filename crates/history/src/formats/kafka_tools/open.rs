@@ -20,8 +20,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Leaves out what lists of logs have from the first offset on at which they differ: a replica that is not in sync has records that
-/// nobody was promised, and of several partitions none is named.
+/// Drops the records of log dumps from the first offset at which they differ: an out-of-sync replica has records for which nothing
+/// was promised, and dumps of several partitions may not identify them.
 pub(super) fn leave_out_differing(logs: &mut Logs, open: &mut Vec<Value>) {
     let Logs { rows, listing, .. } = logs;
     let mut seen: FxHashMap<Place, Scalar> = FxHashMap::default();
@@ -56,8 +56,8 @@ pub(super) fn note_shorter(logs: &Logs, open: &mut Vec<Value>) {
     }
 }
 
-/// Who does not continue where it was, in a partition where an offset was reset, counts as another reader from there on. The messages
-/// of a client may have a file of their own, so that nobody knows who was reset, nor when.
+/// A reader that does not continue at its position, in a partition where an offset was reset, counts as another reader from there on.
+/// A client's messages may be in a separate file, so it is unknown which client was reset, and when.
 pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
     let Logs { rows, reset, processes, .. } = logs;
     if reset.is_empty() {
@@ -145,7 +145,7 @@ impl Open {
     }
 }
 
-/// A record as it is told: "value 7 at offset 3 of orders-0".
+/// A record in messages: "value 7 at offset 3 of orders-0".
 fn named(key: &Scalar, offset: Option<i64>, value: &Scalar) -> String {
     let place = offset.map_or_else(String::new, |offset| format!(" at offset {offset}"));
     format!("value {value}{place} of {key}")
@@ -224,7 +224,7 @@ pub(super) fn leave_out_unreached(logs: &mut Logs, open: &mut Vec<Value>) {
     }
 }
 
-/// Takes out the places that one reader went past while it had the partition, or at which it found another record: what was
+/// Removes the offsets that one reader went past while it had the partition, or at which it found another record: what was
 /// acknowledged there is lost.
 fn take_out_passed(rows: &[Row], places: &mut BTreeMap<Scalar, BTreeSet<i64>>) {
     let mut stands: FxHashMap<u32, BTreeMap<&Scalar, i64>> = FxHashMap::default();

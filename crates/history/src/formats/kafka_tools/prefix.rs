@@ -14,19 +14,19 @@
 use super::line::is_of_tool;
 use serde_json::{Map, Value};
 
-/// Names in times.
+/// Words that occur in timestamps.
 const CALENDAR: [&str; 24] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec", "Mon",
     "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "AM", "PM", "UTC", "GMT", "CET",
 ];
 
-/// From one of these on it is a message, at whose end the line of another program begins.
+/// One of these starts a log message, which another program's line may follow.
 const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 
 /// Fields that hold a line.
 const MESSAGES: [&str; 5] = ["log", "MESSAGE", "message", "line", "textPayload"];
 
-/// Fields that tell whose line it is.
+/// Fields that identify the source of a line.
 const SOURCES: [&str; 7] =
     ["container_name", "CONTAINER_NAME", "_SYSTEMD_UNIT", "_PID", "pod", "logStreamName", "host"];
 
@@ -41,7 +41,7 @@ pub(super) fn wrapped(object: &str) -> Option<(String, String)> {
     Some((source.map(|name| format!("{name} ")).collect(), line.as_str()?.to_owned()))
 }
 
-/// The name of the process, without which all lines are of one.
+/// The name of the process; without one, all lines belong to one process.
 pub(super) fn process(before: &str) -> String {
     let mut name = String::new();
     let parts = before.split([' ', '\t', ':', '|', ',']);

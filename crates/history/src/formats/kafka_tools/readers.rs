@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many records of a reader show where it is.
+/// How many records of a reader are used to locate it.
 const SHOWN_MAX: usize = 1000;
 /// Headers and a key may come before the value.
 const COLUMNS_MAX: usize = 3;
@@ -56,7 +56,7 @@ enum Column {
     Missing,
 }
 
-/// Where a reader stands.
+/// The inferred topic, partition and value column of a reader.
 #[derive(Debug)]
 struct Home {
     name: Name,
@@ -86,7 +86,7 @@ impl Home {
         records.iter().map(|r| Some(*there(r)? == self.value(&r.2))).collect()
     }
 
-    /// Gives the row the names that it lacks.
+    /// Fills in the names that the row lacks.
     fn complete(&self, act: &mut Act) {
         if let Act::Poll(records) = act {
             if matches!(self.column, Column::Missing) {
@@ -99,13 +99,13 @@ impl Home {
     }
 }
 
-/// Finds out where the readers stand that do not say it, and leaves out those that fit nowhere or in several places.
+/// Infers the location of readers that do not print it, and drops those that fit nowhere or in several places.
 pub(super) fn name_places(rows: &mut Vec<Row>, open: &mut Vec<Value>) {
     let mut readers: BTreeMap<u32, Option<Home>> = BTreeMap::new();
     let mut others: BTreeSet<Scalar> = BTreeSet::new();
     for row in rows.iter_mut() {
         let process = row.process;
-        // What was given up names its topic alone.
+        // A record that was given up on has only its topic.
         let is_whole = !matches!(row.act, Act::Send { error: Some(_), .. });
         for key in keys(&mut row.act).filter(|_| is_whole) {
             if is_unnamed(key) {
@@ -154,7 +154,7 @@ fn known(rows: &[Row]) -> Known {
     known
 }
 
-/// Where this reader stands, which is where others do; nothing if that cannot be told.
+/// Infers this reader's location from those of others; `None` if that is impossible.
 fn find(process: u32, rows: &[Row], others: &BTreeSet<Scalar>, known: &Known) -> Option<Home> {
     let acts = || rows.iter().filter(|row| row.process == process).map(|row| &row.act);
     let printed = acts().find_map(|act| match act {
@@ -201,9 +201,9 @@ fn find(process: u32, rows: &[Row], others: &BTreeSet<Scalar>, known: &Known) ->
     is_alone.then_some(Home { column, ..home })
 }
 
-/// Parts what readers were given whose lines show no polls: where one passed over what somebody was given, a group may have
-/// taken the partition from it and given it back. From then on it counts as another reader, since a third one may have had the
-/// partition meanwhile. But readers who were given the same records may as well have read alone.
+/// Splits the records of readers whose lines show no polls. If one skipped a record that another received, a group may have
+/// revoked the partition and reassigned it. From then on it counts as another reader, since a third one may have had the
+/// partition meanwhile. But readers that received the same records may also have read independently.
 pub(super) fn split_polls(logs: &mut Logs, open: &mut Vec<Value>) {
     let stated = logs.rows.iter().filter(|row| matches!(row.act, Act::Subscribe(_)));
     let stated: BTreeSet<u32> =
@@ -254,7 +254,7 @@ pub(super) fn split_polls(logs: &mut Logs, open: &mut Vec<Value>) {
     }
 }
 
-/// Whether several readers were given this record.
+/// Whether several readers received this record.
 fn is_shared(record: Option<&(Scalar, i64, Scalar)>, given: &FxHashMap<Scalar, Vec<i64>>) -> bool {
     record.is_some_and(|(key, offset, _)| {
         let offsets = given.get(key).map(Vec::as_slice).unwrap_or_default();

@@ -46,8 +46,8 @@ pub(super) fn history(mut logs: Logs) -> History {
     build(logs, strangers, open)
 }
 
-/// Leaves out what was sent and stands there twice, time and all: the log was fetched twice, or given with a part of it. Without a
-/// place it may be the record of another producer.
+/// Drops sends that appear twice with the same time: the log was fetched twice, or passed together with a part of itself. A send
+/// without an offset may be another producer's record.
 fn leave_out_repeated(rows: &mut Vec<Row>) {
     let mut seen = FxHashSet::default();
     rows.retain(|row| match &row.act {
@@ -78,9 +78,9 @@ fn in_order_of_time(rows: &mut Vec<Row>) {
 struct Sends {
     /// The printed value and the name of what was acknowledged at a place.
     placed: BTreeMap<Place, (Scalar, Scalar)>,
-    /// By printed value the sends that name no place: their rows, last first.
+    /// The rows of the sends without an offset, by printed value, last first.
     unplaced: FxHashMap<Scalar, Vec<usize>>,
-    /// The same by producer and partition, last first: its records stand there in this order.
+    /// The same by producer and partition, last first: its records appear there in this order.
     in_turn: FxHashMap<(u32, Scalar), Vec<usize>>,
     /// By producer and partition the rows of what was acknowledged at a place, with the offsets.
     acknowledged: FxHashMap<(u32, Scalar), Vec<(usize, i64)>>,
@@ -91,7 +91,7 @@ struct Sends {
 }
 
 impl Sends {
-    /// Gives every send to a partition a value of its own. One that names no place may stand in any partition.
+    /// Gives every send to a partition a unique value. A send without a known partition may be in any.
     fn name(rows: &mut [Row]) -> Sends {
         let mut sends = Sends::default();
         for (at, row) in rows.iter().enumerate() {
@@ -133,7 +133,7 @@ impl Sends {
     }
 }
 
-/// Takes for what was read at counted offsets what was acknowledged there. Whether anything was only counted.
+/// Assumes that counted offsets held what was acknowledged there. Returns whether anything was only counted.
 fn name_counted(rows: &mut [Row], sends: &Sends) -> bool {
     if !rows.iter().any(|row| matches!(row.act, Act::Count(_))) {
         return false;
@@ -146,7 +146,7 @@ fn name_counted(rows: &mut [Row], sends: &Sends) -> bool {
             let mut there: Vec<_> = there
                 .map(|((key, offset), (printed, _))| (key.clone(), *offset, printed.clone()))
                 .collect();
-            // Fewer than were acknowledged there: both ends were read, and of the others so many.
+            // Fewer than were acknowledged there: both ends were read, and as many of the others as the count allows.
             let read = usize::try_from(*count).unwrap_or_default().max(1);
             if there.len() > read {
                 there.drain(read - 1..there.len() - 1);
@@ -158,13 +158,13 @@ fn name_counted(rows: &mut [Row], sends: &Sends) -> bool {
     true
 }
 
-/// The records that were read and did not stand where one of their value was acknowledged.
+/// The records that were read and were not where one of their value was acknowledged.
 #[derive(Default)]
 struct Readings {
     names: FxHashMap<(Place, Scalar), Scalar>,
     /// Records of producers whose log is missing: partition and name.
     strangers: FxHashSet<(Scalar, Scalar)>,
-    /// How many of them stand where the producers whose logs are there had begun, or in partitions to which none of these sent.
+    /// How many of them are where the producers whose logs are there had begun, or in partitions to which none of these sent.
     among: u64,
     /// Records whose value was sent to their partition, and whose place no send explains.
     copies: Vec<(Place, Scalar)>,
@@ -173,7 +173,8 @@ struct Readings {
 }
 
 impl Readings {
-    /// Names what was read as what was sent. Gives the records of senders whose log is missing, each with its partition.
+    /// Matches records that were read to their sends. Returns the records of senders whose log is missing, each with its
+    /// partition.
     fn name(rows: &mut [Row], mut sends: Sends, open: &mut Vec<Value>) -> Vec<(Scalar, Scalar)> {
         let mut readings = Readings::default();
         for at in 0..rows.len() {
@@ -230,7 +231,7 @@ impl Readings {
             }
             _ => false,
         };
-        // A producer's records stand in the order in which it sent them.
+        // A producer's records appear in the order in which it sent them.
         let acknowledged = &sends.acknowledged;
         let in_order = |at: &usize| {
             let Some(all) = acknowledged.get(&(rows[*at].process, place.0.clone())) else {
@@ -359,7 +360,7 @@ fn build(logs: Logs, strangers: Vec<(Scalar, Scalar)>, open: Vec<Value>) -> Hist
             Act::Poll(records) => {
                 let mut ext = Map::new();
                 if logs.sharing.contains(&process) {
-                    // A member of a share group has no position: each poll hands out any records that nobody has.
+                    // A member of a share group has no position: each poll returns any records that nobody has.
                     let keys: BTreeSet<String> = records.iter().map(|r| r.0.to_string()).collect();
                     ext.insert("rebalance_log".into(), json!([{"keys": keys}]));
                 }

@@ -18,7 +18,7 @@ pub(super) struct Spread {
 }
 
 impl Spread {
-    /// Takes a line in. Gives the object once it is complete, and at once what belongs to none.
+    /// Consumes a line. Returns the object once it is complete, and immediately any line that belongs to none.
     pub(super) fn join<'a>(&'a mut self, line: &'a str) -> Option<&'a str> {
         let text = line.trim();
         let indent = line.len() - line.trim_start().len();
@@ -32,7 +32,7 @@ impl Spread {
                 self.indent = None;
                 Some(&self.text)
             }
-            // What is under way was cut off.
+            // The object in progress was cut off.
             _ => {
                 self.text.clear();
                 self.indent = (text == "{").then_some(indent);

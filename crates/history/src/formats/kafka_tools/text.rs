@@ -13,16 +13,16 @@ const FIELDS: [&str; 7] = [
     "Delivery:",
     "Epoch:",
 ];
-/// How the lines of a list of a log file begin.
+/// The prefixes of the lines of a log dump.
 const LISTED: [&str; 4] = ["Dumping ", "baseOffset: ", "| offset: ", "offset: "];
 
-/// How kcat begins to say that it reached the end of a partition.
+/// The prefix of kcat's message that it reached the end of a partition.
 const END: &str = "% Reached end of topic ";
 /// How a record begins in the format that the help of kcat shows.
 const RECORD: &str = "Topic ";
 /// How a record of a client in Python or Java begins where a program prints it.
 const OBJECT: &str = "ConsumerRecord(";
-/// What clients say for people when a group moves partitions.
+/// Clients' human-readable messages about a rebalance.
 const REBALANCED: [&str; 3] = [
     " rebalanced (memberid ",
     "Adding newly assigned partitions",
@@ -30,12 +30,12 @@ const REBALANCED: [&str; 3] = [
 ];
 /// What the client in Java says before the partition in which it cannot continue where it is.
 const RESET: [&str; 2] = [" is out of range for partition ", "Truncation detected for partition "];
-/// What may stand between what a console consumer prints, a tab unless it is told otherwise (`key.separator`).
+/// The possible field separators of a console consumer; a tab by default (`key.separator`).
 const SEPARATORS: [char; 6] = ['\t', '|', ',', ';', ':', ' '];
 
 /// What the line says, and where in it that begins.
 pub(super) fn parse(line: &str) -> Option<(usize, Entry)> {
-    // Most lines are objects: what they hold is none of this.
+    // Most lines are JSON objects, whose content is none of this.
     let before = &line[..line.find("{\"").unwrap_or(line.len())];
     if before.is_empty() {
         return None;
@@ -99,7 +99,7 @@ fn formatted(text: &str) -> Option<Entry> {
 }
 
 /// A record as `topic='orders', partition=0, offset=7, …, value=b'x', …)` in Python, or `topic = orders, …, value = x)` in Java, where
-/// the value stands last.
+/// the value comes last.
 fn object(text: &str) -> Option<Entry> {
     let is = if text.starts_with("topic = ") { " = " } else { "=" };
     let field = |name: &str| Some(text.split_once(&format!("{name}{is}"))?.1);
@@ -143,7 +143,7 @@ fn literal(text: &str) -> Option<String> {
     }
 }
 
-/// A record as a console consumer prints it with its offset. Which of the columns behind that is the value nothing says here.
+/// A record as a console consumer prints it with its offset. Which of the following columns is the value is not known here.
 fn console(line: &str) -> Option<Entry> {
     let (mut partition, mut offset, mut separator) = (NO_PARTITION, None, '\t');
     let mut rest = Some(line);
@@ -173,7 +173,7 @@ fn console(line: &str) -> Option<Entry> {
     let Some(columns) = rest.filter(|columns| columns.trim_end() != "NO_HEADERS") else {
         return Some(Entry::Counted(vec![(key, offset, offset, 1)]));
     };
-    // At most headers and a key stand before the value, which may hold the separator as well.
+    // At most headers and a key come before the value, which may hold the separator as well.
     let columns = match separator {
         '\t' => named(columns),
         other => named(&columns.replacen(other, "\t", 2)),
@@ -181,7 +181,7 @@ fn console(line: &str) -> Option<Entry> {
     Some(Entry::Read { key, offset, value: columns })
 }
 
-/// A line of the tool that lists log files.
+/// A line of the tool that dumps log files.
 fn listed(line: &str) -> Option<Entry> {
     if let Some(path) = line.trim_end().strip_prefix("Dumping ") {
         let path = path.strip_suffix(".log")?;
@@ -200,11 +200,11 @@ fn listed(line: &str) -> Option<Entry> {
         Some((about, payload)) => (about, Some(payload)),
         None => (rest, None),
     };
-    // Lists of indexes have offsets as well, and so have messages of clients.
+    // Index dumps and client messages have offsets too.
     if ![" keySize: ", " keysize: ", " payloadsize: "].iter().any(|size| about.contains(size)) {
         return None;
     }
-    // Markers of transactions take offsets and are no records.
+    // Transaction markers take offsets but are not records.
     if about.contains(" endTxnMarker: ") {
         return Some(Entry::Other);
     }
