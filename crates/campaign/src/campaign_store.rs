@@ -35,7 +35,7 @@ pub enum CampaignStoreError {
     /// There is no campaign with this identifier.
     #[error("there is no campaign {id}")]
     NoSuchCampaign {
-        /// What was asked for.
+        /// The requested identifier.
         id: String,
     },
     /// The queue is full.
@@ -204,7 +204,7 @@ impl Campaign {
         settings.all(|setting| setting == first).then_some(judged)
     }
 
-    /// The state that follows from its runs and from what is wanted of it.
+    /// The state that follows from its runs and its requested state.
     pub(crate) fn update_state(&mut self, wanted: RequestedState) {
         let counts = self.counts();
         if wanted == RequestedState::Cancel && counts.running == 0 {
@@ -390,7 +390,7 @@ impl CampaignStore {
         earlier.filter(|c| c.created <= campaign.created).find(is_judged)
     }
 
-    /// As [`CampaignStore::list`], of those alone whose identifiers are wanted. Others are not read.
+    /// As [`CampaignStore::list`], but reads only the campaigns whose identifiers are wanted.
     pub(crate) fn list_where(&self, wanted: impl Fn(&str) -> bool) -> Vec<Campaign> {
         let Ok(read) = fs::read_dir(&self.root) else { return Vec::new() };
         let ids = read.filter_map(|e| e.ok()?.file_name().into_string().ok());
@@ -442,12 +442,12 @@ impl CampaignStore {
         Ok(plans.swap_remove(index))
     }
 
-    /// Writes how far it came. The executor alone does.
+    /// Saves its progress. Only the executor does.
     pub(crate) fn save(&self, campaign: &Campaign) -> Result<(), CampaignStoreError> {
         Ok(write_json(&self.path(&campaign.id)?.join("campaign.json"), campaign)?)
     }
 
-    /// Whether the file says another state than what follows from what is wanted.
+    /// Whether the saved state differs from the one that follows from the requested state.
     pub(crate) fn is_unsaved(&self, campaign: &Campaign) -> bool {
         self.read::<Campaign>(&campaign.id, "campaign.json").is_ok_and(|saved| saved != *campaign)
     }

@@ -19,10 +19,10 @@ pub fn trend(index: &Index, campaigns: &CampaignStore, name: &str) -> Result<Tre
     index.trend(name, &recorded(campaigns, name))
 }
 
-/// Every run of this name that a record tells of, whether it is there or not.
+/// Every recorded run of this name, whether it still exists or not.
 fn recorded(campaigns: &CampaignStore, name: &str) -> Vec<DeletedRun> {
     let mut runs: BTreeMap<String, DeletedRun> = BTreeMap::new();
-    // What is no name of a run must not become a path either.
+    // An invalid run name must not become a path.
     if RunId::new(name, "time").is_err() {
         return Vec::new();
     }
@@ -30,12 +30,12 @@ fn recorded(campaigns: &CampaignStore, name: &str) -> Vec<DeletedRun> {
         let of_name = campaign.runs.iter().filter(|r| r.name == name);
         runs.extend(of_name.filter_map(|r| of_campaign(r).map(|gone| (gone.id.clone(), gone))));
     }
-    // The list knows the version, too, and so has the last word.
+    // The list also has the version, so it takes precedence.
     runs.extend(listed(&list_path(campaigns, name)).map(|gone| (gone.id.clone(), gone)));
     runs.into_values().collect()
 }
 
-/// Whether the campaign of this identifier, `<name>-<time>`, can have made runs of this name: they are called after it.
+/// Whether the campaign of this identifier, `<name>-<time>`, can have made runs of this name: they are named after it.
 fn may_make(id: &str, name: &str) -> bool {
     let Some((called, _)) = id.rsplit_once('-') else { return false };
     name.strip_prefix(called).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
@@ -60,8 +60,7 @@ fn list_path(campaigns: &CampaignStore, name: &str) -> PathBuf {
     campaigns.root().join("gone").join(format!("{name}.jsonl"))
 }
 
-/// The lines of a list; none when there is no list. A line that was cut short by a crash is passed over: its run was not
-/// deleted.
+/// The lines of a list; none when there is no list. A line that was cut short by a crash is skipped: its run was not deleted.
 fn listed(path: &Path) -> impl Iterator<Item = DeletedRun> + use<> {
     let text = fs::read_to_string(path).unwrap_or_default();
     let runs: Vec<DeletedRun> = text.lines().filter_map(|l| serde_json::from_str(l).ok()).collect();

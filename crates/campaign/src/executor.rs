@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio_util::sync::CancellationToken;
 
-/// How long a run may take to end its cluster and check what it recorded once it was told to stop.
+/// How long a run may take to end its cluster and check what it recorded once it was asked to stop.
 const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 /// How many of its last lines are kept to say why it failed.
 const LINES_KEPT: usize = 20;
@@ -21,11 +21,11 @@ const LINES_KEPT: usize = 20;
 /// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
 pub trait Executor: Send + Sync + 'static {
-    /// Makes the run and returns when nothing of it is left running. When `stop` is cancelled the run ends early. What
-    /// the run came to is in its directory; an error says why there may be nothing.
+    /// Executes the run and returns when nothing of it is left running. When `stop` is cancelled the run ends early. The
+    /// result is in its directory; an error says why there may be none.
     ///
     /// # Errors
-    /// A sentence for people.
+    /// An error message.
     async fn execute(&self, dir: &RunDir, stop: &CancellationToken) -> Result<(), String>;
 }
 
@@ -68,7 +68,7 @@ impl Executor for ProcessExecutor {
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
-            // A Ctrl-C at the terminal of the service is the service's to pass on.
+            // The service forwards a Ctrl-C from its terminal itself.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()

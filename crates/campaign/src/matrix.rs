@@ -14,9 +14,9 @@ use std::collections::BTreeSet;
 
 /// The most runs that a campaign may have.
 pub const RUNS_MAX: usize = 10_000;
-/// Nor have its runs more faults together: the plans of all are held in memory.
+/// The most faults in all runs of a campaign together: all plans are held in memory.
 const FAULTS_MAX: usize = 1_000_000;
-/// Nor more settings together, in bytes of JSON: each run has a copy of its own.
+/// The most settings in all runs together, in bytes of JSON: each run has its own copy.
 const SETTINGS_BYTES_MAX: usize = 32 << 20;
 /// The largest plan file, in bytes.
 pub const PLAN_BYTES_MAX: usize = 256 * 1024;
@@ -30,7 +30,7 @@ fn json_bytes(value: &impl Serialize) -> usize {
     serde_json::to_vec(value).map_or(0, |json| json.len())
 }
 
-/// Refuses so many runs with settings of this many bytes each, if they are too much together.
+/// Refuses this many runs with settings of this size each, if their total is too large.
 fn settings_fit(bytes: usize, runs: usize) -> Result<(), PlanError> {
     if bytes.saturating_mul(runs) <= SETTINGS_BYTES_MAX {
         return Ok(());

@@ -170,7 +170,7 @@ fn cell(run: &CampaignRun, facts: &Facts) -> Cell {
     Cell { run: run.index, finding }
 }
 
-/// The violations of a run. Whatever else was found in one that broke no promise is none.
+/// The violations of a run. Other findings in a run that broke no promise do not count.
 fn findings<'a>(run: &CampaignRun, facts: &'a Facts) -> &'a [String] {
     let broke = run.verdict.as_deref() == Some("invalid");
     let facts = run.run.as_ref().filter(|_| broke).and_then(|id| facts.get(id));

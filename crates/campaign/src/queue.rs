@@ -19,11 +19,11 @@ use std::time::Duration;
 use tokio::sync::{Notify, broadcast};
 use tokio_util::sync::CancellationToken;
 
-/// How often the folder is looked at for what other processes want.
+/// How often the folder is checked for requests from other processes.
 const LOOK_INTERVAL: Duration = Duration::from_millis(400);
 /// How long a run of an earlier service has to end by itself.
 const ORPHAN_TIME_MAX: Duration = Duration::from_secs(60);
-/// How often one run of a campaign is made again.
+/// How often one run of a campaign is attempted.
 const ATTEMPTS_MAX: usize = 3;
 /// Changes that a slow listener may fall behind by.
 const CHANGES_KEPT: usize = 256;
@@ -142,7 +142,7 @@ impl Queue {
         }
     }
 
-    /// Brings runs to an end that an earlier executor had in progress.
+    /// Finishes the runs that an earlier executor had in progress.
     async fn recover(&self, stop: &CancellationToken) -> Result<(), CampaignStoreError> {
         for mut campaign in self.campaigns.list().into_iter().filter(|c| !c.state.is_over()) {
             let under_way: Vec<usize> = campaign
@@ -197,7 +197,7 @@ impl Queue {
         Ok(None)
     }
 
-    /// Makes one run, from the choice of its directory to its end.
+    /// Executes one run, from the choice of its directory to its end.
     async fn one(
         &self,
         mut campaign: Campaign,
@@ -231,7 +231,7 @@ impl Queue {
         };
         self.notify(Change::Run(id.to_string()));
         if stop.is_cancelled() {
-            // The run counts as one that the end of the service cut short: the next executor brings it to an end.
+            // The run counts as one that the end of the service cut short: the next executor finishes it.
             return Ok(());
         }
         let why = match &made {
@@ -267,7 +267,7 @@ fn chosen(run: &CampaignRun) -> Option<RunId> {
     run.run.as_ref()?.parse().ok()
 }
 
-/// Writes down how a run ended, and lets it wait again if it was cut short and shall be recreated.
+/// Records how a run ended, and queues it again if it was cut short and must be repeated.
 fn note(run: &mut CampaignRun, ending: RunEnd, again: bool) {
     if !ending.complete && again && run.earlier.len() + 1 < ATTEMPTS_MAX.max(1) {
         run.earlier.extend(run.run.take());
@@ -280,13 +280,13 @@ fn note(run: &mut CampaignRun, ending: RunEnd, again: bool) {
     run.problem = ending.problem;
 }
 
-/// Waits until the process that writes the run is gone; one that does not end is killed. Answers whether it is gone.
+/// Waits until the process that writes the run is gone; one that does not end is killed. Returns whether it is gone.
 async fn writer_gone(dir: &RunDir, stop: &CancellationToken) -> bool {
     let looks = ORPHAN_TIME_MAX.as_millis() / LOOK_INTERVAL.as_millis();
     for look in 0..looks * 2 {
         let status = dir.status().ok().flatten();
         let Some(status) = status.filter(|s| s.is_running()) else { return true };
-        // This very process is not at work on it any more: it has just become the executor.
+        // This process is no longer working on it: it has just become the executor.
         if status.pid == std::process::id() {
             return true;
         }

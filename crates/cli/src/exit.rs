@@ -7,7 +7,7 @@ use std::process::ExitCode;
 pub(crate) const VALID: u8 = 0;
 /// A promise was broken.
 pub(crate) const INVALID: u8 = 1;
-/// Nothing can be said, and the reason is named.
+/// No conclusion is possible, and the report says why.
 pub(crate) const UNKNOWN: u8 = 2;
 /// Bad arguments or bad input.
 pub(crate) const USAGE: u8 = 254;
@@ -23,7 +23,7 @@ pub(crate) fn of(verdict: Verdict) -> ExitCode {
     })
 }
 
-/// An error that is the user's to mend: bad arguments, bad input. Ends with code 254.
+/// An error that the user can fix: bad arguments, bad input. Exits with code 254.
 #[derive(Debug)]
 pub(crate) struct Usage(pub(crate) String);
 

@@ -16,7 +16,7 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// What stands for a cluster that a history does not name.
+/// The placeholder for a cluster that a history does not name.
 pub(crate) const NO_CLUSTER: &str = "-";
 
 /// Far more than anybody lists.
@@ -68,14 +68,14 @@ impl KnownArgs {
 }
 
 impl Known {
-    /// The exit code of a report: where all that it breaks is known, the one that it would have without that.
+    /// The exit code of a report. If all its violations are known, it is the code that it would have without them.
     pub(crate) fn code(&self, report: &Report, cluster: Option<&str>) -> ExitCode {
         let broken = report.findings.iter().filter(|f| f.judgement == Judgement::Violation);
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
         exit::of(self.judged(report.verdict, cluster, &signatures, &report.reasons))
     }
 
-    /// The same for a run in the store.
+    /// The verdict of a stored run, ignoring known findings.
     pub(crate) fn verdict(&self, run: &RunSummary) -> Option<Verdict> {
         let verdict = match run.verdict.as_deref()? {
             "valid" => Verdict::Valid,

@@ -96,8 +96,8 @@ fn summarise(markdown: &str) -> Result<()> {
     file.write_all(markdown.as_bytes()).with_context(cannot)
 }
 
-/// Tells people on stderr what goes on. Whoever read it may be gone, such as a service that was killed: the run that
-/// talks to it still has to end its cluster and to judge what it recorded, so that nothing follows from a failure here.
+/// Prints progress to stderr. Its reader may be gone, such as a service that was killed. The run still has to stop its
+/// cluster and check what it recorded, so a failure here is ignored.
 pub(crate) fn to_stderr(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }

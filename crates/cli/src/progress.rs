@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 const FIRST_AFTER: Duration = Duration::from_secs(2);
 const THEN_EVERY: Duration = Duration::from_secs(10);
 
-/// Does the work, and says meanwhile for how long it has been `doing` so.
+/// Does the work, and meanwhile prints how long it has been `doing` it.
 pub(crate) fn during<T>(doing: &str, quiet: bool, work: impl FnOnce() -> T) -> T {
     let began = Instant::now();
     std::thread::scope(|scope| {

@@ -21,7 +21,7 @@ impl Signals {
         Ok(Signals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            // Whoever started this with `nohup` wants it to outlive the terminal.
+            // A process started with `nohup` must outlive the terminal.
             hangup: if is_ignored(SignalKind::hangup()) {
                 None
             } else {
@@ -57,7 +57,7 @@ pub(crate) fn stop_on_signal(stop: CancellationToken) {
                 stop.cancel();
             });
         }
-        // Without a listener a signal ends the process all the same, only less gently.
+        // Without a listener a signal ends the process anyway, only less gently.
         Err(error) => tracing::warn!(%error, "signals end this command immediately"),
     }
 }

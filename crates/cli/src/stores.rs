@@ -14,7 +14,7 @@ pub(crate) fn made(path: &Path) -> Result<Store> {
         .map_err(|e| usage(format!("{e}; choose a directory that you can write to with --store")))
 }
 
-/// The store for something that reads what is there: a folder that was never made is a mistake, and none is made.
+/// Opens an existing store for reading. A missing folder is an error, and none is created.
 ///
 /// # Errors
 /// When there is no such folder, or it cannot be used.

@@ -32,7 +32,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_ATTEMPTS: u32 = 3;
 /// How often a starting node is asked whether it answers.
 const READY_POLL: Duration = Duration::from_millis(25);
-/// How long one such question takes at most.
+/// How long one such probe takes at most.
 const READY_PROBE: Duration = Duration::from_millis(500);
 /// How long one node may take to answer that it created a topic.
 const CREATE_LIMIT: Duration = Duration::from_secs(10);
@@ -243,7 +243,7 @@ impl Cluster {
         }
     }
 
-    /// One task per node that writes on `board` how far it has come.
+    /// One task per node that posts its progress on `board`.
     fn post_lookouts(&self, board: &Arc<Mutex<BTreeMap<NodeId, NodeProgress>>>) -> JoinSet<()> {
         let mut lookouts = JoinSet::new();
         for node in self.driver.nodes() {
@@ -294,7 +294,7 @@ impl Cluster {
         target.resolve(of, pick, &self.metadata(), &self.driver.nodes())
     }
 
-    /// Does a fault that ends, stops or starts a node's process, and tells the view when the node is away.
+    /// Injects a fault that ends, stops or starts a node's process, and informs the view when the node is down.
     pub(crate) async fn inject_one(
         &self,
         fault: &FaultSpec,

@@ -65,7 +65,7 @@ impl Cluster {
     }
 }
 
-/// What came of healing a node that had to be started then.
+/// The combined result of healing a node and then starting it.
 fn both(
     healed: Result<FaultWitness, DriverError>,
     started: Option<Result<FaultWitness, DriverError>>,

@@ -15,7 +15,7 @@ pub enum LikelyCause {
     PortTaken {
         /// The port.
         port: u16,
-        /// Who holds it, where that could be found out.
+        /// The process that holds it, if known.
         owner: Option<PortOwner>,
     },
     /// The program does not exist.
@@ -30,7 +30,7 @@ pub enum LikelyCause {
     },
     /// The node refused its configuration or command line.
     ConfigRejected {
-        /// The node's own words.
+        /// The node's error message.
         text: String,
     },
     /// The node cannot use its data folder.
@@ -64,7 +64,7 @@ pub enum LikelyCause {
     },
     /// The process accepts connections but does not answer.
     NotAnswering {
-        /// What became of the question.
+        /// The result of the probe.
         text: String,
     },
     /// The node answers, but does not know all brokers.

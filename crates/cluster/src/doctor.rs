@@ -144,7 +144,7 @@ pub fn check_clock() -> Option<Finding> {
     })
 }
 
-/// How far clocks may be apart before that is worth a word.
+/// The clock difference above which a finding is reported.
 const ONE_DAY: std::time::Duration = std::time::Duration::from_secs(24 * 3600);
 
 fn nearest_existing(dir: &Path) -> Option<&Path> {

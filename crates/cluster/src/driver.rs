@@ -58,7 +58,7 @@ pub enum DriverError {
 /// The result of a fault on each of its nodes.
 pub type Outcomes = Vec<(NodeId, Result<FaultWitness, DriverError>)>;
 
-/// Does the same to all these nodes at the same time.
+/// Runs an action on all these nodes concurrently.
 pub(crate) async fn to_each<F>(nodes: &[NodeId], action: impl Fn(NodeId) -> F) -> Outcomes
 where
     F: Future<Output = Result<FaultWitness, DriverError>>,
@@ -132,7 +132,7 @@ pub trait Driver: Send + Sync {
     /// [`DriverError`], such as [`DriverError::Spawn`] or [`DriverError::AlreadyRunning`].
     async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError>;
 
-    /// What the nodes bring along for faults; absent where they are not processes that this driver starts on this
+    /// The nodes' built-in support for faults; absent if they are not processes that this driver starts on this
     /// machine.
     fn local_nodes(&self) -> Option<NodeCapabilities> {
         None
@@ -177,17 +177,17 @@ pub trait Driver: Send + Sync {
         None
     }
 
-    /// What a cluster that has formed says that is wrong with it all the same.
+    /// Problems that a cluster reports although it has formed.
     fn complaints(&self) -> Vec<Finding> {
         Vec::new()
     }
 
-    /// The leader of the Raft group that keeps the cluster's metadata, where the cluster tells.
+    /// The leader of the Raft group that keeps the cluster's metadata, if the cluster reports it.
     async fn raft_leader(&self) -> Option<NodeId> {
         None
     }
 
-    /// Lets paused nodes continue, stops all, dismisses the guard. Bounded in time, can be repeated, and
-    /// refuses every later start.
+    /// Resumes paused nodes, stops all, dismisses the guard. Bounded in time, idempotent, and refuses every later
+    /// start.
     async fn shutdown(&self);
 }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
-/// Puts what an error is about before it: `<what>: <error>`. Its kind stays.
+/// Adds context to an error: `<what>: <error>`. Its kind is preserved.
 pub(crate) fn about(what: impl Display) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{what}: {error}"))
 }

@@ -98,7 +98,7 @@ impl FormationError {
         }
     }
 
-    /// The end of the time. The node that came least far is to blame, the first among equals.
+    /// A timeout. It is attributed to the node with the least progress, the first on a tie.
     pub(crate) fn too_late(driver: &dyn Driver, elapsed_ms: u64, nodes: Vec<NodeProgress>) -> Self {
         let Some(last) = nodes.iter().min_by_key(|p| (p.waiting_for, p.node)).cloned() else {
             return Self::before_start(FormationStep::Start, LikelyCause::Unclear);
@@ -142,7 +142,7 @@ fn spawn_cause(error: &SpawnError) -> LikelyCause {
     let path = error.program.display().to_string();
     match crate::doctor::check_program(&error.program) {
         Some(finding) => finding.cause,
-        // The program is there, so the kernel misses what its first line names.
+        // The program exists, so the missing file is the interpreter in its first line.
         None if error.source.kind() == std::io::ErrorKind::NotFound => {
             LikelyCause::Setup { text: format!("the interpreter that {path} names does not exist") }
         }
@@ -168,7 +168,7 @@ fn peers_connected(driver: &dyn Driver, node: NodeId, Ports { connected, .. }: &
     others.filter(|other| driver.ports(*other).iter().any(|port| connected.contains(port))).count()
 }
 
-/// Looks how far a node that was started has come, and what its metadata says once it has any.
+/// Probes the progress of a started node, and its metadata once it has any.
 pub(crate) async fn look_at(
     driver: &dyn Driver,
     probe: &dyn MetadataProbe,

@@ -22,7 +22,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 
-/// What the guard says when it listens.
+/// What the guard prints when it listens.
 const READY: &str = "ready";
 /// The longest line that the guard accepts.
 const MAX_LINE_BYTES: u64 = 256;

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 /// folder for temporary files has to do.
 const PARENT: &str = "/var/tmp";
 
-/// A journal that is entered.
+/// A registered journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Entered {
     /// Its place in the folder: a link to it, or itself.
@@ -51,7 +51,7 @@ fn name(by: ProcessIdentity, what: &impl Hash) -> String {
     format!("{}-{}-{:016x}", by.pid, by.start_ticks, hasher.finish())
 }
 
-/// Enters a journal that this process writes.
+/// Registers a journal that this process writes.
 pub(crate) fn enter(journal: &Path, by: ProcessIdentity) -> io::Result<()> {
     let (journal, folder) = (std::path::absolute(journal)?, folder()?);
     if journal.parent() == Some(&folder) {
@@ -68,7 +68,7 @@ pub(crate) fn place(by: ProcessIdentity, number: u32) -> io::Result<PathBuf> {
     Ok(folder()?.join(name(by, &number)))
 }
 
-/// All that are entered.
+/// All registered journals.
 pub(crate) fn entered() -> Vec<Entered> {
     let entries = folder().and_then(fs::read_dir).into_iter().flatten().flatten();
     let mut entered: Vec<Entered> = entries
@@ -80,7 +80,7 @@ pub(crate) fn entered() -> Vec<Entered> {
 }
 
 impl Entered {
-    /// Whether the process that entered it still runs, and may write into it.
+    /// Whether the process that registered it still runs, and may write into it.
     pub(crate) fn is_in_use(&self) -> bool {
         let name = self.place.file_name().unwrap_or_default().to_string_lossy();
         let mut parts = name.split('-');
@@ -89,7 +89,7 @@ impl Entered {
         u32::try_from(pid).is_ok_and(|pid| ProcessIdentity { pid, start_ticks }.is_alive())
     }
 
-    /// Strikes it out.
+    /// Unregisters it.
     pub(crate) fn forget(&self) {
         if let Err(error) = fs::remove_file(&self.place) {
             tracing::debug!(%error, place = %self.place.display(), "cannot remove an entry of the undo journal");
@@ -97,7 +97,7 @@ impl Entered {
     }
 }
 
-/// Whether a journal was written by this user: what another one wrote down is not done in his name.
+/// Whether a journal was written by this user: another user's entries are never replayed.
 pub(crate) fn is_own(journal: &Path) -> bool {
     fs::symlink_metadata(journal).is_ok_and(|m| m.is_file() && m.uid() == geteuid().as_raw())
 }

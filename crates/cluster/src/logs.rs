@@ -251,7 +251,7 @@ impl LogCapture {
             let text = String::from_utf8_lossy(&line);
             // Servers print their configuration at their start.
             let text = secrets.text(&text).into_owned();
-            // A full disk must not block the node on a full pipe, so reading goes on.
+            // A full disk must not block the node on a full pipe, so reading continues.
             if let Err(error) = file.write_all(prefixed(Utc::now(), &text).as_bytes())
                 && !std::mem::replace(&mut write_failed, true)
             {

@@ -16,18 +16,18 @@ use tokio::time::MissedTickBehavior;
 /// A node that lives and does not answer for this long is reported as silent.
 const SILENT_NS: u64 = 1_000_000_000;
 
-/// The picture that the watch keeps, shared with whoever injects faults.
+/// The observer's view of the cluster, shared with the code that injects faults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedView(Arc<Mutex<ClusterView>>);
 
 impl SharedView {
-    /// Reads or changes the picture.
+    /// Reads or changes the view.
     pub(crate) fn with<T>(&self, f: impl FnOnce(&mut ClusterView) -> T) -> T {
         f(&mut self.0.lock())
     }
 
-    /// Changes the picture and emits what follows. Both happen under one lock, so that events come
-    /// in the order of the changes.
+    /// Changes the view and emits what follows. Both happen under one lock, so that events come in the order of the
+    /// changes.
     pub(crate) fn update(
         &self,
         events: &EventBus,
@@ -102,7 +102,7 @@ impl NodeWatch {
     async fn look(&mut self) {
         let process = self.driver.process_of(self.node);
         let ended = self.driver.exit_of(self.node).is_some();
-        // A node may be back between two looks: what an earlier process said is over then too.
+        // A node may restart between two polls: the earlier process's responses no longer count then either.
         if ended || process != self.process {
             self.process = process;
             if self.answered_ns.take().is_some() {
@@ -142,7 +142,7 @@ impl NodeWatch {
             return;
         };
         let silent_ns = at_ns.saturating_sub(answered_ns);
-        // The process may have ended while it was asked; that is told by another event.
+        // The process may have ended while it was asked; another event reports that.
         let ended = self.driver.exit_of(self.node).is_some();
         if silent_ns >= SILENT_NS && !self.reported_silent && !ended {
             self.reported_silent = true;

@@ -44,7 +44,7 @@ fn in_namespaces(network: &Result<Network, String>) -> Result<(), String> {
     network.clone().and_then(|network| network.loss.and(network.bucket))
 }
 
-/// A folder for a trial. It is in an undo journal, and so does all that is tried.
+/// A folder for a trial. It is recorded in an undo journal, like everything that is tried.
 fn trial() -> Result<Scratch, String> {
     Scratch::new("trial").map_err(|error| format!("nothing can be tried: {error}"))
 }
@@ -123,7 +123,7 @@ struct Network {
     bucket: Result<(), String>,
 }
 
-/// Says of a refusal that root met what it means.
+/// Explains a refusal that occurred despite root privileges.
 fn explained(refusal: String) -> String {
     let denied = ["not permitted", "ermission denied"];
     if !denied.iter().any(|words| refusal.contains(words)) {

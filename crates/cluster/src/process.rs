@@ -142,7 +142,7 @@ impl Spawned {
                 }
             };
             on_exit(info).await;
-            // Under the lock of the value, so that whoever sees one of the two finds the other.
+            // Under the lock of the value, so that a reader that sees one of the two finds the other.
             sender.send_modify(|exit| {
                 *exit = Some(info);
                 let (process, exit) = (Some(identity.into()), Some(info));

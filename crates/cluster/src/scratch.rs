@@ -32,7 +32,8 @@ impl Scratch {
     /// If it cannot be recorded in the journal; then no folder is created.
     pub fn new(what: &str) -> io::Result<Self> {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
-        // Whoever could guess the name would make the folder first, with links to files that are then written over.
+        // An attacker who could guess the name could create the folder first, with links to files that would then be
+        // overwritten.
         let random = RandomState::new().hash_one(number);
         let path = std::env::temp_dir().join(format!("perjury-{what}-{random:016x}"));
         let failed = about(path.display().to_string());
@@ -63,7 +64,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         self.undo_log.undo_all();
-        // What could not be taken back is tried again by the next start.
+        // What could not be undone is tried again by the next start.
         if pending(self.journal.path()).is_ok_and(|open| open.is_empty()) {
             let _ = std::fs::remove_file(self.journal.path());
         }

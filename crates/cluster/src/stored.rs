@@ -12,7 +12,7 @@ const DEPTH_MAX: u32 = 1;
 /// A longer log is not read: the verdict does not depend on it, and should not wait for it.
 const LOG_BYTES_MAX: u64 = 256 << 20;
 const HEADER_BYTES: usize = 61;
-/// The length of a batch counts from behind itself.
+/// A batch's length does not include the bytes up to the end of the length field.
 const UNCOUNTED_BYTES: i64 = 12;
 const TRANSACTIONAL: i64 = 0x10;
 

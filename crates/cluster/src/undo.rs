@@ -25,7 +25,7 @@ use std::time::{Duration, SystemTime};
 pub const FILE_NAME: &str = "undo.jsonl";
 /// A longer line is not one of ours.
 const MAX_LINE_BYTES: u64 = 4096;
-/// A tool that a killed process had just started continues for a moment, and does what was written down before.
+/// A tool that a killed process had just started continues for a moment, and does what was recorded before.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// One line of the journal.
@@ -103,7 +103,7 @@ impl UndoJournal {
     pub fn open(path: &Path) -> io::Result<Self> {
         let journal = Self::append_to(path)?;
         if let Err(error) = journals::enter(path, journal.by) {
-            // That of a run is found in its store all the same.
+            // A run's journal is still found through its store.
             tracing::warn!(%error, "the undo journal will only be found by a run with the same store");
         }
         Ok(journal)
@@ -219,7 +219,7 @@ pub fn replay(path: &Path) -> io::Result<Vec<Undone>> {
     replay_unless(path, |entry, this| entry.by != this && entry.by.is_alive())
 }
 
-/// The same, where `in_use` says which entries are left alone, given this process.
+/// Replays a journal, skipping the entries for which `in_use` holds, given this process.
 fn replay_unless(
     path: &Path,
     in_use: impl Fn(&UndoEntry, ProcessIdentity) -> bool,
@@ -249,14 +249,14 @@ fn replay_unless(
     Ok(report)
 }
 
-/// Waits until nothing that was written down last can still be in progress.
+/// Waits until the last recorded action can no longer be in progress.
 fn wait_for_aftermath(path: &Path) {
     let written = std::fs::metadata(path).and_then(|meta| meta.modified());
     let age = written.map(|at| SystemTime::now().duration_since(at).unwrap_or_default());
     std::thread::sleep(AFTERMATH.saturating_sub(age.unwrap_or_default()));
 }
 
-/// What a part of this process has done and not yet taken back, written down in the undo journal.
+/// The changes that a part of this process has not undone yet, recorded in the undo journal.
 #[derive(Debug)]
 pub(crate) struct UndoLog {
     journal: Arc<UndoJournal>,
@@ -269,15 +269,15 @@ impl UndoLog {
         Self { journal, open: Mutex::default() }
     }
 
-    /// Writes down an action that is about to be done.
+    /// Records an action that is about to be done.
     pub(crate) fn note(&self, action: UndoAction, node: Option<NodeId>) -> io::Result<()> {
         let seq = self.journal.record(action.clone(), node)?;
         self.open.lock().push((seq, action));
         Ok(())
     }
 
-    /// Takes back the newest action that equals `action`, if there is one. What cannot be taken back
-    /// stays in the journal for the next replay.
+    /// Undoes the newest action that equals `action`, if there is one. If that fails, it stays in the journal for the next
+    /// replay.
     pub(crate) fn undo(&self, action: &UndoAction) {
         let found = {
             let mut open = self.open.lock();
@@ -295,7 +295,7 @@ impl UndoLog {
         }
     }
 
-    /// Takes back everything, in the order in which a replay would.
+    /// Undoes everything, in the order in which a replay would.
     pub(crate) fn undo_all(&self) {
         let mut actions: Vec<UndoAction> =
             self.open.lock().iter().map(|(_, action)| action.clone()).collect();
@@ -348,7 +348,7 @@ pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
     journals.extend(entered.iter().map(|one| one.journal.clone()));
     let mut all = Vec::new();
     for journal in journals.into_iter().filter(|journal| journals::is_own(journal)) {
-        // What this very process does at the same time is under way, too.
+        // This process's own concurrent changes are in use too.
         match replay_unless(&journal, |entry, _| entry.by.is_alive()) {
             Ok(undone) if undone.is_empty() => {}
             Ok(undone) => all.push((journal, undone)),

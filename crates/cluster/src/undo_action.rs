@@ -85,11 +85,10 @@ impl UndoAction {
         }
     }
 
-    /// Takes back what was done to the machine and not to a process. Says whether there was
-    /// anything left of it.
+    /// Undoes a change to the machine, as opposed to a process. Returns whether anything was left of it.
     ///
     /// # Errors
-    /// What the system's tool, or the file system, said.
+    /// The error of the system tool or the file system.
     pub(crate) fn undo_resource(&self) -> io::Result<bool> {
         match self {
             Self::Stopped { .. } | Self::Started { .. } => Ok(false),

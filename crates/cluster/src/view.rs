@@ -40,9 +40,9 @@ struct Pending {
     epoch: Option<i32>,
     /// When the signal was sent, once that is known.
     fault_ns: Option<u64>,
-    /// When a new leader was first seen, who, and its epoch.
+    /// When a new leader was first seen, which node it is, and its epoch.
     elected: Option<(u64, NodeId, Option<i32>)>,
-    /// When the victim was let go on or started again.
+    /// When the victim was resumed or restarted.
     up_ns: Option<u64>,
 }
 
@@ -71,7 +71,7 @@ impl ClusterView {
         from: NodeId,
         metadata: &ClusterMetadata,
     ) -> Vec<Observation> {
-        // An answer that was under way when the node was hit says nothing about what comes after.
+        // A response that was in flight when the node was hit says nothing about what comes after.
         if self.down.contains(&from) {
             return Vec::new();
         }
@@ -129,7 +129,7 @@ impl ClusterView {
         self.views.remove(&node);
         for (key, view) in &self.partitions {
             if view.current.leader == Some(node) {
-                // A partition that still waits from an earlier fault goes on counting from that.
+                // A partition that still waits from an earlier fault keeps counting from that.
                 self.pending.entry(key.clone()).or_insert_with(|| Pending {
                     victim: node,
                     epoch: view.current.leader_epoch,
@@ -236,8 +236,8 @@ impl ClusterView {
         }
     }
 
-    /// The in-sync set of the current term: the leader knows it first, so its word counts; while
-    /// the leader is not heard, more than half of the live nodes must agree.
+    /// The in-sync set of the current term: the leader knows it first, so its report wins; while the leader is not
+    /// heard, more than half of the live nodes must agree.
     fn agreed_isr(
         &self,
         from: NodeId,

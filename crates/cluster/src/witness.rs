@@ -155,7 +155,7 @@ impl FaultWitness {
         self
     }
 
-    /// At least one sight, and all of them show the fault.
+    /// At least one observation, and all of them show the fault.
     fn judge_sights(&self) -> Result<String, String> {
         if let Some(other) = self.sights.iter().find(|sight| !sight.shows) {
             return Err(format!("{other}, which does not show the fault"));

@@ -54,7 +54,7 @@ pub(crate) struct Flaw {
 }
 
 impl Flaw {
-    /// For whom this means that the file of this name is no evidence.
+    /// Converts this to the error that the named file is not evidence.
     pub(crate) fn of(self, name: &str) -> EvidenceError {
         EvidenceError::not(name, format!("{}: {}", self.member, self.what))
     }
@@ -116,7 +116,7 @@ fn add(
     zip.write_all(bytes).map_err(|e| failed(name)(ZipError::Io(e)))
 }
 
-/// The members in the order in which they stand. Every byte outside their packed contents has been checked.
+/// The members in file order. Every byte outside their packed contents has been checked.
 ///
 /// # Errors
 /// The first [`Flaw`]: what is not as the writer writes it, or larger than the limits.
@@ -204,7 +204,7 @@ impl Member {
         Ok(Member { name, start, data, end, bytes: size(bytes), is_packed, crc: entry.crc32() })
     }
 
-    /// Its header and packed content, as they stand in the file.
+    /// Its header and packed content, as stored in the file.
     pub(crate) fn packed<'a>(&self, file: &'a [u8]) -> &'a [u8] {
         &file[self.start..self.end]
     }
@@ -229,7 +229,7 @@ impl Member {
 
 /// Unpacks raw deflate to `size` bytes at most; `None` when it is damaged, longer, or followed by other bytes.
 fn inflate(packed: &[u8], size: usize) -> Option<Vec<u8>> {
-    // A liar who announces much pays with bytes: deflate cannot shrink anything below a thousandth.
+    // A false size claim needs real bytes: deflate cannot shrink anything below a thousandth.
     let room = size.min(packed.len().saturating_mul(1032) + 64);
     let mut out = Vec::with_capacity(room + 1);
     let mut state = Decompress::new(false);

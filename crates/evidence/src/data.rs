@@ -139,7 +139,7 @@ fn operations(prepared: &Prepared, max: usize) -> Value {
     json!({"history": name, "items": shown.into_iter().map(view).collect::<Vec<_>>()})
 }
 
-/// The events that the report speaks of, those of the focus first.
+/// The events that the report mentions, those of the focus first.
 fn centres(prepared: &Prepared) -> Vec<usize> {
     let report = &prepared.report;
     let of = |focus: &Focus| report.anomalies.get(&focus.anomaly);
@@ -193,7 +193,7 @@ fn entries(prepared: &Prepared) -> Value {
     json!({"anomalies": known.collect::<Vec<_>>()})
 }
 
-/// What the page says of itself: hashes of every part, and what was concluded.
+/// The page's manifest: hashes of every part, and the result.
 fn manifest(prepared: &Prepared, sections: &Map<String, Value>, page: &[&str]) -> Value {
     let page: Vec<&[u8]> = page.iter().map(|part| part.as_bytes()).collect();
     let hashes = sections.iter().map(|(name, value)| (name.clone(), section_sha256(value).into()));

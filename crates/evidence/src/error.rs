@@ -21,7 +21,7 @@ pub enum EvidenceError {
     NoSuchAnomaly {
         /// The run.
         run: String,
-        /// What was asked for.
+        /// The requested anomaly.
         anomaly: String,
         /// The anomalies that are there.
         found: Vec<String>,

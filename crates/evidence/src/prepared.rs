@@ -134,7 +134,7 @@ fn focus(id: &str, report: &Report, wanted: Option<&str>) -> Result<Option<Focus
     }
 }
 
-/// Stretches of time round the events of the anomaly, or round the faults where there is none; merged and in order.
+/// Time windows around the events of the anomaly, or around the faults where there is none; merged and in order.
 fn windows(history: &History, report: &Report, focus: Option<&Focus>) -> Vec<(i64, i64)> {
     let examples = focus.and_then(|f| report.anomalies.get(&f.anomaly)).map(|a| &a.examples);
     let mut times: Vec<i64> = match (examples, focus) {
@@ -182,7 +182,7 @@ fn lines(
     Ok(lines)
 }
 
-/// What is in the nodes' directories beside their logs: their configurations.
+/// The files in the nodes' directories other than their logs: their configurations.
 fn configs(dir: &RunDir) -> Vec<(String, Vec<u8>)> {
     let files = dir.files().into_iter().filter(|f| {
         let log = f.path.ends_with(".log");
@@ -325,7 +325,7 @@ fn clean_config(cleaner: &Cleaner, content: &[u8]) -> Vec<u8> {
     lines.join("\n").into_bytes()
 }
 
-/// A line of a properties file, whose value goes when its name is a secret's.
+/// A line of a properties file, whose value is removed when its name is a secret's.
 fn property(cleaner: &Cleaner, line: &str) -> String {
     match line.split_once('=') {
         Some((name, value))

@@ -4,7 +4,7 @@ use crate::prepared::Focus;
 use perjury_checker::{Options, Progress, Report, shrink};
 use perjury_history::{History, jsonl};
 
-/// How many parts of a history are checked before what is left is taken.
+/// How many parts of a history are checked before shrinking stops.
 const CHECKS_MAX: u64 = 3000;
 /// How many operations these parts may have in all. A bound by the clock would give another bundle on another machine.
 const OPERATIONS_MAX: u64 = 20_000_000;

@@ -106,7 +106,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, EvidenceError> {
     Ok(text)
 }
 
-/// Whether so many bytes may become a member of a bundle.
+/// Whether this many bytes may become a member of a bundle.
 fn fits(path: &Path, bytes: u64) -> Result<(), EvidenceError> {
     let (what, max) = (path.display().to_string(), MEMBER_BYTES_MAX);
     if bytes > max { Err(EvidenceError::TooLarge { what, bytes, max }) } else { Ok(()) }

@@ -60,7 +60,7 @@ pub(crate) fn pretty(value: &Value) -> String {
     format!("{value:#}\n")
 }
 
-/// What each node printed round the anomaly, a file a node.
+/// What each node printed around the anomaly, one file per node.
 fn logs(prepared: &Prepared) -> Vec<(String, String)> {
     let mut files: BTreeMap<String, String> = BTreeMap::new();
     for line in &prepared.lines {

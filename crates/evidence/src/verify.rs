@@ -68,7 +68,7 @@ impl Verification {
         self.breaches.push(Mismatch { member: member.into(), what: what.into() });
     }
 
-    /// Takes over a signature, and holds it against the key that is expected.
+    /// Verifies a signature, and compares it with the expected key.
     pub(crate) fn signature(
         &mut self,
         signed: Option<Result<Signed, String>>,
@@ -240,7 +240,7 @@ fn manifest(v: &mut Verification, contents: &Contents) -> Option<Manifest> {
     Some(manifest)
 }
 
-/// Holds every file against its hashes, and the list against the files.
+/// Checks every file against its hashes, and the list against the files.
 fn hashes(
     v: &mut Verification,
     file: &[u8],
@@ -297,7 +297,7 @@ fn judge(v: &mut Verification, contents: &Contents, manifest: &Manifest) {
     }
 }
 
-/// Verifies the page inside the bundle, and that both speak of the same.
+/// Verifies the page inside the bundle, and that both describe the same run.
 fn pages(v: &mut Verification, contents: &Contents, manifest: &Manifest) {
     let Some(page) = contents.get(PAGE) else { return };
     let mut inner = Verification::default();

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 const SECTIONS: [&str; 9] =
     ["schema", "run", "detail", "timeline", "operations", "logs", "glossary", "ticket", "proof"];
 
-/// Verifies a page and gives its manifest. `prefix` comes before the names of parts in messages.
+/// Verifies a page and returns its manifest. `prefix` comes before the names of parts in messages.
 pub(crate) fn verify_page(
     v: &mut Verification,
     file: &[u8],
@@ -77,7 +77,7 @@ fn about(v: &mut Verification, manifest: &Value) {
     v.claimed = serde_json::from_value::<Outcome>(manifest["outcome"].clone()).ok();
 }
 
-/// Holds every part against its hash, and names the operation that was changed.
+/// Checks every part against its hash, and reports the operation that was changed.
 fn sections(v: &mut Verification, data: &Map<String, Value>, manifest: &Value, prefix: &str) {
     let empty = Map::new();
     let listed = manifest["sections"].as_object().unwrap_or(&empty);
@@ -120,7 +120,7 @@ fn operations(v: &mut Verification, value: &Value, manifest: &Value, prefix: &st
     }
 }
 
-/// Judges the contained history again, and holds what the page shows against it.
+/// Checks the contained history again, and compares the page with it.
 fn judge(v: &mut Verification, data: &Map<String, Value>, manifest: &Value, prefix: &str) {
     let member = format!("{prefix}part proof");
     let proof = data.get("proof").cloned().unwrap_or_default();

@@ -53,14 +53,14 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
         candidates.partition(|(_, f, ..)| f.is_some_and(is_link));
     let candidates = if runs.is_empty() { copies } else { runs };
     if let Some((depth, folder, _, at)) = candidates.iter().min().copied() {
-        // Runs beside it are histories of their own: nobody could say which one is meant.
+        // Sibling runs are separate histories, so it would be ambiguous which one is meant.
         let other = candidates.iter().find(|(d, f, ..)| *d == depth && *f != folder);
         return match other {
             Some((.., other)) => Err(refuse(several(&names[at], &names[*other]))),
             None => Ok(segments(folder, names).into_iter().chain([at]).collect()),
         };
     }
-    // Beside them lie the data of all members, and the visualization.
+    // Next to them are the data of all members, and the visualization.
     let reports: Vec<usize> =
         (0..names.len()).filter(|at| names[*at].ends_with("/operations.json")).collect();
     if let Some(first) = reports.first() {
@@ -70,7 +70,7 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
             None => Ok(reports),
         };
     }
-    // ducktape keeps one such file for each test, beside the logs of its clients.
+    // ducktape keeps one such file for each test, next to the logs of its clients.
     let mut tests = names.iter().filter(|name| name.ends_with("/test_log.info"));
     if let (Some(one), Some(other)) = (tests.next(), tests.next()) {
         return Err(refuse(format!(
@@ -92,7 +92,7 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
     }
 }
 
-/// The segments beside the last part of a run's history, in their order.
+/// The segments next to the last part of a run's history, in their order.
 fn segments(folder: Option<&str>, names: &[String]) -> Vec<usize> {
     let place = folder.map_or_else(|| format!("{SEGMENTS}/"), |f| format!("{f}/{SEGMENTS}/"));
     let mut found: BTreeMap<&str, usize> = BTreeMap::new();
@@ -101,7 +101,7 @@ fn segments(folder: Option<&str>, names: &[String]) -> Vec<usize> {
         else {
             continue;
         };
-        // Columns are made of lines, and are whole when they have this name.
+        // Column files are converted from line files, and are complete once they have this name.
         if form == "parquet" || form == "jsonl" && !found.contains_key(number) {
             found.insert(number, at);
         }
@@ -113,7 +113,7 @@ fn damaged(archive: &str, why: impl std::fmt::Display) -> IntakeError {
     IntakeError::Damaged { name: archive.to_owned(), why: why.to_string() }
 }
 
-/// A file of which only so many more bytes are read.
+/// A reader with a limit on the remaining bytes.
 struct Metered<R> {
     file: R,
     left: Rc<Cell<u64>>,
@@ -138,7 +138,7 @@ impl<R: Seek> Seek for Metered<R> {
 /// # Errors
 /// Why it is not a zip archive.
 pub fn open_zip<R: Read + Seek>(file: R) -> Result<ZipArchive<impl Read + Seek>, String> {
-    // The crate takes in the whole list of members before it says how many there are.
+    // The crate reads the whole list of members before it says how many there are.
     let left = Rc::new(Cell::new(DIRECTORY_BYTES_MAX));
     let zip = ZipArchive::new(Metered { file, left: Rc::clone(&left) });
     if left.replace(u64::MAX) == 0 {
@@ -209,7 +209,7 @@ fn each_file(
     }
     let mut tar = tar::Archive::new(source);
     let mut long_name = None;
-    // Raw, since the crate takes in whatever length a long name claims to have.
+    // Raw, since the crate reads whatever length a long name claims to have.
     for member in tar.entries().map_err(bad)?.raw(true) {
         let mut member = member.map_err(bad)?;
         let kind = member.header().entry_type();

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 /// Nothing larger comes out of a packed file or an archive, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 4 << 30;
 
-/// So much of a file shows what format it has, in bytes: logs begin with long lists of settings.
+/// How many bytes of a file are used to detect its format: logs begin with long lists of settings.
 const FIRST_BYTES: usize = 1 << 20;
 
 /// Why a history cannot be opened.
@@ -178,7 +178,7 @@ fn read_one(
     let options = ReadOptions::default();
     let begins = reader.fill_buf().unwrap_or_default();
     Ok(match format.or_else(|| formats::detect(begins, name)) {
-        // From a file it is read place by place, not taken in whole.
+        // A file is read by random access, not loaded whole.
         Some(Format::Parquet) => perjury_parquet::read(reader.into_inner(), name, &options)?,
         format => formats::read_with(reader, name, format, &options)?,
     })

@@ -12,7 +12,7 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
 
-/// So many segments at most are read while one is appended: appending does not keep up with more.
+/// The most segments that are read ahead while one is appended: appending does not keep up with more.
 const AHEAD_MAX: usize = 4;
 
 /// Reads the whole history of the run whose `history.jsonl` has this path. `name` is for messages.
@@ -57,7 +57,7 @@ pub fn join_segments(last: History, path: &Path, name: &str) -> Result<History, 
 /// As [`read_run`].
 pub fn read_segment(folder: &Path, number: u64) -> Result<History, IntakeError> {
     let [columns, rows] = segment_names(number);
-    // Lines may become columns between two looks.
+    // A line file may be converted to columns between two lookups.
     for relative in [&columns, &rows, &columns] {
         let path = folder.join(relative);
         let name = path.display().to_string();

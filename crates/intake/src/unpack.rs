@@ -11,8 +11,8 @@ use std::path::Path;
 
 /// How often a file may be packed: an archive in gzip whose members are packed is three times.
 const LAYERS_MAX: usize = 4;
-/// Histories shrink about tenfold when they are packed, and a member of a packed archive comes out twice. A file of which more than
-/// so many times its size comes out is made to fill disks.
+/// Histories compress about tenfold, and a member of a compressed archive is unpacked twice. A file that expands by more than this
+/// factor is a decompression bomb.
 const RATIO_MAX: u64 = 400;
 /// Where the first block of a tar archive has its checksum.
 const TAR_CHECKSUM: std::ops::Range<usize> = 148..156;
@@ -51,7 +51,7 @@ fn is_tar(first: &[u8]) -> bool {
     stored.is_ok_and(|stored| stored == blanked.map(u32::from).sum::<u32>())
 }
 
-/// Whether a file that begins so is packed.
+/// Whether a file that begins with these bytes is packed.
 pub(crate) fn is_packed(first: &[u8]) -> bool {
     Packing::of(first).is_some()
 }
@@ -122,7 +122,7 @@ fn unpacked_name(name: &str) -> String {
     }
 }
 
-/// How much may yet come out of one file, through all its layers and members together.
+/// The remaining limit on unpacked bytes for one file, across all its layers and members.
 pub(crate) struct Room<'a> {
     scratch: &'a Path,
     bytes: u64,

@@ -72,14 +72,16 @@ fn is_tuning(key: &str, value: &str) -> bool {
     is_name && is_value && !TELLING.iter().any(|part| key.contains(part))
 }
 
-/// The same for a client's property. Those of security are never tuning: they decide who can be talked to as whom.
+/// Whether a client property is mere tuning. Security properties never are: they decide which hosts can be reached with which
+/// identity.
 fn is_client_tuning(key: &str, value: &str) -> bool {
     let secure = ["ssl", "sasl", "security", "https", "oauth"];
     is_tuning(key, value) && !secure.iter().any(|part| key.contains(part))
 }
 
 impl Settings {
-    /// What these settings name of this machine or its network, for a cluster of this driver. Nothing is read for it.
+    /// The resources of this machine or its network that these settings use, for a cluster of this driver. Nothing is read for
+    /// it.
     #[expect(
         clippy::too_many_lines,
         reason = "it names every setting, so that no new one is forgotten"
@@ -203,7 +205,8 @@ impl RunPlan {
     }
 }
 
-/// All by which the plan of operations and faults can name anything. Every field stands here, so that no new one is forgotten.
+/// The only part of the worker's plan that can refer to resources. Every field is listed here, so that no new one is
+/// forgotten.
 fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
     let WorkerPlan {
         client,

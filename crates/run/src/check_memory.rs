@@ -7,8 +7,8 @@ use perjury_cluster::doctor;
 /// About how many bytes a check takes for an event.
 const BYTES_AN_EVENT: u64 = 150;
 
-/// Leaves half of the free memory to others when a history of this many events would take more: what is read from now on stands on
-/// disk beyond that.
+/// Leaves half of the free memory to others when a history of this many events would take more: from now on, data beyond that
+/// limit spills to disk.
 pub(crate) fn limit(events: u64, console: &dyn Console) {
     let Some(free) = doctor::free_memory() else { return };
     let (needed, most) = (events.saturating_mul(BYTES_AN_EVENT), free / 2);

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Names another file.
+/// The environment variable that overrides the file's path.
 const VARIABLE: &str = "PERJURY_CLUSTERS";
 
 /// Why the clusters of this machine cannot be read.

@@ -8,7 +8,7 @@ use clap::{Args as _, Command};
 use perjury_cluster::FaultSettings;
 use serde_json::{Value, json};
 
-/// What a reader wants to see of a run.
+/// The options that are always shown.
 const ALWAYS_SAID: [&str; 3] = ["cluster", "workload", "nemesis"];
 
 /// The arguments of `perjury run` that resolve to this plan on a machine like this one, quoted for a shell. `None` if options
@@ -29,7 +29,7 @@ pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
     if !makes_it(&settings) {
         return None;
     }
-    // What follows from the others need not be said.
+    // Options that follow from the others can be omitted.
     for name in settings.names().iter().filter(|name| !ALWAYS_SAID.contains(&name.as_str())) {
         let fewer = settings.without(name);
         if makes_it(&fewer) {
@@ -130,7 +130,7 @@ fn text(value: &Value) -> String {
 }
 
 impl Settings {
-    /// These settings but for one.
+    /// These settings without one.
     fn without(&self, name: &str) -> Settings {
         let mut given = self.given();
         given.shift_remove(name);

@@ -41,8 +41,8 @@ impl Timing {
         }
     }
 
-    /// The same over a long run: some thousand faults say as much as more of them, and what was written for days takes longer to
-    /// be read back.
+    /// The timing for a long run: a few thousand faults prove as much as more would, and days of writes take longer to read
+    /// back.
     #[must_use]
     pub(crate) fn over(self, time_limit: Duration) -> Self {
         Timing {

@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a question to a node takes at most.
+/// How long a request to a node takes at most.
 const PROBE_LIMIT: Duration = Duration::from_millis(400);
 /// The same where a handshake and a login come before it.
 const SECURED_PROBE_LIMIT: Duration = Duration::from_secs(5);
@@ -119,7 +119,7 @@ pub(crate) fn probe(clients: &ClientSettings) -> Arc<dyn MetadataProbe> {
     }
 }
 
-/// The nodes' settings, with secrets in the place of what says where they are.
+/// The nodes' settings, with references to secrets resolved.
 fn settings(plan: &ClusterPlan) -> Result<BTreeMap<String, String>, RunError> {
     let read = |(name, value): (&String, &String)| {
         let value =

@@ -249,7 +249,7 @@ async fn finish(
     Ok(Finished { dir, report, unsaved: saved.err(), timings })
 }
 
-/// Ends what the recorder does behind clients' backs, and limits the memory that judging its history takes.
+/// Finishes the recorder's background work, and limits the memory for checking its history.
 async fn close(recorder: &Arc<Recorder>, console: &dyn Console) -> Result<(), RunError> {
     let packing = recorder.clone();
     tokio::task::spawn_blocking(move || packing.finish()).await?;
@@ -265,7 +265,7 @@ fn segment_bytes() -> u64 {
 
 fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -> Header {
     let mut cluster = driver.describe();
-    // The nodes' addresses are not chosen yet; they follow in the history once the cluster stands.
+    // The nodes' addresses are not chosen yet; they follow in the history once the cluster is up.
     if let Some(cluster) = cluster.as_object_mut() {
         cluster.remove("nodes");
         cluster.insert("size".into(), json!(driver.nodes().len()));
@@ -276,7 +276,7 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
     }
     let config = plan.configuration();
     let least = plan.worker.workload.describe().coverage_min.iter().copied();
-    // Clients that commit by themselves ask nobody to.
+    // Clients that commit automatically invoke no commits.
     let asked = |(what, _): &(&str, u64)| *what != "ok commit" || config.auto_commit != Some(true);
     let least: BTreeMap<&str, u64> = least.filter(asked).collect();
     if !least.is_empty() {
@@ -350,7 +350,7 @@ async fn record(
     outcome
 }
 
-/// Notices that this program itself stood still, for ever: then nobody saw what the cluster did.
+/// Detects stalls of this program, during which nothing observed the cluster. Never returns.
 async fn awake(recorder: &Recorder) {
     const STEP: Duration = Duration::from_millis(250);
     /// A busy machine is late by less.
@@ -424,7 +424,7 @@ async fn phases(
     if is_cut || stop.now.is_cancelled() { Err(Interruption::Interrupted) } else { Ok(()) }
 }
 
-/// The main phase and the final reads. Says how those ended, and whether somebody cut the main phase short.
+/// The main phase and the final reads. Returns how those ended, and whether somebody cut the main phase short.
 async fn work(
     plan: &RunPlan,
     cluster: &Arc<Cluster>,
@@ -460,7 +460,7 @@ async fn work(
         tokio::pin!(reads);
         let read = tokio::select! {
             read = &mut reads => read,
-            // Whoever asked for the end waits.
+            // The user who requested the stop is waiting.
             () = tokio::time::sleep(LAST_READS), if is_cut => {
                 stop.now.cancel();
                 reads.await
@@ -521,7 +521,7 @@ fn new_topic(topic: &TopicSettings) -> NewTopic {
     }
 }
 
-/// Runs a phase and tells its counters: every two seconds at first, and every five minutes after hours.
+/// Runs a phase and prints its counters: every two seconds at first, and every five minutes after hours.
 async fn with_progress<T>(
     phase: impl Future<Output = T>,
     shared: &Shared,

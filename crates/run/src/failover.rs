@@ -113,8 +113,8 @@ async fn known_leader(
     }
 }
 
-/// Where the cluster tells who leads its Raft group: sees to it that the leader of the partition is another node, by
-/// pausing the node that is both until the others have elected another Raft leader. Gives the number of the next fault.
+/// If the cluster reports its Raft leader, makes sure that another node leads the partition: pauses a node that is both
+/// until the others have elected another Raft leader. Returns the number of the next fault.
 async fn separate_roles(
     cluster: &Cluster,
     shared: &Shared,
@@ -142,7 +142,7 @@ async fn separate_roles(
     Ok(MOVES_MAX)
 }
 
-/// Sends `count` messages one after the other and gives the offsets of those that were acknowledged.
+/// Sends `count` messages one after the other and returns the offsets of those that were acknowledged.
 async fn send(
     session: &mut Session,
     stream: &mut OpStream,
@@ -161,7 +161,7 @@ async fn send(
     Ok(offsets)
 }
 
-/// Reads the partition from the beginning until `count` records came, and gives how many did.
+/// Reads the partition from the beginning until `count` records came, and returns how many did.
 async fn read_back(
     session: &mut Session,
     count: usize,

@@ -28,7 +28,7 @@ pub struct Follower {
     parts: u64,
     under_way: Option<Part>,
     live: Option<Live>,
-    /// Lines that are no events.
+    /// Lines that are not events.
     unreadable: u64,
     first_violation_ns: Option<i64>,
 }
@@ -142,7 +142,7 @@ impl Follower {
         Ok((here.dev(), here.ino()) != (there.dev(), there.ino()))
     }
 
-    /// Reads on in an open file, from so many bytes on. Says whether all was read.
+    /// Continues reading an open file from this byte offset. Returns whether all was read.
     fn lines(
         &mut self,
         mut file: &File,
@@ -156,7 +156,7 @@ impl Follower {
             line.clear();
             let n = reader.read_until(b'\n', &mut line)? as u64;
             if n == 0 || line.last() != Some(&b'\n') {
-                // What is longer than a whole look is passed over, so that a look always gets on.
+                // A line longer than a whole read is skipped, so that every read makes progress.
                 if seen == 0 && n == BYTES_A_LOOK {
                     *read += n;
                     self.unreadable += 1;
@@ -184,7 +184,7 @@ impl Follower {
         }
     }
 
-    /// A part begins; the first one says what the verdict follows from.
+    /// A part begins; the first one's header configures the live check.
     fn begin(&mut self, header: &Header) {
         self.live.get_or_insert_with(|| {
             let bounds = LiveOptions { window: WINDOW, ..LiveOptions::default() };

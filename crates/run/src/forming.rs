@@ -5,7 +5,7 @@ use perjury_cluster::{Cluster, Formation, FormationError, Observation};
 use perjury_history::note::NodeProgress;
 use std::time::{Duration, Instant};
 
-/// How often progress is told; a first report comes at once.
+/// How often progress is printed; a first report comes at once.
 const PRINT_EVERY: Duration = Duration::from_millis(1_900);
 
 /// Forms a cluster, and reports every 2 s what each node is waiting for.

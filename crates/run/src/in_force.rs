@@ -71,7 +71,7 @@ impl<'a> InForce<'a> {
     }
 
     /// Asks for the settings of the topics until it is dropped, and where the logs begin that retention may shorten. Under faults
-    /// many questions get no answer.
+    /// many requests get no response.
     pub(crate) async fn follow(&mut self) -> Result<Infallible, RecorderError> {
         let began = Instant::now();
         let (mut due, mut beginnings) = (began, BTreeMap::new());

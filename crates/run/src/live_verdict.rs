@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the history is looked at.
 const EVERY: Duration = Duration::from_millis(250);
-/// How many violations are told one by one.
+/// How many violations are printed one by one.
 const PRINTED_MAX: usize = 5;
 
 /// The first definite violation of a run.

@@ -13,7 +13,7 @@ use std::time::Duration;
 /// By how many milliseconds a time limit is raised to see whether it would do, and how often.
 const LONGER: (u64, u32) = (5_000, 200);
 
-/// Files, pipes and sockets that a run has open beside those of its clients; of each client; and of each for every broker.
+/// Files, pipes and sockets that a run has open besides those of its clients; of each client; and of each for every broker.
 const DESCRIPTORS: u64 = 100;
 const DESCRIPTORS_A_CLIENT: u64 = 12;
 const DESCRIPTORS_A_BROKER: u64 = 4;

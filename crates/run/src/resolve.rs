@@ -52,7 +52,7 @@ impl Settings {
         Ok(plan)
     }
 
-    /// The same but for where nodes live, which has to be tried out, with all settings that it follows from.
+    /// Resolves everything except the placement, which has to be tried out, and also returns all the settings used.
     pub(crate) fn settled(
         &self,
         name: Option<&str>,
@@ -322,7 +322,7 @@ impl Settings {
     }
 }
 
-/// What brokers were told of compaction, as settings of a topic: otherwise those of the workload would hide it.
+/// The brokers' compaction settings, as topic settings: otherwise the workload's would override them.
 fn compaction(of_brokers: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>, String> {
     const POLICY: &str = "log.cleanup.policy";
     if let Some(policy) = of_brokers.get(POLICY).filter(|policy| !policy.contains("compact")) {

@@ -51,9 +51,9 @@ pub const NAMED_RUNS: [NamedRun; 5] = [
     },
 ];
 
-/// What is no promise, and may be given with any named run.
+/// Settings that no promise depends on, which may be given with any named run.
 const FREE: [&str; 5] = ["concurrency", "poll_ratio", "properties", "rate", "shape"];
-/// What a schedule decides besides.
+/// The settings that a schedule also decides.
 const OF_FAULTS: [&str; 4] = ["fault_duration", "nemesis", "nemesis_interval", "target"];
 
 impl NamedRun {
@@ -140,7 +140,7 @@ fn scheduled(seconds: u64, schedule: &[&str]) -> Settings {
         // What is lost is what a leader takes on alone within a few seconds: few records at a slow pace.
         rate: Some(2_000.0),
         concurrency: Some(Clients::Number(32)),
-        // What somebody has read before it is gone does not count as lost; the final reads read everything.
+        // A record that was read before it vanished does not count as lost; the final reads read everything.
         poll_ratio: Some(0.0),
         shape: Some(Shape::OneByOne),
         partitions: Some(1),

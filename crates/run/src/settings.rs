@@ -250,7 +250,7 @@ impl Settings {
                 }
             }
         }
-        // What was written from settings reads as settings: a test holds every option to it.
+        // Serialised settings always deserialise: a test checks that for every option.
         serde_json::from_value(Value::Object(both)).unwrap_or_default()
     }
 

@@ -14,17 +14,17 @@ use std::time::Duration;
 /// How long the cluster may take to delete a topic.
 const DELETE_LIMIT: Duration = Duration::from_secs(20);
 
-/// Stands in a run's directory from before its first topic is made until it has deleted them, or kept them on purpose.
+/// Exists in a run's directory from before its first topic is created until it has deleted them, or kept them on purpose.
 const FILE_NAME: &str = "topics.json";
 
-/// Where a run makes its topics, and how their names begin.
+/// Where a run creates its topics, and their name prefix.
 #[derive(Serialize, Deserialize)]
 struct Made {
     bootstrap: String,
     prefix: String,
 }
 
-/// Writes down which topics a run is going to make, if their cluster outlives it.
+/// Records which topics a run is going to create, if their cluster outlives it.
 pub(crate) fn note(plan: &RunPlan, dir: &RunDir) -> Result<(), StoreError> {
     if plan.cluster.topic_prefix.is_none() {
         return Ok(());
@@ -69,7 +69,7 @@ fn advice(Made { bootstrap, prefix }: &Made, run: &Path) -> Option<String> {
     })
 }
 
-/// Deletes the topics that a run made in a cluster that outlives it, and tells which it leaves there and why.
+/// Deletes the topics that a run created in a cluster that outlives it, and reports which it leaves there and why.
 pub(crate) async fn clear(
     plan: &RunPlan,
     dir: &RunDir,
@@ -82,7 +82,7 @@ pub(crate) async fn clear(
     }
     let probe = drivers::probe(&plan.worker.client);
     let nodes: Vec<&str> = bootstrap.split(',').collect();
-    // No other run's topics begin so: the name ends with the time of this one.
+    // No other run's topics have this prefix: the name ends with this run's time.
     let own = &plan.worker.topic.topic;
     let mut topics: Option<BTreeSet<String>> = None;
     for node in &nodes {
@@ -98,7 +98,7 @@ pub(crate) async fn clear(
         ));
         return;
     };
-    // A note that stays only says once more what was said.
+    // A note that cannot be removed only causes a repeated message.
     let settled = || drop(fs::remove_file(dir.path().join(FILE_NAME)));
     if verdict == Verdict::Invalid {
         let left = topics.into_iter().collect::<Vec<_>>().join(", ");

@@ -10,7 +10,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The text of a number, a truth value or a text: all spellings of a value are read by its own `FromStr`.
+/// The text of a number, boolean or string: all spellings of a value are parsed by its own `FromStr`.
 fn written(value: Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text),
@@ -165,7 +165,7 @@ impl fmt::Display for Pair {
     }
 }
 
-/// Pairs as a table, in which a value may be a number or a truth value.
+/// Pairs as a table, in which a value may be a number or a boolean.
 pub(crate) mod table {
     use super::{Pair, written};
     use serde::de::Error;

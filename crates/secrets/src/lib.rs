@@ -20,7 +20,7 @@ use std::sync::LazyLock;
 /// The replacement for a secret.
 pub const REMOVED: &str = "[removed]";
 
-/// A remembered secret that is shorter would tear holes into innocent text.
+/// Removing a shorter secret would damage unrelated text.
 const REMEMBERED_CHARS_MIN: usize = 4;
 
 /// What the names of secrets are or end with, in lower case with `.` before each word.
@@ -78,7 +78,7 @@ pub fn is_secret_name(name: &str) -> bool {
     NAME_ENDINGS.iter().any(|end| name.ends_with(end))
 }
 
-/// What gives a secret in running text away. In each the group `s` is the secret.
+/// The patterns of secrets in running text. In each, the group `s` is the secret.
 static SHAPES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     const SHAPES: [&str; 7] = [
         // name=value, name: value, "name":"value", name=\"value\" inside JSON; a quoted value may hold blanks.
@@ -111,7 +111,7 @@ fn is_kafka_api(value: &str) -> bool {
     is_number || KAFKA_APIS.split(' ').any(|api| api == name)
 }
 
-/// Kafka's kinds of requests, in small letters and without underscores.
+/// Kafka's kinds of requests, in lower case and without underscores.
 const KAFKA_APIS: &str = "\
     produce fetch listoffsets metadata leaderandisr stopreplica updatemetadata controlledshutdown offsetcommit \
     offsetfetch findcoordinator joingroup heartbeat leavegroup syncgroup describegroups listgroups saslhandshake \

@@ -64,12 +64,12 @@ impl Default for Limits {
 #[derive(Debug)]
 struct ClientConnection {
     address: IpAddr,
-    /// Since when the server waits for it; nothing while the server works for it.
+    /// Since when the server has been waiting for it; `None` while the server works on its request.
     waiting: Mutex<Option<Instant>>,
     leave: CancellationToken,
 }
 
-/// A connection as the requests know that come by it.
+/// The handle that requests have to their connection.
 #[derive(Debug, Clone)]
 pub(crate) struct ConnectionHandle(Arc<ClientConnection>);
 
@@ -78,7 +78,7 @@ pub(crate) struct ConnectionHandle(Arc<ClientConnection>);
 pub(crate) struct BusyGuard(Arc<ClientConnection>);
 
 impl ConnectionHandle {
-    /// Says that a request has its turn.
+    /// Marks the connection as busy with a request.
     pub(crate) fn busy(&self) -> BusyGuard {
         *self.0.waiting.lock() = None;
         BusyGuard(Arc::clone(&self.0))
@@ -96,7 +96,7 @@ impl Drop for BusyGuard {
 struct ClientConnections(Mutex<BTreeMap<u64, Arc<ClientConnection>>>);
 
 impl ClientConnections {
-    /// Takes one more; somebody makes room for it where there are `most`. Nothing when the server works for all of them.
+    /// Admits one more connection, evicting another if there are already `most`. `None` if all of them are busy.
     fn admit(&self, number: u64, address: IpAddr, most: usize) -> Option<ConnectionHandle> {
         if self.0.lock().len() >= most && !self.make_room() {
             return None;
@@ -143,7 +143,7 @@ pub(crate) async fn serve(
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Mostly there is no descriptor left, which ends when somebody goes.
+                // Usually no descriptor is left, which ends when a client disconnects.
                 tracing::warn!(%error, "cannot accept a connection");
                 clients.make_room();
                 tokio::time::sleep(NO_DESCRIPTOR).await;
@@ -158,7 +158,7 @@ pub(crate) async fn serve(
         });
     }
     tasks.close();
-    // Who does not take his answer now has had his time.
+    // A client that has not read its response by now is dropped.
     let _ = tokio::time::timeout(FAREWELL, tasks.wait()).await;
 }
 
@@ -195,7 +195,7 @@ async fn attend(
     http.timer(TokioTimer::new()).header_read_timeout(limits.head).max_buf_size(HEAD_BYTES_MAX);
     let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
     tokio::select! {
-        // An error is the client's: it went, or it sent no HTTP.
+        // Any error is the client's: it disconnected, or did not send HTTP.
         _ = connection.as_mut() => return,
         () = leave.cancelled() => return,
         () = stop.cancelled() => connection.as_mut().graceful_shutdown(),

@@ -75,12 +75,12 @@ impl ApiError {
         ApiError { status, code, message: message.into(), hint: hint.into(), preparing: None }
     }
 
-    /// The thing asked for is not there.
+    /// The requested resource does not exist.
     pub(crate) fn not_found(message: impl Into<String>, hint: impl Into<String>) -> ApiError {
         ApiError::new(StatusCode::NOT_FOUND, "not-found", message, hint)
     }
 
-    /// The question is invalid.
+    /// The request is invalid.
     pub(crate) fn bad_request(message: impl Into<String>, hint: impl Into<String>) -> ApiError {
         ApiError::new(StatusCode::BAD_REQUEST, "bad-request", message, hint)
     }
@@ -115,7 +115,7 @@ impl ApiError {
         )
     }
 
-    /// Nobody is known to ask.
+    /// The client is not authenticated.
     pub(crate) fn unauthorized() -> ApiError {
         ApiError::new(
             StatusCode::UNAUTHORIZED,
@@ -125,7 +125,7 @@ impl ApiError {
         )
     }
 
-    /// The token that was given is none.
+    /// The given token is invalid.
     pub(crate) fn wrong_token() -> ApiError {
         ApiError::new(
             StatusCode::UNAUTHORIZED,
@@ -135,7 +135,7 @@ impl ApiError {
         )
     }
 
-    /// Who asks may not do that.
+    /// The client is not allowed to do that.
     pub(crate) fn forbidden(role: &str, needed: &str) -> ApiError {
         ApiError::new(
             StatusCode::FORBIDDEN,
@@ -185,7 +185,7 @@ impl ApiError {
         )
     }
 
-    /// The body does not come.
+    /// The body did not arrive in time.
     pub(crate) fn too_slow() -> ApiError {
         ApiError::new(
             StatusCode::REQUEST_TIMEOUT,
@@ -195,7 +195,7 @@ impl ApiError {
         )
     }
 
-    /// The answer does not come.
+    /// The response was not ready in time.
     pub(crate) fn given_up() -> ApiError {
         ApiError::new(
             StatusCode::GATEWAY_TIMEOUT,
@@ -225,7 +225,7 @@ impl ApiError {
         )
     }
 
-    /// What the answer is read from is being made.
+    /// The data for the response is still being prepared.
     fn preparing(preparing: Preparing) -> ApiError {
         let message = "the index of the history is being built";
         let hint = "Try again in a second.";

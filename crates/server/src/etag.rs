@@ -7,8 +7,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use sha2::{Digest, Sha256};
 
-/// Puts an ETag on each JSON answer to a GET, and answers 304 when the asker has it already. Files are left alone: they
-/// have time of change and ranges.
+/// Puts an ETag on each JSON answer to a GET, and answers 304 when the client has it already. Files are left alone:
+/// they have time of change and ranges.
 pub(crate) async fn tag(request: Request, next: Next) -> Response {
     let asked = request.headers().get(header::IF_NONE_MATCH).cloned();
     let is_get = request.method() == Method::GET;

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// So many places, of which one asker has half at most.
+/// A number of permits, of which one client holds at most half.
 #[derive(Debug)]
 pub(crate) struct FairSemaphore {
     all: Arc<Semaphore>,
     half: usize,
-    /// The halves of those who have or await a place.
+    /// The half-size semaphores of the clients that hold or await a permit.
     halves: Mutex<BTreeMap<ClientKey, Weak<Semaphore>>>,
 }
 
-/// A place, until it is dropped.
+/// A permit, held until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
     _of_all: OwnedSemaphorePermit,
@@ -28,7 +28,8 @@ impl FairSemaphore {
         FairSemaphore { all: Arc::new(Semaphore::new(all)), half, halves: Mutex::default() }
     }
 
-    /// The next place: whoever has his half already waits for himself, and keeps nobody else waiting.
+    /// Waits for a permit. A client that already holds its half waits for its own permits, and keeps no other client
+    /// waiting.
     pub(crate) async fn next(&self, client_key: &ClientKey) -> Option<Permit> {
         // They are never closed.
         let of_half = self.half_of(client_key).acquire_owned().await.ok()?;
@@ -36,7 +37,7 @@ impl FairSemaphore {
         Some(Permit { _of_all: of_all, _of_half: of_half })
     }
 
-    /// A place, if one is free for this asker.
+    /// A permit, if one is free for this client.
     pub(crate) fn free(&self, client_key: &ClientKey) -> Option<Permit> {
         let of_half = self.half_of(client_key).try_acquire_owned().ok()?;
         let of_all = Arc::clone(&self.all).try_acquire_owned().ok()?;

@@ -26,7 +26,7 @@ pub struct Shape {
     pub delivery_ms: Option<u64>,
 }
 
-/// Enough for what needs no fault.
+/// Enough for bugs that need no fault.
 const BRIEF: Shape = Shape {
     faults: &[(900, 900)],
     time_limit_ms: 2_600,
@@ -37,8 +37,8 @@ const BRIEF: Shape = Shape {
     delivery_ms: None,
 };
 
-/// A failover that all clients sit through. The testbed fences a dead leader after 0.8 s, and a run in which next to
-/// nothing succeeded during its fault says nothing, so that the fault lasts longer than that by more than a second.
+/// A failover that all clients experience. The testbed fences a dead leader after 0.8 s, and a run in which almost nothing
+/// succeeded during its fault proves nothing, so the fault lasts longer than that by more than a second.
 const FAILOVER: Shape = Shape {
     faults: &[(700, 2_200)],
     time_limit_ms: 3_400,
@@ -72,14 +72,15 @@ const FAILOVERS_IN_TURN: Shape = Shape {
 /// Time for some hundred transactions, or for requests that are made four times a second.
 const STEPS: Shape = Shape { faults: &[(700, 2_200)], time_limit_ms: 3_800, ..BRIEF };
 
-/// Time for six members of a group to go one after the other, and for late commits of the first two.
+/// Time for six members of a group to leave one after the other, and for late commits of the first two.
 const GROUP: Shape = Shape { faults: &[(3_600, 2_400)], time_limit_ms: 9_000, ..BRIEF };
 
-/// The same for what needs no fault. Late commits come before it, since the node that is hit may be the group's coordinator.
+/// The group run for bugs that need no fault. Late commits come before the fault, since the node that is hit may be the
+/// group's coordinator.
 const GROUP_AT_REST: Shape = Shape { faults: &[(6_300, 2_400)], ..GROUP };
 
-/// A correct cluster under a fault. Whoever sends to a leader that is paused waits until it continues: with many polls among
-/// the operations, and several partitions, enough is done before everybody waits.
+/// A correct cluster under a fault. A client that sends to a paused leader waits until it resumes. With many polls and
+/// several partitions, enough is done before all clients wait.
 const CLEAN: Shape = Shape {
     faults: &[(400, 2_200)],
     time_limit_ms: 2_900,
@@ -201,7 +202,7 @@ impl Cell {
     }
 }
 
-/// Whom a fault has to hit for this bug.
+/// The target that a fault must hit to show this bug.
 fn target(bug: Bug, fault: &str, at_rest: bool) -> &'static str {
     match (bug, fault) {
         (_, "kill-all") => "all",
@@ -213,7 +214,7 @@ fn target(bug: Bug, fault: &str, at_rest: bool) -> &'static str {
     }
 }
 
-/// How a run looks in which this bug's moment comes.
+/// The run settings that trigger this bug.
 fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
     match bug {
         // Sequence numbers are counted for each producer and partition: few producers, one partition, many sends.
@@ -228,14 +229,14 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
         Bug::IndexMixup => {
             Shape { clients: 16, polls: 0.2, partitions: 1, time_limit_ms: 4_000, ..BRIEF }
         }
-        // Batches have to be under way at a time, to the one partition that counts their sequence.
+        // Several batches must be in flight at once, to the one partition that counts their sequence.
         Bug::RequestsOvertake | Bug::SequenceGap | Bug::BatchCut => {
             Shape { polls: 0.1, partitions: 1, time_limit_ms: 6_000, ..BRIEF }
         }
         Bug::DuplicateOnRetry => Shape { clients: 16, polls: 0.2, time_limit_ms: 5_000, ..BRIEF },
         // Consumers have to read what was not replicated yet.
         Bug::ExposeUncommitted => Shape { polls: 0.5, ..FAILOVERS },
-        // Records have to be under way to the followers when the leader dies.
+        // Records have to be in flight to the followers when the leader dies.
         Bug::AckBeforeReplication | Bug::OffsetReuse | Bug::ListOffsetsRegression => FAILOVERS,
         // The lagging replica leaves the in-sync set after 1.5 s.
         Bug::UncleanFailover => {
@@ -246,7 +247,7 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
         }
         // What a follower kept is seen once it leads again.
         Bug::DivergentLogs => FAILOVERS_IN_TURN,
-        // A leader that comes back is asked by somebody who asked its successor, for 2 s.
+        // For 2 s, a client that queried the successor also queries the returning leader.
         Bug::StaleLeader => Shape {
             faults: &[(700, 2_000), (5_400, 2_000), (10_100, 2_000)],
             time_limit_ms: 14_300,
@@ -256,7 +257,7 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
         Bug::UnorderedEndTxn => Shape { faults: &[(5_000, 2_200)], time_limit_ms: 7_400, ..STEPS },
         // Transactions have to be aborted, and their consumers to start again from what was committed.
         Bug::OffsetsOutsideTxn => Shape { time_limit_ms: 9_000, ..STEPS },
-        // Members that have caught up are given nothing for 8 s.
+        // Members that have caught up receive nothing for 8 s.
         Bug::EmptyAnswerKept => {
             Shape { time_limit_ms: 12_000, delivery_ms: Some(3_000), ..GROUP_AT_REST }
         }
@@ -284,7 +285,7 @@ pub fn cause(bug: Bug) -> &'static str {
     signs(bug).1
 }
 
-/// What gives each bug away: anomalies, and the name of its cause.
+/// The signs of each bug: its anomalies, and the name of its cause.
 fn signs(bug: Bug) -> (&'static [&'static str], &'static str) {
     const LOST: &[&str] = &["lost-write", "lost-tail", "inconsistent-offsets", "truncated-log"];
     const TORN: &[&str] = &["torn-transaction", "lost-write", "lost-tail", "G1a"];
@@ -315,7 +316,7 @@ fn signs(bug: Bug) -> (&'static [&'static str], &'static str) {
         Bug::CommitLost => (&COMMITS[1..], "commits-lost-with-coordinator"),
         Bug::CommitRegression => (&COMMITS[1..], "older-commit-answered"),
         Bug::ZombieCommit => (COMMITS, "old-generation-accepted"),
-        // Commits of the members that were left behind are taken, too.
+        // Commits of the members that were left behind are accepted, too.
         Bug::DoubleAssignment => (&["double-ownership", "zombie-commit"], "rebalance-did-not-wait"),
         Bug::SkipAfterRebalance => {
             (&["skipped-past-commit", "poll-skip", "lost-write"], "commit-taken-for-last")
@@ -326,7 +327,7 @@ fn signs(bug: Bug) -> (&'static [&'static str], &'static str) {
         Bug::BeginningLost => (&["lost-head", "lost-write"], "beginning-deleted"),
         Bug::LogStartTooLow => (&["deleted-record-read"], "beginning-kept"),
         Bug::LateOffsetForTime => (&["wrong-offset-for-time"], "time-search-passes-over"),
-        // Producers take a batch that got no answer for written once they are told that a later one was.
+        // Producers treat a batch without a response as written once a later one is acknowledged.
         Bug::RequestsOvertake => (&["int-nonmonotonic-send", "lost-write"], "batches-reordered"),
         Bug::SequenceGap => (&LOST[..2], "missing-batch-accepted"),
         Bug::BatchCut => (&LOST[..2], "batch-written-in-part"),

@@ -7,9 +7,9 @@ use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Seeds of clean runs begin so far behind the others', so that no two runs share one.
+/// The offset of the seeds of clean runs, so that no two runs share one.
 const CLEAN_SEEDS: u64 = 1_000_000;
-/// No calibration makes more runs.
+/// The most runs in a calibration.
 const TRIALS_MAX: usize = 20_000;
 /// How long the final reads of a run may take, and the cluster to come back.
 const PATIENCE: Span = Span::of_millis(20_000);

@@ -21,7 +21,7 @@ pub struct Detection {
 /// bisection finds a prefix that proves a violation while the prefix with one event less does not.
 #[must_use]
 pub fn detect(jsonl: &str) -> Option<Detection> {
-    // Ends of lines: a beginning is a slice.
+    // Line ends, so that a prefix is a slice.
     let ends: Vec<usize> = jsonl.match_indices('\n').map(|(at, _)| at + 1).collect();
     let (mut proves_not, mut proves) = (0, ends.len().checked_sub(1)?);
     if !is_violated(&jsonl[..ends[proves]]) {
@@ -76,7 +76,7 @@ mod tests {
         let found = detect(&whole).unwrap();
         let invocations = whole.matches("\"type\":\"invoke\"").count() as u64;
         assert!(found.operations > 0 && found.operations <= invocations, "{found:?}");
-        // One event less proves nothing: the shortest beginning is found again from itself.
+        // One event less proves nothing: the shortest prefix is found again from itself.
         let lines: Vec<&str> = whole.split_inclusive('\n').collect();
         let shortest = (1..=lines.len()).find(|n| is_violated(&lines[..*n].concat())).unwrap();
         let again = detect(&lines[..shortest].concat()).unwrap();

@@ -144,7 +144,7 @@ impl Calibrations {
         append().map_err(|e| StoreError::io("append to", &path)(e).into())
     }
 
-    /// Takes a line that a crash cut short off the file, so that the next one does not continue it.
+    /// Removes a line that a crash cut short, so that the next one does not continue it.
     pub(super) fn mend(&self, id: &str) -> Result<(), CalibrationError> {
         let path = self.path(id)?.join(OUTCOMES);
         let Ok(text) = fs::read_to_string(&path) else { return Ok(()) };

@@ -59,7 +59,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// What the run in this directory came to; `problem` is what kept it from a report.
+    /// The outcome of the run in this directory; `problem` is why it has no report.
     pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>, wall_ms: u64) -> Self {
         let report: Option<Report> = dir.report().unwrap_or_default();
         let mut outcome = Outcome {

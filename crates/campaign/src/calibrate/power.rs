@@ -6,7 +6,7 @@ use perjury_checker::report::Coverage;
 use perjury_worker::plan::WorkerPlan;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// From here on a bug counts as one that the plan finds.
+/// The probability from which a bug counts as one that the plan finds.
 const SURE: f64 = 0.95;
 
 /// The probability that a run of this plan finds each known bug, with faults as independent trials. One trial is as many faults

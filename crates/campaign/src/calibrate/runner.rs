@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 /// A run that takes longer, with everything, is cut short.
 const RUN_TIME_MAX: Duration = Duration::from_secs(120);
-/// How often people are told how far it is.
+/// How often progress is printed.
 const PRINT_EVERY: Duration = Duration::from_secs(2);
 
 /// Executes the runs of a calibration.
@@ -35,7 +35,7 @@ pub struct CalibrationRunner {
 /// An outcome, or why the calibration cannot continue.
 type Made = Result<Outcome, CalibrationError>;
 
-/// How far it is, when the outcomes beyond the first `before` took so long.
+/// The progress line, given how long the outcomes after the first `before` took.
 fn progress(outcomes: &[Outcome], total: usize, before: usize, took: Duration) -> String {
     let of = |bugs: bool| {
         let runs = outcomes.iter().filter(|outcome| outcome.bug.is_some() == bugs);
@@ -104,8 +104,8 @@ impl CalibrationRunner {
         result.map(|()| outcomes)
     }
 
-    /// Starts the lanes. Each has a store of its own, so that nothing that a run leaves for the next one, such as actions to
-    /// undo, is ever in the way of a run beside it.
+    /// Starts the lanes. Each has its own store, so that what a run leaves behind, such as actions to undo, never disturbs a parallel
+    /// run.
     fn lanes(
         &self,
         path: &Path,
@@ -136,7 +136,7 @@ impl CalibrationRunner {
     }
 }
 
-/// What people should know at once.
+/// The message for an unexpected outcome.
 fn surprise(outcome: &Outcome) -> String {
     let names: Vec<&str> = outcome.anomalies.keys().map(String::as_str).collect();
     let what = match (&outcome.problem, outcome.bug) {
@@ -151,7 +151,7 @@ fn surprise(outcome: &Outcome) -> String {
     format!("{}: {what}{kept}", outcome.key)
 }
 
-/// Makes one run after the other.
+/// Executes one run after the other.
 struct Lane {
     executor: ProcessExecutor,
     store: PathBuf,
@@ -165,7 +165,7 @@ impl Lane {
         while !self.stop.is_cancelled() {
             let next = self.left.lock().pop_front();
             let Some(trial) = next else { return };
-            // Without an outcome it was cut short and says nothing; it is made again when the calibration goes on.
+            // Without an outcome it was cut short; it is repeated when the calibration resumes.
             let Some(made) = self.make(&trial).await.transpose() else { return };
             if sender.send(made).await.is_err() {
                 return;
@@ -173,7 +173,7 @@ impl Lane {
         }
     }
 
-    /// Makes a run; none if it was cut short.
+    /// Executes a run; `None` if it was cut short.
     async fn make(&self, trial: &Trial) -> Result<Option<Outcome>, CalibrationError> {
         let dir = self.prepare(trial)?;
         let (began, limit) = (Instant::now(), self.stop.child_token());
@@ -215,7 +215,7 @@ impl Lane {
     }
 }
 
-/// Removes a run that did what was expected of it. What cannot be removed is in nobody's way.
+/// Removes a run with the expected outcome. A failure to remove it is harmless.
 async fn remove(dir: &RunDir) {
     if let Err(error) = tokio::fs::remove_dir_all(dir.path()).await {
         tracing::warn!(%error, "cannot delete a run of the calibration");

@@ -268,7 +268,7 @@ pub fn summarise(
 fn statement(c: &Calibration) -> String {
     let always = c.bugs.iter().filter(|b| b.always).count();
     let interval = c.accused.interval;
-    // A run that did too little is no evidence that correct clusters are left in peace.
+    // A run that did too little is no evidence against false positives.
     let idle = match c.clean_unknown {
         0 => String::new(),
         n => format!("; {n} of them did too little to be checked"),
@@ -361,7 +361,7 @@ fn is_expected(bug: Bug, outcome: &Outcome) -> bool {
     expected(bug).iter().any(|name| outcome.anomalies.contains_key(*name))
 }
 
-/// In how many of the runs each name stands.
+/// In how many of the runs each name occurs.
 fn names<'a>(runs: impl Iterator<Item = &'a BTreeMap<String, u64>>) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for name in runs.flat_map(BTreeMap::keys) {
@@ -379,7 +379,7 @@ fn median(mut values: Vec<u64>) -> Option<u64> {
 fn bug_result(bug: Bug, cells: &[CellResult]) -> Option<BugResult> {
     let own = cells.iter().enumerate().filter(|(_, cell)| cell.bug == bug);
     let (best, cell) = own.clone().reduce(|best, other| {
-        // The first of equals: it is the one that says most.
+        // On a tie the first wins: it is the most informative.
         if other.1.recall.interval[0] > best.1.recall.interval[0] { other } else { best }
     })?;
     let expected = expected(bug);

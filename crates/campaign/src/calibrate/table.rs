@@ -38,7 +38,7 @@ fn line(out: &mut String, text: &str) {
     out.push('\n');
 }
 
-/// A table whose columns are as wide as their widest entry; all but the first column may stand right.
+/// A table whose columns are as wide as their widest entry; all but the first column may be right-aligned.
 fn table(out: &mut String, rows: &[Vec<String>]) {
     let columns = rows.first().map_or(0, Vec::len);
     let width = |n: usize| rows.iter().map(|row| row[n].chars().count()).max().unwrap_or(0);

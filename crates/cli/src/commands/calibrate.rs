@@ -77,8 +77,8 @@ enum Form {
     Json,
 }
 
-/// Ends with 0; with 1 when the correct cluster was accused, since then the checker is wrong or the cluster is not correct;
-/// and with 2 when runs are still to be made.
+/// Exits with 0; with 1 after a false positive, since then the checker is wrong or the cluster is not correct; and with 2
+/// while runs are missing.
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let store = stores::made(&args.store)?;
     let calibrations = Calibrations::of(&store);
@@ -111,7 +111,7 @@ fn named(calibrations: &Calibrations, id: &str) -> Result<String> {
         .ok_or_else(|| usage("this store has no calibration; create one with `perjury calibrate`"))
 }
 
-/// What people can mend is told as such.
+/// Turns errors that the user can fix into usage errors.
 fn to_usage_error(error: CalibrationError) -> anyhow::Error {
     match error {
         CalibrationError::Design(_) | CalibrationError::NoSuchCalibration(_) => {

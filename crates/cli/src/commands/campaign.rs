@@ -124,7 +124,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
             }
             let plans = runs.iter().map(|run| &run.plan);
             let agreed = if detach {
-                // The service makes these runs, and it asks nobody.
+                // The service executes these runs without asking.
                 plans
                     .clone()
                     .try_for_each(|plan| clusters.admit(plan, &BTreeSet::new()))
@@ -200,7 +200,7 @@ fn no_such(name: &str) -> String {
     format!("there is no example plan {name:?}; the examples are: {}", names.join(", "))
 }
 
-/// The content of a plan file, or of a plan that comes along.
+/// The content of a plan file, or of a bundled plan.
 fn text(plan: &str) -> Result<String> {
     match std::fs::read_to_string(plan) {
         Ok(text) => Ok(text),
@@ -224,7 +224,7 @@ fn unknown(error: CampaignStoreError) -> anyhow::Error {
     usage(format!("{error}{hint}"))
 }
 
-/// Says what is wanted. Where nobody executes campaigns, it takes effect here.
+/// Requests a state. If no executor is running, it takes effect here.
 fn steer(campaigns: &CampaignStore, id: &str, wanted: RequestedState) -> Result<()> {
     let campaign = campaigns.request(id, wanted).map_err(unknown)?;
     output::write(&format!("{}\t{}", campaign.id, campaign.state.as_str()))
@@ -282,7 +282,7 @@ fn print_progress(campaigns: &CampaignStore, id: &str) {
     );
 }
 
-/// Runs are made by this very program.
+/// Runs are executed by this same program.
 pub(super) fn executor(
     store: &Path,
     clusters: Arc<MachineClusters>,
@@ -296,7 +296,7 @@ pub(super) fn executor(
     })
 }
 
-/// Invalid beats unknown beats valid; a run without a verdict is unknown, and one that breaks what is known alone is valid.
+/// Invalid beats unknown beats valid; a run without a verdict is unknown, and one with only known findings is valid.
 fn worst(store: &Store, campaign: &Campaign, known: &Known) -> Verdict {
     let verdict = |run: &CampaignRun| {
         let run = store.load(&run.run.as_ref()?.parse().ok()?).ok()?;

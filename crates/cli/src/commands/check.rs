@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
 
-/// Every thread looks at every event, so that another one pays off only for this many more.
+/// Every thread scans every event, so another thread pays off only for this many more events.
 const EVENTS_A_THREAD: usize = 4_000_000;
 
 /// Arguments of `perjury check`.
@@ -222,13 +222,13 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         output::print(args.output, &report, (&path, Some(&history.header)), timings)?;
     }
     let code = known.code(&report, history.header.cluster["driver"].as_str());
-    // The process ends now, which is quicker than giving back every record, least of all from disk.
+    // The process exits now, which is quicker than freeing every record, especially on disk.
     std::mem::forget(history);
     Ok(code)
 }
 
-/// Makes a run without a report of a history, and gives its directory. A native history is kept as it is, to the byte, unless
-/// options have to go into its header; any other is written in the native form. What cannot be read makes none.
+/// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
+/// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
 fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
     let store = stores::made(&args.store)?;
     let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
@@ -309,7 +309,7 @@ fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
     Ok(())
 }
 
-/// Reads the history that these paths mean, and names the file that holds it.
+/// Reads the history that these paths refer to, and returns the file that holds it.
 pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
     let scratch = std::env::temp_dir();
     if let [path] = paths

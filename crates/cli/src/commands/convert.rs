@@ -66,12 +66,13 @@ impl Form {
     pub(crate) fn save(self, history: &History, into: &Path) -> Result<()> {
         if into == Path::new("-") {
             return match self.write(history, BufWriter::new(io::stdout())) {
-                // The reader of a pipe has seen enough.
+                // The reader closed the pipe.
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
                 other => other.context("cannot write the history"),
             };
         }
-        // Half a history would be taken for a whole one, so a file gets its name at the end. Pipes, devices and links have theirs.
+        // Half a history would be mistaken for a whole one, so a file is renamed into place at the end. Pipes, devices and links
+        // are written directly.
         let is_file = into.symlink_metadata().map_or(true, |there| there.is_file());
         let temporary = into.with_added_extension(format!("{:08x}.tmp", rand::random::<u32>()));
         let place = if is_file { temporary } else { into.to_owned() };
@@ -87,7 +88,7 @@ impl Form {
     }
 }
 
-/// Refuses a place for segments at which something is: those of another history would be taken for the new one's.
+/// Refuses a segment folder that already exists: another history's segments would be mistaken for the new one's.
 pub(crate) fn refuse_taken(folder: &Path) -> Result<()> {
     let is_empty = || folder.read_dir().is_ok_and(|mut all| all.next().is_none());
     if folder == Path::new("-") || (folder.exists() && !is_empty()) {

@@ -36,7 +36,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
     };
     if !args.no_serve {
-        // Who has to change it learns so before two runs and not after them.
+        // A user who has to change the address learns that before the two runs, not after them.
         std::net::TcpListener::bind(args.bind).map_err(|e| {
             usage(format!("cannot listen on {}: {e}; choose another port with --bind", args.bind))
         })?;

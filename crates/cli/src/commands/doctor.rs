@@ -208,7 +208,7 @@ async fn examine(
     diagnosis
 }
 
-/// What can be done to these nodes on this machine. A driver whose nodes live elsewhere answers for itself.
+/// What can be done to these nodes on this machine. A driver whose nodes run elsewhere reports that itself.
 async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
     if let Some(nodes) = driver.local_nodes() {
         // Each is tried out, so this blocks for a moment.
@@ -219,7 +219,7 @@ async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
     signals.into_iter().map(|fault| (fault, driver.supports(fault))).collect()
 }
 
-/// Keeps what it is told.
+/// Collects the printed lines.
 #[derive(Default)]
 struct CollectedLines(Mutex<Vec<String>>);
 
@@ -229,7 +229,7 @@ impl Console for CollectedLines {
     }
 }
 
-/// Takes back what runs of this store that were killed have left on the machine, and tells it.
+/// Undoes what killed runs of this store have left on the machine, and reports it.
 fn leftovers(store: &std::path::Path) -> Vec<Finding> {
     let kept = CollectedLines::default();
     super::leftovers::undo(store, &kept);

@@ -91,7 +91,7 @@ fn find(run: &str, store: &Path) -> Result<Source> {
     Source::run(&stores::there(&root)?, &id).map_err(mended)
 }
 
-/// What the user can mend ends with code 254, what only we can with 255.
+/// Errors that the user can fix exit with 254, internal ones with 255.
 pub(super) fn mended(error: EvidenceError) -> anyhow::Error {
     match error {
         EvidenceError::Pack { .. } | EvidenceError::PageBroken => error.into(),
@@ -126,7 +126,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(ExitCode::from(exit::VALID))
 }
 
-/// Writes the file whole or not at all.
+/// Writes the file atomically.
 fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     let name = path.file_name().and_then(|n| n.to_str()).unwrap_or("evidence");
     let temporary = path.with_file_name(format!(".{name}.{}.tmp", std::process::id()));

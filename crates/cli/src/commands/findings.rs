@@ -36,7 +36,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A line for people that `--known` reads. What is said to be fixed is a comment: when it comes again it is new.
+/// A readable line that `--known` parses. A fixed finding is a comment, so it counts as new if it comes back.
 fn line(known: &KnownFinding) -> String {
     let (mark, status) = match known.status {
         FindingStatus::Open => ("", "open"),
@@ -45,7 +45,7 @@ fn line(known: &KnownFinding) -> String {
         FindingStatus::Reopened => ("# ", "reopened: seen again after it was fixed"),
     };
     let cluster = if known.cluster.is_empty() { NO_CLUSTER } else { &known.cluster };
-    // A history from elsewhere names its cluster as it likes, and must not write lines of its own.
+    // An imported history can have any cluster name, and must not inject lines.
     let cluster = cluster.replace(|c: char| c.is_control() || c.is_whitespace() || c == '#', "_");
     let ticket = known.ticket.as_ref().map_or_else(String::new, |ticket| format!(", {ticket}"));
     format!(

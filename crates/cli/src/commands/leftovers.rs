@@ -4,8 +4,8 @@ use perjury_cluster::undo::{self, UndoOutcome};
 use perjury_run::Console;
 use std::path::Path;
 
-/// Takes back what runs, doctors and trials that were killed have left on the machine, whatever store they used, and
-/// names what runs of this store have left in clusters.
+/// Undoes what killed runs, doctors and trials have left on the machine, whatever store they used, and lists what runs
+/// of this store have left in clusters.
 pub(crate) fn undo(store: &Path, console: &dyn Console) {
     for (journal, undone) in undo::replay_left(store) {
         for one in undone {

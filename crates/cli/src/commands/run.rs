@@ -63,7 +63,7 @@ pub(crate) struct Args {
     output: Output,
 }
 
-/// Tells people on stderr what goes on.
+/// Prints progress to stderr.
 pub(super) struct Stderr {
     pub(super) quiet: bool,
 }
@@ -117,7 +117,7 @@ fn planned(args: &Args) -> Result<RunPlan> {
     settings.resolve(args.name.as_deref(), seed, clusters.for_author(Author::User)).map_err(usage)
 }
 
-/// The plan of a file, with the few things that may be said beside one.
+/// The plan of a file, with the few options that may accompany one.
 fn from_file(path: &Path, args: &Args, clusters: &Clusters) -> Result<RunPlan> {
     let allowed = ["binary", "fail_fast"];
     let decided = args.settings.names().into_iter().find(|name| !allowed.contains(&name.as_str()));
@@ -143,7 +143,7 @@ fn from_file(path: &Path, args: &Args, clusters: &Clusters) -> Result<RunPlan> {
         plan.name.clone_from(name);
     }
     plan.fail_fast |= args.settings.fail_fast == Some(true);
-    // What the service makes was admitted when it was handed in, and is once more by whoever started this process.
+    // The service's runs were admitted on submission, and again by the process that started this one.
     let yes = args.yes || args.into.is_some() || args.dry_run;
     accept(&mut plan, args.settings.binary.as_deref(), clusters, yes)?;
     Ok(plan)
@@ -167,7 +167,7 @@ pub(super) fn accept(
     Ok(())
 }
 
-/// A run to make.
+/// A run to execute.
 pub(super) struct Job<'a> {
     pub(super) plan: RunPlan,
     pub(super) store: &'a Path,
@@ -178,7 +178,7 @@ pub(super) struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// Runs, prints the report and gives it.
+    /// Executes the run, prints the report and returns it.
     pub(super) fn make(self, quiet: bool) -> Result<Report> {
         let store = stores::made(self.store)?;
         let console = Stderr { quiet };
@@ -232,7 +232,7 @@ impl Job<'_> {
     }
 }
 
-/// The same, with what the store's newest calibration says of a plan.
+/// Adds the estimate from the store's newest calibration.
 fn calibrated(check_config: CheckConfig, store: &Store) -> CheckConfig {
     let calibrations = Calibrations::of(store);
     let said = move |plan: &_, coverage: &_| {

@@ -48,7 +48,7 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     })
 }
 
-/// An address that can be told.
+/// Parses a webhook address.
 fn webhook(text: &str) -> Result<String, String> {
     let is_web = ["https://", "http://"].iter().any(|scheme| text.starts_with(scheme));
     if is_web { Ok(text.to_owned()) } else { Err("give a URL, such as https://…".to_owned()) }
@@ -75,7 +75,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
         } else {
             server
         };
-        // The one place where a token that the server made is told: never in a log.
+        // The only place where a token that the server created is printed: never in a log.
         println!("serving {} on {} (Ctrl-C ends it)", args.store.display(), server.login_url());
         let mut signals = Signals::listen()?;
         server.run(async move { signals.next().await }).await?;

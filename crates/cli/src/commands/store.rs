@@ -66,7 +66,7 @@ fn open(store: &Path) -> Result<Index> {
     Ok(Index::open(Arc::new(stores::there(store)?))?)
 }
 
-/// Makes the index again from the run directories.
+/// Rebuilds the index from the run directories.
 pub(crate) fn reindex(args: &Reindex) -> Result<ExitCode> {
     let read = open(&args.store)?.reindex()?;
     output::write(&format!("{} runs", read.read))?;
@@ -79,7 +79,7 @@ pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
     let index = open(&args.store)?;
     let campaigns = CampaignStore::open(Arc::clone(index.store()))?;
     let asked = Retention { days: args.keep_days, newest: args.keep_newest };
-    // Who asks by hand means all names; what plans say is for the service.
+    // A manual prune applies to all names; the rules in plans are for the service.
     let policy = Policy { of_names: BTreeMap::new(), ..policy(&campaigns, asked) };
     let (runs, what) = if args.dry_run {
         (expired(&index, &policy, Utc::now())?, "would go")

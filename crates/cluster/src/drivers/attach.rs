@@ -22,11 +22,11 @@ use std::time::{Duration, Instant};
 
 /// How long the effect of a command is waited for.
 const EFFECT_LIMIT: Duration = Duration::from_secs(20);
-/// How long one question to a node takes at most.
+/// How long one request to a node takes at most.
 const QUESTION: Duration = Duration::from_millis(500);
 /// How long a cluster that is attached to may take to name its brokers.
 const BROKERS_LIMIT: Duration = Duration::from_secs(10);
-/// How often is looked.
+/// The polling interval.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The driver of a cluster whose processes are not children of this one.
@@ -34,7 +34,7 @@ pub struct ExternalDriver {
     name: &'static str,
     nodes: Vec<ExternalNode>,
     own: bool,
-    /// What the configured clients are told, without secrets.
+    /// The clients' configuration, without secrets.
     described: Value,
     context: RunContext,
 }
@@ -127,7 +127,7 @@ impl ExternalDriver {
         Ok((known, command))
     }
 
-    /// Cuts a node off by its command, and looks until it no longer answers or the others have given it up.
+    /// Cuts a node off by its command, and polls until it no longer responds or the others have dropped it.
     async fn cut_off(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
         let (known, command) = self.command(fault, node)?;
         let mut witness = FaultWitness::new(fault, node, self.now());
@@ -165,8 +165,8 @@ impl ExternalDriver {
         Ok(witness.judge())
     }
 
-    /// How one sees that a node is cut off: it does not answer, or another node's metadata has it neither among the
-    /// brokers nor in sync where it is a replica. `None` when nothing shows that.
+    /// The evidence that a node is cut off: it does not respond, or another node's metadata has it neither among the
+    /// brokers nor in sync where it is a replica. `None` if there is none.
     async fn given_up(&self, node: &ExternalNode) -> Option<String> {
         let (_, answers) = self.port(&node.address).await;
         if !answers {
@@ -227,7 +227,7 @@ fn explain(error: &ProbeError) -> String {
     format!("{error} ({hint})")
 }
 
-/// What to do about a complaint of librdkafka's, where its words leave no doubt.
+/// Advice for a librdkafka error, if its message is unambiguous.
 fn of_client(complaint: &str) -> Option<&'static str> {
     let hints = [
         ("certificate verify failed", "does ssl.ca.location contain the CA that signed it?"),

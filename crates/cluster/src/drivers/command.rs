@@ -56,7 +56,7 @@ impl Commands {
     /// The command that does this.
     ///
     /// # Errors
-    /// What there is to write to have one, as a reason that fits after "cannot inject …:".
+    /// How to add the missing command, as a reason that fits after "cannot inject …:".
     pub(super) fn get(&self, action: Action) -> Result<&str, String> {
         let command = self.0.get(&action).filter(|text| !text.trim().is_empty());
         let name = format!("{action:?}").to_lowercase();
@@ -166,10 +166,10 @@ impl CommandLayout {
     }
 }
 
-/// Runs a node's command and gives what it printed, or why it failed.
+/// Runs a node's command and returns what it printed, or why it failed.
 ///
 /// # Errors
-/// The command's end and its last words.
+/// The command's exit status and its last output.
 pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, String> {
     let line = text.replace("{node}", &node.id.to_string()).replace("{address}", &node.address);
     let running =

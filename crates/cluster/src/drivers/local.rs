@@ -43,12 +43,12 @@ pub struct PreparedNode {
     pub config: Value,
 }
 
-/// What places have in common from one preparation to the next.
+/// The state that is kept from one preparation to the next.
 #[derive(Debug, Default)]
 struct Kept {
     /// The folders that were made here, which may be emptied again.
     made: Mutex<Vec<PathBuf>>,
-    /// What keeps the chosen ports this cluster's own.
+    /// The sockets that reserve the chosen ports for this cluster.
     locks: Mutex<Vec<TcpSocket>>,
 }
 
@@ -178,8 +178,8 @@ pub trait NodeSpec: Send + Sync + fmt::Debug {
     /// [`DriverError`]; then no node can be started.
     async fn prepare(&self, place: Place<'_>) -> Result<Vec<PreparedNode>, DriverError>;
 
-    /// Folders below a node's data whose log files are forced to the disk before anything follows from what is in them, so
-    /// that a loss of power leaves them as they are.
+    /// Folders under a node's data whose log files are synced before their content takes effect, so that a power loss
+    /// leaves them intact.
     fn forced_logs(&self) -> &'static [&'static str] {
         &[]
     }
@@ -199,7 +199,8 @@ pub trait NodeSpec: Send + Sync + fmt::Debug {
         Vec::new()
     }
 
-    /// The leader of the metadata's Raft group, where the nodes tell: nodes that run, with their hosts.
+    /// The leader of the metadata's Raft group, if the nodes report it. The argument lists the running nodes with their
+    /// hosts.
     async fn raft_leader(&self, _alive: &[(NodeId, IpAddr)]) -> Option<NodeId> {
         None
     }

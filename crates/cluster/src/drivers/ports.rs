@@ -66,7 +66,7 @@ fn scattered(process: u32, search: u32) -> u64 {
     key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 33
 }
 
-/// Binds a loopback port without listening on it: whoever connects is refused.
+/// Binds a loopback port without listening on it: connections are refused.
 fn bind(port: u16) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     // With address reuse two sockets that do not listen could share the port.

@@ -44,7 +44,7 @@ pub(crate) fn library() -> Result<PathBuf, String> {
 pub(crate) struct SkewedClock {
     node: NodeId,
     file: PathBuf,
-    /// What makes the node's program go by the file; absent where it does so by itself.
+    /// The library that makes the node's program follow the file; absent if it does so by itself.
     library: Option<PathBuf>,
     /// By how many milliseconds the clock is off.
     skew_ms: Mutex<i64>,
@@ -72,7 +72,7 @@ impl SkewedClock {
         Ok(clock)
     }
 
-    /// The environment of a process that goes by this clock.
+    /// The environment of a process that uses this clock.
     fn env(&self) -> BTreeMap<String, String> {
         let text = |path: &Path| path.to_string_lossy().into_owned();
         let mut env = BTreeMap::from([("FAKETIME_TIMESTAMP_FILE".to_owned(), text(&self.file))]);
@@ -88,13 +88,13 @@ impl SkewedClock {
         env
     }
 
-    /// How to start a process that goes by this clock.
+    /// How to start a process that uses this clock.
     pub(crate) fn apply_to(&self, mut spec: ProcessSpec) -> ProcessSpec {
         spec.env.extend(self.env());
         spec
     }
 
-    /// Writes down what the library leaves on the machine when such a process is killed.
+    /// Records what the library leaves on the machine when such a process is killed.
     ///
     /// # Errors
     /// When the undo journal cannot be written.
@@ -113,7 +113,7 @@ impl SkewedClock {
         self.undo_log.undo_all();
     }
 
-    /// Lets the clock be off by so many milliseconds, and gives by how many that moves it.
+    /// Sets the clock's offset in milliseconds, and returns by how much that moves it.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -128,7 +128,7 @@ impl SkewedClock {
         Ok(skew_ms.saturating_sub(std::mem::replace(&mut *now, skew_ms)))
     }
 
-    /// Whether the node's program goes by the file without the library.
+    /// Whether the node's program follows the file without the library.
     pub(crate) fn is_read_by_node(&self) -> bool {
         self.library.is_none()
     }

@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// What fills the disk.
+/// The file that fills the disk.
 const BALLAST: &str = "ballast";
-/// What is written to see whether writing works.
+/// The file that is written to test whether writing works.
 const PROBE: &str = "probe";
 /// How long a slow disk works between two stops.
 const BREATH: Duration = Duration::from_millis(20);
@@ -142,7 +142,7 @@ impl Disk {
     /// The error of the tool or of the undo journal.
     pub fn repair(&self) -> io::Result<()> {
         self.undo_log.undo(&self.mounted());
-        // It ends with 1 when it has repaired something; what it could not repair, mounting names.
+        // It exits with 1 when it has repaired something; mounting reports what it could not repair.
         let _ = tool::run("e2fsck", &["-p", "-f", &self.image.to_string_lossy()], "");
         self.mount()
     }

@@ -58,8 +58,8 @@ fn keep(file: &Path, data: &Path, originals: &Path) -> io::Result<PathBuf> {
     Ok(copy)
 }
 
-/// Cuts `percent` of each newest log file off its end. What lies in a folder of one of the names `forced` is on the disk
-/// before anything follows from it, so that a loss of power takes nothing of it away.
+/// Cuts `percent` off the end of each newest log file. Files in the `forced` folders are synced before they take effect,
+/// so a power loss leaves them intact.
 pub(crate) fn cut_tails(
     data: &Path,
     suffix: &str,

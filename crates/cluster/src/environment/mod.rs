@@ -30,20 +30,20 @@ pub(crate) const PROXY: &str = "the proxy before the nodes";
 pub(crate) const DISK: &str = "a node's disk";
 pub(crate) const CLOCK: &str = "a node's clock";
 
-/// What the nodes of one cluster live on. Dropping it removes all of it.
+/// The environment of one cluster's nodes. Dropping it removes all of it.
 #[derive(Debug)]
 pub(crate) struct FaultEnvironment {
     pub(crate) namespaces: Option<Arc<Namespaces>>,
     pub(crate) proxy: Option<Arc<Proxy>>,
     disks: BTreeMap<NodeId, Arc<Disk>>,
     pub(crate) clocks: BTreeMap<NodeId, Arc<SkewedClock>>,
-    /// The splits of the network that are in force, in the order in which they came.
+    /// The network partitions in force, in the order of their injection.
     pub(crate) splits: Mutex<Vec<Split>>,
-    /// What the copies that are kept before a file is damaged are named by.
+    /// A counter that names the copies kept before files are damaged.
     pub(crate) damages: Mutex<u32>,
 }
 
-/// A split of the network that is in force. Several can be at the same time.
+/// A network partition in force. There can be several at once.
 #[derive(Clone, Debug)]
 pub(crate) struct Split {
     pub(crate) kind: FaultKind,
@@ -106,7 +106,7 @@ impl FaultEnvironment {
         }
     }
 
-    /// Writes down what a node's process leaves on the machine when it is killed.
+    /// Records what a node's process leaves on the machine when it is killed.
     pub(crate) fn started(&self, node: NodeId, process: ProcessIdentity) -> io::Result<()> {
         self.clocks.get(&node).map_or(Ok(()), |clock| clock.started(process))
     }
@@ -116,14 +116,14 @@ impl FaultEnvironment {
         self.splits.lock().iter().flat_map(|split| split.cuts.iter().copied()).collect()
     }
 
-    /// Ends one split and gives its cuts.
+    /// Ends one partition and returns its blocked paths.
     pub(crate) fn end_split(&self, kind: FaultKind, victims: &[NodeId]) -> BTreeSet<BlockedPath> {
         let mut splits = self.splits.lock();
         let at = splits.iter().position(|s| s.kind == kind && s.victims == victims);
         at.map(|at| splits.remove(at).cuts).unwrap_or_default()
     }
 
-    /// Takes back all that is in force and removes the rest. Blocks.
+    /// Undoes all faults in force and removes the rest. Blocks.
     pub(crate) fn tear_down(&self) {
         self.splits.lock().clear();
         self.disks.values().for_each(|disk| disk.remove());

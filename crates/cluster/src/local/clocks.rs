@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const LOGGED: Duration = Duration::from_secs(3);
 
 impl LocalProcesses {
-    /// Lets a node's clock be off by so many milliseconds, and looks whether it moved.
+    /// Sets a node's clock offset in milliseconds, and checks whether it moved.
     pub(super) async fn set_clock(
         &self,
         environment: &FaultEnvironment,
@@ -57,7 +57,7 @@ impl LocalProcesses {
         Ok(vec![FaultObservation { what, before: None, after, at_ns, shows }])
     }
 
-    /// Another process with the same clock tells how late it is.
+    /// Another process with the same clock reports the time.
     async fn set_faked_clock(
         &self,
         clock: Arc<SkewedClock>,
@@ -68,7 +68,7 @@ impl LocalProcesses {
         let (before, moved, after) = blocking(move || {
             let before = clock.twin_skew_ms();
             let moved = clock.set(skew_ms)?;
-            // Until then the node may go on with what the file said before.
+            // Until then the node may still use what the file said before.
             std::thread::sleep(clock::CACHE + Duration::from_millis(100));
             Ok((before, moved, clock.twin_skew_ms()))
         })

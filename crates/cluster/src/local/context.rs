@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long a metadata question to one node takes at most.
+/// How long a metadata request to one node takes at most.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
 /// How long a SIGTERM is given before SIGKILL follows.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);

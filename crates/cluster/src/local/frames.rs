@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const OPPORTUNITY: Duration = Duration::from_secs(2);
 /// How often the link's counters are looked at meanwhile.
 const POLL: Duration = Duration::from_millis(10);
-/// How much longer than the delay a question over a delayed link may take on a busy machine.
+/// How much longer than the delay a request over a delayed link may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How many connections show that delays are uneven.
 const CONNECTIONS: usize = 6;
@@ -73,7 +73,7 @@ impl LocalProcesses {
         sight(what, "nothing hit", text, self.now_ns(), shows)
     }
 
-    /// How long an ApiVersions question takes on each of some new connections.
+    /// How long an ApiVersions request takes on each of some new connections.
     async fn round_trips(&self, link: &Link) -> Vec<Option<Duration>> {
         let address = link.address().to_string();
         let bound = PATIENCE + 2 * link.conditions().delay;
@@ -133,7 +133,7 @@ impl LocalProcesses {
     }
 }
 
-/// The proxy, and its link before a node.
+/// The proxy, and its link in front of a node.
 fn before(
     environment: &FaultEnvironment,
     node: NodeId,

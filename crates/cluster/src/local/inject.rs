@@ -239,7 +239,7 @@ fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
     )
 }
 
-/// A question that was asked before and after a fault.
+/// An observation before and after a fault.
 pub(super) fn sight(
     what: impl Into<String>,
     before: impl Into<String>,

@@ -168,7 +168,7 @@ impl LocalProcesses {
         self.slots.get(&node).map(|slot| slot.capture.ring().tail(lines)).unwrap_or_default()
     }
 
-    /// Starts the process, and writes down that it has to be ended.
+    /// Starts the process, and records that it has to be ended.
     async fn launch(
         &self,
         slot: &Slot,

@@ -38,7 +38,7 @@ impl LocalProcesses {
         self.of_each_victim(fault, nodes, self.mend(fault, nodes)).await
     }
 
-    /// Makes a change, and gives each victim what was seen of it; what concerns none of them, as in a ring, goes to all.
+    /// Makes a change, and returns each victim's observations. Those that concern no victim, as in a ring, go to all.
     async fn of_each_victim(
         &self,
         fault: &FaultSpec,
@@ -60,7 +60,7 @@ impl LocalProcesses {
         victims.iter().map(|node| (*node, outcome(node))).collect()
     }
 
-    /// Changes the network and gives what was seen, with the members that each sight is about.
+    /// Changes the network and returns the observations, each with the members that it concerns.
     async fn disturb(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Result<Seen, DriverError> {
         self.supports(fault.kind).map_err(|why| unsupported(fault.kind, why))?;
         let environment = self.environment()?;
@@ -86,7 +86,7 @@ impl LocalProcesses {
         environment: &Arc<FaultEnvironment>,
         split: Split,
     ) -> Result<Seen, DriverError> {
-        // What another split cuts already shows nothing of this one.
+        // A path that another partition already blocks shows nothing about this one.
         let cuts = open_without(&split.cuts, &environment.cuts());
         let before = self.connections(environment, &cuts, PATIENCE).await?;
         environment.splits.lock().push(split);
@@ -113,7 +113,7 @@ impl LocalProcesses {
         Ok(sights)
     }
 
-    /// Lets exactly the cuts of the present splits be in force, by namespaces or by the proxy.
+    /// Blocks exactly the paths of the current partitions, by namespaces or by the proxy.
     async fn enforce(&self, environment: &Arc<FaultEnvironment>) -> Result<(), DriverError> {
         let cuts = environment.cuts();
         if let Some(namespaces) = environment.namespaces.clone() {
@@ -263,7 +263,7 @@ impl LocalProcesses {
         self.reconnect(&environment, &nodes.iter().map(to).collect()).await
     }
 
-    /// Takes the cuts of one split back, and tries the connections that no other split cuts.
+    /// Unblocks the paths of one partition, and tries the connections that no other partition blocks.
     async fn rejoin(
         &self,
         environment: &Arc<FaultEnvironment>,

@@ -94,7 +94,7 @@ impl LocalProcesses {
             signal::send(identity, ProcessSignal::Kill)?;
         } else {
             signal::send(identity, ProcessSignal::Terminate)?;
-            // A stopped process acts on SIGTERM only once it goes on.
+            // A stopped process acts on SIGTERM only once it resumes.
             signal::send(identity, ProcessSignal::Continue)?;
             if !becomes(self.context.stop_timeout, || !identity.is_alive()).await {
                 tracing::warn!(%node, process = %identity, "SIGTERM was not enough, SIGKILL follows");
@@ -147,7 +147,7 @@ impl LocalProcesses {
         let effective = becomes(EFFECT_TIMEOUT, shown).await;
         let state = process.stat().map(|stat| stat.state);
         witness.after = state.is_some().then_some(process);
-        // A main thread in state T beside threads that still run does not count as stopped.
+        // A main thread in state T while other threads still run does not count as stopped.
         witness.state_after =
             if stopped && !effective { state.filter(|s| *s != 'T') } else { state };
         witness.after_ns = Some(self.now_ns());
@@ -173,7 +173,7 @@ impl LocalProcesses {
         PortObservation { address, at_ns, state, answered: None }
     }
 
-    /// Asks every other running node what it has to say, all at the same time.
+    /// Queries every other running node concurrently.
     async fn ask_peers(&self, witness: &mut FaultWitness) {
         let mut questions = JoinSet::new();
         for (peer, slot) in &self.slots {

@@ -37,7 +37,7 @@ use std::time::Duration;
 const FIRST_NETWORK: u32 = 0x0AD0_0000;
 /// How many there are.
 const NETWORKS: u32 = 4096;
-/// The host part of the bridge's address, beside which nodes have theirs.
+/// The host part of the bridge's address; the nodes' addresses are in the same network.
 const BRIDGE_HOST: u8 = 254;
 /// How long a connection from within a namespace is tried.
 const CONNECT_BOUND: Duration = Duration::from_millis(400);

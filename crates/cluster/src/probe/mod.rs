@@ -142,8 +142,8 @@ impl KafkaProbe {
         let mut slot = tokio::time::timeout_at(deadline, slot.lock())
             .await
             .map_err(|_| ProbeError::timeout(address, "the connection's turn"))?;
-        // The connection is put back only after a whole exchange: one that was given up halfway
-        // would hand its late answer to the next question.
+        // The connection is put back only after a whole exchange: one that was abandoned halfway would hand its late
+        // answer to the next request.
         let kept = slot.take();
         let reused = kept.is_some();
         let mut connection = match kept {

@@ -162,7 +162,7 @@ pub enum ProbeError {
         address: String,
         /// Kafka's error code.
         code: i16,
-        /// The broker's own words, where it sent any.
+        /// The broker's error message, if it sent one.
         message: Option<String>,
     },
 }

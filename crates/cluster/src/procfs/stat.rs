@@ -136,7 +136,7 @@ impl ProcessIdentity {
             return false;
         };
         tasks.flatten().all(|task| {
-            // A thread that has just ended stands still too.
+            // A thread that has just ended counts as stopped too.
             std::fs::read(task.path().join("stat")).map_or(true, |bytes| {
                 parse_stat(&String::from_utf8_lossy(&bytes)).is_some_and(|stat| stat.state == 'T')
             })

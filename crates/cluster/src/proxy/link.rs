@@ -198,7 +198,7 @@ impl Link {
     /// Removes one rule equal to this one, if there is one, and releases the frames that it holds.
     pub fn remove_rule(&self, rule: FrameRule) {
         self.state.rules.lock().remove(rule);
-        // Whoever waits for the end of a rule looks again when the weather was touched.
+        // Tasks that wait for the end of a rule check again when the conditions are touched.
         self.state.conditions.send_modify(|_| {});
     }
 

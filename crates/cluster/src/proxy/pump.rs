@@ -59,7 +59,7 @@ pub(super) async fn carry(
     let (down, downward) = mpsc::channel(QUEUE);
     let pending = Pending::default();
     let connection = Connection { state: &state, pending: &pending, number };
-    // The way down ends with the node, not with whoever may forge an answer.
+    // The downstream direction ends with the node, not with a task that may forge a response.
     let forger = down.downgrade();
     let upwards = async {
         let (read, written) = tokio::join!(
@@ -209,7 +209,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Hands a response on, as rules and addresses want it; says whether the connection continues.
+    /// Forwards a response, applying the rules and rewriting addresses. Returns whether the connection continues.
     async fn answer(
         &self,
         head: RequestHead,

@@ -22,7 +22,7 @@ const HOST_NAMES: [&str; 11] = [
     "listeners",
 ];
 
-/// Addresses that give themselves away in running text: IPv4, IPv6 in brackets, and names with dots before a port.
+/// Addresses that are recognisable in running text: IPv4, IPv6 in brackets, and names with dots before a port.
 static ADDRESS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(
         r"\b(?:\d{1,3}\.){3}\d{1,3}\b|\[[0-9a-fA-F]*:[0-9a-fA-F:.]*:[0-9a-fA-F:.]*\]|\b(?:[a-zA-Z0-9-]+\.)+[a-zA-Z][a-zA-Z0-9-]*(?::\d{2,5}\b)",
@@ -84,8 +84,8 @@ impl Dictionary {
         dictionary
     }
 
-    /// Puts pseudonyms in the place of keys and values, new ones for those that were not met before. Learns also what the event
-    /// says of the cluster, and leaves it there.
+    /// Replaces keys and values with pseudonyms, creating new ones as needed. Also learns from what the event says about the
+    /// cluster, without changing it.
     pub(crate) fn event(&mut self, event: &mut Event) {
         match &mut event.value {
             Payload::Mops(mops) => mops.iter_mut().for_each(|mop| self.mop(mop)),
@@ -296,7 +296,7 @@ impl Dictionary {
         self.keys.get(name).map(String::as_str)
     }
 
-    /// Everything that running text must not hold, with what it holds instead; in a stable order.
+    /// Everything that running text must not contain, with its replacement; in a stable order.
     pub(crate) fn words(&self) -> Vec<(&str, &str)> {
         let maps = [&self.keys, &self.topics, &self.hosts, &self.record_keys];
         let named = maps.into_iter().flatten().map(|(o, p)| (o.as_str(), p.as_str()));

@@ -19,7 +19,7 @@ pub(super) const OP_BYTES: usize = 52;
 const FOOT_BYTES: usize = 12;
 /// How many bytes at the end of a history are compared to tell whether an index is of it.
 const END_BYTES: u64 = 64 << 10;
-/// So many offsets of a key, from a multiple of this number on, are told apart from others.
+/// The granularity of offsets in the index: aligned ranges of this many.
 const OFFSETS_TOGETHER: i64 = 1024;
 /// "No time": what no clock yields.
 const NEVER: i64 = i64::MIN;
@@ -50,16 +50,16 @@ pub(super) struct Head {
 /// Names by their numbers.
 pub(super) type Names = IndexSet<String, FxBuildHasher>;
 
-/// What comes before some whole lines that are parsed together.
+/// The start of a block of whole lines that are parsed together, as counts of what precedes it.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Block {
-    /// So many bytes.
+    /// The bytes before it.
     pub(super) at: u64,
-    /// So many lines.
+    /// The lines before it.
     pub(super) line: u64,
-    /// So many events.
+    /// The events before it.
     pub(super) row: usize,
-    /// So many operations.
+    /// The operations before it.
     pub(super) op: usize,
     /// The latest time, ns; `i64::MIN` when there is none.
     pub(super) time: i64,
@@ -71,7 +71,7 @@ pub(super) struct Key {
     /// Whether any send or poll named it; subscriptions alone do not make a log.
     pub(super) logged: bool,
     pub(super) highest: Option<i64>,
-    /// Who read anything of it.
+    /// The processes that read from it.
     pub(super) observers: BTreeSet<Process>,
     /// The blocks that hold offsets of it, for each [`OFFSETS_TOGETHER`].
     blocks: BTreeMap<i64, Vec<usize>>,
@@ -115,7 +115,7 @@ impl Head {
         Ok(head.filter(|head| head.is_sound(at)))
     }
 
-    /// Writes it behind the operations.
+    /// Writes it after the operations.
     pub(super) fn write(&self, index: &File) -> io::Result<()> {
         let at = place(self.blocks.last().map_or(0, |end| end.op));
         let mut text = serde_json::to_vec(self)?;
@@ -125,8 +125,8 @@ impl Head {
         index.write_all_at(&text, at)
     }
 
-    /// Whether the blocks lie one behind the other, none larger than lines can be, and have so many bytes of operations: an
-    /// index may come from elsewhere.
+    /// Whether the blocks are consecutive, none is larger than lines can be, and they match this many bytes of operations: an
+    /// index may be untrusted.
     fn is_sound(&self, op_bytes: u64) -> bool {
         let lie = |a: &Block, b: &Block| {
             let bytes = b.at.checked_sub(a.at);
@@ -157,7 +157,7 @@ pub(super) fn checksum(history: &File, bytes: u64) -> io::Result<u32> {
     Ok(crc32fast::hash(&end))
 }
 
-/// Puts what is known of an operation behind what is there.
+/// Appends an operation's summary.
 pub(super) fn put(op: &OpSummary, to: &mut Vec<u8>) {
     let row = |row: Option<usize>| row.and_then(|row| i64::try_from(row).ok()).unwrap_or(-1);
     to.put_i64_le(row(op.op.invoke));

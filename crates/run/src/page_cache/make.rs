@@ -14,7 +14,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// How many functions and codes of errors stand for themselves; all beyond share the name `other`.
+/// How many functions and codes of errors keep their names; all beyond share the name `other`.
 const FUNCTIONS_MAX: usize = 256;
 const ERRORS_MAX: usize = 1 << 15;
 
@@ -112,7 +112,7 @@ struct Maker<'i> {
 }
 
 impl Maker<'_> {
-    /// Takes in the next block, which begins there, and gives where it ends but for its text.
+    /// Adds the next block, which starts at `begin`, and returns its end position without its text.
     fn block(&mut self, history: &History, begin: Block) -> io::Result<Block> {
         self.head.blocks.push(begin);
         for i in 0..history.len() {
@@ -217,7 +217,7 @@ impl Maker<'_> {
         known.unwrap_or_else(|| keys.insert_full(key.clone(), Key::default()).0)
     }
 
-    /// A send or a poll names a key, and a client was told these offsets of it. Gives the key's number.
+    /// Records that a send or a poll used a key and saw these offsets. Returns the key's number.
     fn saw(
         &mut self,
         key: &Scalar,

@@ -304,7 +304,7 @@ impl Source for Paged {
     }
 }
 
-/// Whether lines show a value, or could show it in disguise: what does not is not parsed.
+/// Whether lines contain a value, possibly in escaped form. Lines that do not are not parsed.
 fn may_show(lines: &[u8], value: &Scalar) -> bool {
     let (text, is_integer) = (value.to_string(), value.as_int().is_some());
     let is_plain = |b: u8| b.is_ascii_alphanumeric() || b"-_.:".contains(&b);

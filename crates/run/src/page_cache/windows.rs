@@ -6,7 +6,7 @@ use std::fs::{File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::AtomicU64;
 
-/// About how many bytes of lines a block has: so many are parsed in some milliseconds.
+/// The approximate size of a block in bytes, which takes a few milliseconds to parse.
 const BLOCK_BYTES: usize = 1 << 20;
 
 /// Opens the windows of a run's history. A missing index is built, which takes about as long as reading the history once and one
@@ -32,9 +32,9 @@ pub fn windows(run: &RunDir, read: &AtomicU64) -> Result<Paged, PagedError> {
     }
 }
 
-/// Makes the index beside its place and moves it there when it is whole.
+/// Builds the index in a temporary file and moves it into place when it is complete.
 fn placed(run: &RunDir, read: &AtomicU64) -> Result<Paged, PagedError> {
-    // Who may read the history may read its index.
+    // Anyone who may read the history may read its index.
     let mode = Permissions::from_mode(0o666);
     let index =
         tempfile::Builder::new().prefix(".windows-").permissions(mode).tempfile_in(run.path())?;

@@ -27,7 +27,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 /// Carries the token against forged requests.
 pub(crate) const CSRF_HEADER: HeaderName = HeaderName::from_static("x-csrf-token");
 
-/// What proxies add to a request that they pass on: whoever made it is not on this machine.
+/// Headers that proxies add to a forwarded request: its client is not on this machine.
 const FORWARDED: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
 /// What somebody may do.
@@ -77,25 +77,25 @@ pub(crate) enum Requirement {
     Role(Role),
 }
 
-/// Who asks, as handlers see it.
+/// The client of a request, as handlers see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Caller {
-    /// What he may do; none when he is nobody.
+    /// Its role; `None` if it is not authenticated.
     pub(crate) role: Option<Role>,
     /// The one run that a share link shows, `<name>/<time>`.
     pub(crate) only: Option<String>,
-    /// The token that says so, by its identity; none where nobody has to show one.
+    /// The id of the token that grants this; `None` if no token is required.
     pub(crate) token: Option<String>,
-    /// Where he asks from.
+    /// Its address.
     pub(crate) address: IpAddr,
-    /// Whether a token in `Authorization` says so: no browser adds that by itself.
+    /// Whether it authenticated with a token in `Authorization`, which no browser adds by itself.
     by_header: bool,
-    /// What the token against forged requests is made from: the session, or nothing while everything is open.
+    /// The source of the CSRF token: the session, or nothing while everything is open.
     pub(crate) session: String,
 }
 
 impl Caller {
-    /// As whom his requests are counted.
+    /// The key under which its requests are counted.
     pub(crate) fn client_key(&self) -> ClientKey {
         self.token.clone().map_or(ClientKey::Address(self.address), ClientKey::Token)
     }
@@ -139,7 +139,7 @@ fn is_shared(path: &str, only: &str) -> bool {
     run.is_empty() || run.starts_with('/')
 }
 
-/// Lets a request through that may pass, with [`Caller`] asks among its extensions.
+/// Lets an authorised request through, with its [`Caller`] among its extensions.
 pub(crate) async fn gate(
     State(state): State<AppState>,
     mut request: Request,
@@ -199,14 +199,14 @@ fn is_browser(headers: &HeaderMap) -> bool {
 }
 
 impl AppState {
-    /// Whether the token and the session with which somebody was let in are still worth something.
+    /// Whether the caller's token and session are still valid.
     pub(crate) fn still_admits(&self, caller: &Caller) -> bool {
         let has_token = caller.token.as_deref().is_none_or(|id| self.tokens.with_id(id).is_some());
         has_token
             && (caller.session.is_empty() || self.sessions.token_of(&caller.session).is_some())
     }
 
-    /// Who asks, by the headers of his request.
+    /// Identifies the client from the headers of its request.
     fn identify(&self, headers: &HeaderMap, address: IpAddr) -> Caller {
         let nobody = Caller {
             role: None,

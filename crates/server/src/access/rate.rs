@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Instant;
 
-/// Askers beyond this many push out those that were quiet longest.
+/// Clients beyond this many evict those that were idle longest.
 const ASKERS_MAX: usize = 10_000;
 
 /// A bucket of requests that fills again with time.
@@ -15,13 +15,13 @@ const ASKERS_MAX: usize = 10_000;
 struct Limit {
     /// How many may come at once.
     burst: f64,
-    /// How many come back a second.
+    /// How many are refilled per second.
     per_second: f64,
 }
 
-/// A page asks some ten times at once, and a script that watches a campaign some times a second.
+/// A page makes some ten requests at once, and a script that watches a campaign a few per second.
 const REQUESTS: Limit = Limit { burst: 600.0, per_second: 100.0 };
-/// Wrong tokens alone are counted: tokens cannot be guessed, and whoever has one gets in whatever others try.
+/// Only wrong tokens are counted: tokens cannot be guessed, and a client with a valid one gets in whatever others try.
 const WRONG_TOKENS: Limit = Limit { burst: 20.0, per_second: 0.5 };
 
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub(crate) enum ClientKey {
     WrongToken(IpAddr),
 }
 
-/// The buckets of all who ask.
+/// The buckets of all clients.
 #[derive(Debug, Default)]
 pub(crate) struct Rates {
     buckets: Mutex<BTreeMap<ClientKey, Bucket>>,

@@ -33,7 +33,7 @@ impl std::fmt::Debug for Sessions {
     }
 }
 
-/// Who signed out, at any server of the store.
+/// The sessions that were ended, at any server of the store.
 #[derive(Default)]
 struct Ended {
     /// Sessions that were ended before their time, `<token>~<nonce>`, with that time (seconds since 1970). A token alone stands
@@ -120,7 +120,7 @@ impl Sessions {
         Ok(sessions)
     }
 
-    /// The signature of a text for one purpose: what is signed for one is worth nothing for another.
+    /// The signature of a text for one purpose: what is signed for one is invalid for another.
     fn sign(&self, purpose: &str, text: &str) -> String {
         // A key of any length is good for HMAC.
         let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(&self.key) else { return "0".repeat(64) };
@@ -149,7 +149,7 @@ impl Sessions {
         let [token, expires, nonce] = parts.as_slice() else { return None };
         let expires = expires.parse::<i64>().ok().filter(|at| *at > Utc::now().timestamp())?;
         let mut ended = self.ended.lock();
-        // While it is not known who signed out, nobody is let in.
+        // While the ended sessions are unknown, nobody is let in.
         ended.refresh(&self.path).ok()?;
         Some(Opened { token, expires, nonce }).filter(|opened| !ended.has(opened))
     }
@@ -162,7 +162,7 @@ impl Sessions {
     /// Ends a session before its time, for every server of this store.
     ///
     /// # Errors
-    /// [`StoreError::Io`] when it cannot be written down; for this server it has ended all the same.
+    /// [`StoreError::Io`] when it cannot be saved; for this server it has ended anyway.
     pub(crate) fn end(&self, session: &str) -> Result<(), StoreError> {
         let Some(session) = self.opened(session) else { return Ok(()) };
         let mut ended = self.ended.lock();
@@ -182,12 +182,12 @@ impl Sessions {
         write_whole(&self.path, &serde_json::to_vec(&ended.sessions).unwrap_or_default())
     }
 
-    /// The token against forged requests of a session.
+    /// The CSRF token of a session.
     pub(crate) fn csrf(&self, session: &str) -> String {
         self.sign("csrf", session)
     }
 
-    /// Whether this is it.
+    /// Whether this is the session's CSRF token.
     pub(crate) fn is_csrf(&self, session: &str, given: &str) -> bool {
         self.is_signed("csrf", session, given)
     }
@@ -228,7 +228,7 @@ mod tests {
         }
         let csrf = |s: &str| sessions.csrf(s);
         assert!(sessions.is_csrf("s", &csrf("s")) && !sessions.is_csrf("t", &csrf("s")));
-        // Who signed out stays so, and nobody else with him.
+        // An ended session stays ended, and no other session ends with it.
         let another = sessions.begin("abc", soon);
         sessions.end(&session).unwrap();
         let next = Sessions::with([7; 32], path).unwrap();

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use subtle::ConstantTimeEq;
 
-/// Every token begins so, that scanners for leaked secrets can know it.
+/// The prefix of every token, so that scanners for leaked secrets can recognise it.
 const PREFIX: &str = "perjury_";
 /// No more tokens are kept.
 const TOKENS_MAX: usize = 1000;
@@ -155,15 +155,15 @@ impl Tokens {
         self.keep(new(name, role))
     }
 
-    /// Makes a token of the highest role that is worth something as long as this process lives, and is kept nowhere.
+    /// Creates a token of the highest role that is valid as long as this process lives, and is not stored.
     pub(crate) fn passing(&self) -> NewToken {
         let made = new("serve", Role::Admin);
         self.passing.lock().push(made.info.clone());
         made
     }
 
-    /// Makes a link that shows one run until then, or until the token of whoever made it ends. Without one, and with one
-    /// that ends with this process, the link does so, too.
+    /// Creates a link that shows one run until then, or until its creator's token ends. Without a token, or with one that
+    /// ends with this process, the link ends with this process too.
     ///
     /// # Errors
     /// [`TokenError::BadName`] when there are too many, [`TokenError::Store`] when it cannot be written.
@@ -239,12 +239,12 @@ impl Tokens {
         found
     }
 
-    /// The token with this [`TokenInfo::id`], as long as it is worth something.
+    /// The token with this [`TokenInfo::id`], as long as it is valid.
     pub(crate) fn with_id(&self, id: &str) -> Option<TokenInfo> {
         self.list().ok()?.into_iter().find(|token| token.id() == id)
     }
 
-    /// Whether anybody has a token that lasts; links are none. A file that cannot be read counts as one.
+    /// Whether a persistent token exists; links do not count. An unreadable file counts as one.
     pub(crate) fn any(&self) -> bool {
         self.kept().map_or(true, |tokens| tokens.iter().any(|t| t.run.is_none()))
     }

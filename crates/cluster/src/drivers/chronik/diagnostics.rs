@@ -118,7 +118,7 @@ fn quoted(line: &str) -> &str {
 const START: &str = "write a file for each node with node_id, data_dir, [bind] and [[peers]] and start it with \
                      `start --config FILE --bind ADDRESS`";
 
-/// The cause that a node's words and its end are known for. `cluster` is how many nodes there are to be.
+/// The known cause that matches a node's log and its exit. `cluster` is the expected number of nodes.
 pub(super) fn explain(symptoms: &Symptoms<'_>, cluster: usize) -> Option<LikelyCause> {
     if let Some(line) = symptoms.line("unrecognized subcommand") {
         let text = format!("this version of the server has no subcommand {:?}", quoted(line));

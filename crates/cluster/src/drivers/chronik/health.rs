@@ -12,7 +12,7 @@ const LIMIT: Duration = Duration::from_millis(500);
 /// An answer is not longer than this.
 const MOST_BYTES: u64 = 64 * 1024;
 
-/// What a node says of itself.
+/// A node's health report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct Health {
     /// Its number.

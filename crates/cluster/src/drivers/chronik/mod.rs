@@ -86,7 +86,7 @@ impl Chronik {
         env
     }
 
-    /// A node that is told everything by a file.
+    /// A node configured by a file.
     fn by_file(
         &self,
         place: Place<'_>,
@@ -114,7 +114,7 @@ impl Chronik {
         self.prepared(place, &declared, json!(file))
     }
 
-    /// A node that is told everything by variables, as versions before 2 read them.
+    /// A node configured by environment variables, as in versions before 2.
     fn by_variables(
         &self,
         place: Place<'_>,
@@ -156,7 +156,7 @@ impl Chronik {
         Ok(PreparedNode { node: declared.node, address, ports: declared.ports(), spec, config })
     }
 
-    /// The nodes' addresses on ports of this cluster's own.
+    /// The nodes' addresses, on ports reserved for this cluster.
     fn choose(&self, place: Place<'_>) -> Result<Vec<Peer>, DriverError> {
         let peer = |(node, at): (NodeId, Vec<SocketAddr>)| Peer {
             id: u64::from(node.0.unsigned_abs()),

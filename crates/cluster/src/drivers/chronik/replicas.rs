@@ -3,7 +3,7 @@
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;
 
-/// What the line tells, if it is one about a replica.
+/// Parses a log line about a replica.
 pub(super) fn parse(line: &str) -> Option<LogFact> {
     if line.contains("topic absent from metadata") {
         return Some(LogFact::TopicDiscarded(line.rsplit_once(" topic=")?.1.trim().to_owned()));

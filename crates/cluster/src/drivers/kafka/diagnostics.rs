@@ -79,7 +79,7 @@ pub(super) fn milestone(line: &str) -> Option<&'static str> {
     RAFT.iter().find(|(phrase, _)| line.contains(phrase)).map(|(_, what)| *what)
 }
 
-/// What a node's words are known to mean: phrase, name, cause, what to change.
+/// Known log messages: phrase, name, cause, what to change.
 const KNOWN: [(&str, &str, &str, &str); 6] = [
     (
         "UnsupportedClassVersionError",
@@ -119,7 +119,7 @@ const KNOWN: [(&str, &str, &str, &str); 6] = [
     ),
 ];
 
-/// The cause that the node's own words are known for.
+/// The known cause that matches the node's log.
 pub(super) fn explain(symptoms: &Symptoms<'_>) -> Option<LikelyCause> {
     if let Some((_, rule, text, fix)) =
         KNOWN.iter().find(|(phrase, ..)| symptoms.line(phrase).is_some())

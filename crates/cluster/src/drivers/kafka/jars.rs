@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// How long Maven may take: some 50 MB over whatever line there is.
+/// How long Maven may take: some 50 MB over any connection.
 const FETCH_LIMIT: Duration = Duration::from_secs(600);
 /// The binding that carries Kafka's SLF4J 1.7 logs to a console.
 const LOG4J_VERSION: &str = "2.25.5";
@@ -79,7 +79,7 @@ pub async fn install(
         "fetching Apache Kafka {version} (about 45 jars, 45 MB) with Maven into {}, once",
         libs.display()
     ));
-    // Fetched beside the final place and moved there whole, so that a broken fetch leaves nothing behind.
+    // Fetched into a temporary folder and moved into place, so that a failed fetch leaves nothing behind.
     let draft = cache.join("kafka").join(format!(".{version}.{}", std::process::id()));
     let outcome = fetch(&maven, version, &draft).await;
     let moved = match outcome {

@@ -230,7 +230,7 @@ impl NodeSpec for Kafka {
     }
 
     fn forced_logs(&self) -> &'static [&'static str] {
-        // KRaft forces its log before it answers (KIP-595); partitions' logs are left to the kernel.
+        // KRaft syncs its log before it answers (KIP-595); partitions' logs are left to the kernel.
         &["__cluster_metadata-0"]
     }
 

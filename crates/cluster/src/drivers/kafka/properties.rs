@@ -98,7 +98,7 @@ pub(super) fn of_node(
     all
 }
 
-/// A cluster that starts quickly, notices a dead node within seconds, and keeps little beside the topics under test.
+/// A cluster that starts quickly, notices a dead node within seconds, and keeps little besides the topics under test.
 const TUNED: [(&str, &str); 19] = [
     ("process.roles", "broker,controller"),
     ("controller.listener.names", "CONTROLLER"),

@@ -3,7 +3,7 @@
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;
 
-/// What the line tells, if it is one about a replica.
+/// Parses a log line about a replica.
 pub(super) fn parse(line: &str) -> Option<LogFact> {
     if let Some(rest) = after(line, " starts at leader epoch ") {
         let (epoch, start) = (number(rest)?, number(after(rest, "from offset ")?)?);

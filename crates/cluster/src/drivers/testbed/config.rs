@@ -43,7 +43,7 @@ pub(super) fn node_file(
     bugs: &[String],
     settings: &Map<String, Value>,
 ) -> serde_json::Result<Value> {
-    // A node that is not among its peers is refused by itself, in its own words.
+    // A node that is not among its peers reports that error itself.
     let unset = Addresses { kafka: ([127, 0, 0, 1], 0).into(), raft: ([127, 0, 0, 1], 0).into() };
     let own = addresses.iter().find(|(id, _)| *id == node).map_or(unset, |(_, own)| *own);
     let peers = addresses

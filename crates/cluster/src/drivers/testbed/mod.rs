@@ -58,7 +58,7 @@ impl TestbedOptions {
         Self {
             program,
             args_prefix,
-            // Colour codes in a log file are in the way of whoever searches it.
+            // Colour codes make a log file hard to search.
             env: BTreeMap::from([("NO_COLOR".to_owned(), "1".to_owned())]),
             nodes: DEFAULT_NODES,
             bugs: Vec::new(),

@@ -3,7 +3,7 @@
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;
 
-/// What the line tells, if it is one about a replica.
+/// Parses a log line about a replica.
 pub(super) fn parse(line: &str) -> Option<LogFact> {
     let number = |name: &str| field(line, name)?.parse::<i64>().ok();
     let epoch = || i32::try_from(number("epoch")?).ok();
