@@ -54,20 +54,20 @@ pub(crate) enum Windows {
     Paged(Arc<Paged>),
 }
 
-/// The histories that were asked for last.
+/// The most recently requested histories.
 #[derive(Debug)]
 pub(crate) struct Histories {
     whole: Mutex<VecDeque<Slot>>,
     long: LongHistories,
     /// One history is parsed at a time: two large ones at once would double the peak.
     parsing: Arc<tokio::sync::Mutex<()>>,
-    /// From how many bytes on a history is read a block at a time.
+    /// The size from which a history is read a block at a time.
     long_bytes: u64,
 }
 
 impl Histories {
-    /// Histories of at least this many bytes are not taken into memory for a window. A request waits so long for the index of
-    /// one, and is then told how far it is.
+    /// Histories of at least this many bytes are not loaded into memory for a window. A request waits up to `patience` for
+    /// the index of one, and then gets the progress.
     pub(crate) fn new(long_bytes: u64, patience: Duration) -> Histories {
         let parsing = Arc::default();
         let long = LongHistories::new(Arc::clone(&parsing), patience);
@@ -77,7 +77,7 @@ impl Histories {
     /// Where windows of the run's history come from. The index of a long one is made at the first request.
     pub(crate) async fn windows(&self, run: &RunDir) -> Result<Windows, LoadError> {
         let (_, stamp) = self.at(run)?;
-        // Whoever judged a short one has left an index if it is large in memory.
+        // The check of a short history leaves an index if the history is large in memory.
         if stamp.1 < self.long_bytes && !run.windows_path().is_file() {
             return self.get(run).await.map(Windows::Whole);
         }
@@ -107,7 +107,7 @@ impl Histories {
         parsed.await.cloned()
     }
 
-    /// The place of a run's history, new when the file changed; the oldest places go while there are too many.
+    /// The cache slot of a run's history, new if the file changed. The oldest slots are evicted while there are too many.
     fn cell(&self, id: &RunId, stamp: Stamp) -> Cell {
         // What it guards is a cache: after a panic elsewhere it is still a valid one.
         let mut slots = self.whole.lock();

@@ -23,25 +23,25 @@ const TIME_MAX: Duration = Duration::from_secs(600);
 pub(crate) fn child(program: &Path) -> Command {
     let mut command = Command::new(program);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    // A Ctrl-C at the terminal of the service is the service's to pass on.
+    // The service forwards a Ctrl-C from its terminal itself.
     command.process_group(0).kill_on_drop(true);
     command
 }
 
-/// Who judges histories and makes evidence of them.
+/// Checks histories and creates evidence in child processes.
 #[derive(Debug)]
 pub(crate) struct Judge {
     /// This program.
     pub(crate) program: PathBuf,
-    /// How much memory a history may take that somebody submitted.
+    /// How much memory an uploaded history may take.
     pub(crate) memory_mib: u64,
-    /// One at a time, since several would take as much each. Whoever wants much done waits for himself.
+    /// One at a time, since each would take that much memory. A client with many requests waits for its own.
     turn: FairSemaphore,
 }
 
 /// What is to be done with a history.
 pub(crate) struct Task<'a> {
-    /// Who wants it done.
+    /// The requesting client.
     pub(crate) caller: &'a Caller,
     /// What an error calls the history.
     pub(crate) name: &'a str,
@@ -86,7 +86,7 @@ impl Judge {
         self.perform(task).await
     }
 
-    /// What the history of a run shows now. Nothing of it is kept.
+    /// Checks the history of a run now, without saving the report.
     pub(crate) async fn report(
         &self,
         caller: &Caller,
@@ -113,7 +113,7 @@ impl Judge {
             .env("TMPDIR", task.scratch)
             .spawn()
             .map_err(failed)?;
-        // Whatever ends this server ends it, too.
+        // The child exits when this server does.
         let _held = working.stdin.take();
         let too_much = |what: &str| {
             ApiError::too_large(format!("{} takes more than {what} to check", task.name))
@@ -142,17 +142,17 @@ impl Judge {
     }
 }
 
-/// What it said at last, without the place of a file that is gone.
+/// The child's last message, without the path of a file that is gone.
 fn last_message(stderr: &[u8], task: &Task) -> String {
     let said = String::from_utf8_lossy(stderr);
     let said = said.rsplit_once("perjury: ").map_or(&*said, |(_, message)| message).trim();
     said.replace(&*task.scratch.join(UPLOAD).to_string_lossy(), task.name)
 }
 
-/// The file that was submitted. The run that it becomes stands beside it, and no run has such a name.
+/// The uploaded file. The run that it becomes is stored next to it, and no run has this name.
 const UPLOAD: &str = "@upload";
 
-/// Where the folders for single requests are, beside the runs.
+/// The parent of the folders for single requests, next to the runs.
 fn folders(root: &Path) -> PathBuf {
     root.join(".uploads")
 }
@@ -172,12 +172,12 @@ impl Drop for Scratch {
 }
 
 impl Scratch {
-    /// Makes one beside the runs.
+    /// Creates one next to the runs.
     pub(crate) fn new(root: &Path) -> Result<Scratch, ApiError> {
         let made = || -> io::Result<Scratch> {
             let folders = folders(root);
             fs::create_dir_all(&folders)?;
-            // Whoever works there has another working directory.
+            // The child process has another working directory.
             let folders = folders.canonicalize()?;
             // Nobody looks for abandoned ones until this one is locked.
             let all = File::open(&folders)?;
@@ -191,7 +191,7 @@ impl Scratch {
         made().map_err(|e| ApiError::internal(format!("cannot create a temporary folder: {e}")))
     }
 
-    /// Removes what servers left that were killed.
+    /// Removes the folders that killed servers left.
     pub(crate) fn remove_abandoned(root: &Path) {
         let remove = || -> io::Result<()> {
             let all = File::open(folders(root))?;

@@ -63,7 +63,7 @@ const UPLOADS_MAX: usize = 16;
 const STREAMS_MAX: usize = 64;
 /// The default memory limit for checking an uploaded history. The largest uploads take half of it.
 pub const UPLOAD_MIB: u64 = 2048;
-/// How long a request waits for the index of a long history before it answers how far that is.
+/// How long a request waits for the index of a long history before it responds with the progress.
 const INDEX_PATIENCE: Duration = Duration::from_secs(2);
 /// How often every run directory is looked at for files that were changed in place.
 const LOOK_AT_ALL_EVERY: Duration = Duration::from_secs(15);
@@ -84,7 +84,7 @@ pub struct AppState {
     judge: Arc<Judge>,
     /// Held while a cluster is looked at: one at a time.
     looking: Arc<tokio::sync::Mutex<()>>,
-    /// Who is told of violations.
+    /// The webhook that is notified of violations.
     webhook: Option<Arc<str>>,
     /// For pages that watch.
     streams: Arc<FairSemaphore>,
@@ -94,7 +94,7 @@ pub struct AppState {
     uploads: Arc<FairSemaphore>,
     limits: Limits,
     stop: CancellationToken,
-    /// Whether whoever is on this machine may do everything.
+    /// Whether every user of this machine may do everything.
     is_open: bool,
     allowed_hosts: Option<Arc<[String]>>,
 }

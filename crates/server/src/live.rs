@@ -14,9 +14,9 @@ use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 
-/// How many lines for people are kept.
+/// How many display lines are kept.
 const LINES_KEPT: usize = 30;
-/// How many violations are told of.
+/// How many violations are reported.
 const VIOLATIONS_TOLD: usize = 32;
 /// Over how many seconds of the run the rate is taken.
 const RATE_SECONDS: i64 = 5;
@@ -73,14 +73,14 @@ pub(crate) struct StateChange {
     verdict: Option<String>,
 }
 
-/// What a growing history told so far.
+/// What has been read from a growing history so far.
 #[derive(Debug)]
 pub(crate) struct Tail {
     follower: Follower,
     seen: Seen,
 }
 
-/// What is told of a run beside its verdict.
+/// What is reported about a run besides its verdict.
 #[derive(Debug, Default)]
 struct Seen {
     phase: String,
@@ -117,7 +117,7 @@ impl Tail {
         Some((first.anomaly, &first.sentence))
     }
 
-    /// The event `progress`. Before the end nothing is *valid*: only what no later event can undo is told early.
+    /// The event `progress`. Before the end nothing is *valid*: only what no later event can undo is reported early.
     pub(crate) fn progress(&self, run: &str) -> Progress {
         let seen = &self.seen;
         let live = self.follower.live();
@@ -243,7 +243,7 @@ impl Seen {
 
     fn rate(&self) -> f64 {
         let now = self.time_ns / 1_000_000_000;
-        // The second under way is not whole.
+        // The current second is incomplete.
         let done: u64 = self.seconds.range(now - RATE_SECONDS..now).map(|(_, n)| *n).sum();
         #[expect(clippy::cast_precision_loss, reason = "a rate of a few seconds is far below 2^53")]
         let rate = done as f64 / RATE_SECONDS.min(now.max(1)) as f64;

@@ -16,12 +16,12 @@ use tokio::sync::watch;
 
 /// How many long histories are kept open. Each holds some megabytes.
 const OPEN_MAX: usize = 8;
-/// The windows of a growing history are kept at least so long.
+/// The windows of a growing history are kept at least this long.
 const AGE_MIN: Duration = Duration::from_secs(5);
-/// They are kept so many times as long as making their index took.
+/// They are kept this many times as long as building their index took.
 const AGE_FACTOR: u32 = 10;
 
-/// How far the index of a history is.
+/// The progress of building a history's index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Preparing {
     /// How many bytes of the history were read.
@@ -45,7 +45,7 @@ struct Slot {
 }
 
 impl Slot {
-    /// Whether what it has answers a question about the history as it is now.
+    /// Whether it can serve a request for the history as it is now.
     fn answers(&self, stamp: Stamp, grows: bool) -> bool {
         if self.stamp == stamp {
             return true;
@@ -75,8 +75,7 @@ pub(crate) struct LongHistories {
 }
 
 impl LongHistories {
-    /// Nothing is open yet. Whoever reads a history takes a turn of `reading`; a request waits for an index for as long as
-    /// `patience`.
+    /// Nothing is open yet. Reading a history takes the `reading` lock; a request waits up to `patience` for an index.
     pub(crate) fn new(reading: Arc<tokio::sync::Mutex<()>>, patience: Duration) -> LongHistories {
         LongHistories { slots: Mutex::default(), reading, patience }
     }
@@ -92,7 +91,7 @@ impl LongHistories {
             // Whether it came in time is looked at below.
             let _ = tokio::time::timeout(self.patience, slot.made.wait_for(Option::is_some)).await;
         }
-        // Looked at before the outcome: whoever makes it tells the outcome first and goes then.
+        // Checked before the outcome: the task sends the outcome first and then exits.
         let given_up = slot.made.has_changed().is_err();
         let made = slot.made.borrow().clone();
         match made {
@@ -107,14 +106,14 @@ impl LongHistories {
         }
     }
 
-    /// The place of a run's history, new when what is there does not answer; the oldest go while there are too many.
+    /// The slot of a run's history, new if the current one is stale. The oldest are evicted while there are too many.
     fn slot(&self, run: &RunDir, stamp: Stamp) -> Slot {
         let grows = run.status().ok().flatten().is_some_and(|s| s.is_running());
         // What it guards is a cache: after a panic elsewhere it is still a valid one.
         let mut slots = self.slots.lock();
         let found = slots.iter().position(|s| s.id == *run.id()).and_then(|at| slots.remove(at));
         let kept = found.filter(|slot| slot.answers(stamp, grows));
-        // What failed is told once, to who asked again for it; whoever comes after has it tried anew.
+        // A failure is reported once, to the next request; later requests try again.
         if let Some(failed) = kept.as_ref().filter(|slot| slot.failed()) {
             return failed.clone();
         }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// No body but that of an upload is larger: a plan file in JSON.
 const BODY_BYTES_MAX: usize = 600 * 1024;
-/// Who has no token sends nothing but one. Each of his connections holds its body in memory.
+/// A client without a token sends nothing but a token. Each of its connections holds its body in memory.
 const LOGIN_BYTES_MAX: usize = 4 << 10;
 /// A path with its query is never longer: a filter of the list is some hundred bytes.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 8 << 10;
@@ -35,7 +35,7 @@ pub(crate) struct IncomingBody {
 }
 
 impl IncomingBody {
-    /// A body of at most this many bytes, whose client may be slow for so long.
+    /// A body of at most this many bytes, whose client may be slow for up to `patience`.
     pub(crate) fn new(body: Body, most: usize, patience: Duration) -> IncomingBody {
         let (parts, began) = (body.into_data_stream(), Instant::now());
         IncomingBody { parts, began, patience, taken: 0, most }

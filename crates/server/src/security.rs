@@ -45,7 +45,7 @@ fn refused_host(state: &AppState, request: &Request) -> Option<String> {
     let allowed = state.allowed_hosts.as_deref()?;
     let named = request.headers().get(header::HOST).map(|h| h.to_str().unwrap_or("?").to_owned());
     let named = named.or_else(|| request.uri().authority().map(ToString::to_string))?;
-    // The port is left out; an IPv6 address stands in brackets and has colons of its own.
+    // The port is left out; an IPv6 address is in brackets and has colons of its own.
     let host = match named.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|b| b.is_ascii_digit()) => host,
         _ => named.as_str(),

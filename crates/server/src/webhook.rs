@@ -17,7 +17,7 @@ use ureq::Agent;
 const EVERY: Duration = Duration::from_secs(1);
 /// A run that began and ended between two looks is found if it began no longer ago than this.
 const RECENT: TimeDelta = TimeDelta::minutes(10);
-/// So many messages wait for an address that does not answer; more are left out.
+/// The most messages that wait for an unresponsive address; more are dropped.
 const WAITING_MAX: usize = 256;
 /// How often a message is sent at most, and how long the first pause is. Each pause is twice as long as the one before.
 const ATTEMPTS: u32 = 5;
@@ -51,11 +51,11 @@ impl Message {
 /// What is remembered from one look to the next.
 #[derive(Default)]
 struct Runs {
-    /// Those in progress; without a tail once their first violation is told.
+    /// Those in progress; without a tail once their first violation is reported.
     tails: BTreeMap<String, Option<Tail>>,
     /// Those whose verdict is yet to come. That of a run which was killed comes when somebody checks it.
     awaited: BTreeMap<String, RunDir>,
-    /// The recent ones; nothing before the first look, to which the past is no news.
+    /// The recent runs; `None` before the first poll, which does not report earlier runs.
     recent: Option<BTreeSet<String>>,
 }
 
@@ -167,7 +167,7 @@ mod tests {
     use std::io::{BufRead, BufReader, Read, Write};
     use std::net::TcpListener;
 
-    /// Answers one request after the other with these statuses, and gives their bodies.
+    /// Answers one request after the other with these statuses, and returns their bodies.
     fn answering(statuses: &[&str]) -> (String, std::thread::JoinHandle<Vec<String>>) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/secret", listener.local_addr().unwrap());

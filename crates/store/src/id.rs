@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// The name of the symbolic links to the newest run; no run may be called so.
+/// The name of the symbolic links to the newest run; no run may be named this.
 pub(crate) const LATEST: &str = "latest";
 
 /// File systems allow 255 bytes a component; the rest is room for suffixes of temporary files.

@@ -19,7 +19,7 @@ const HEADER_BYTES_MAX: u64 = 4 << 20;
 /// How many files a listing names; a node's data directory is never listed.
 const FILES_MAX: usize = 1000;
 
-/// The files at the top of a run directory that may be taken away.
+/// The files at the top of a run directory that may be downloaded.
 const TOP_FILES: [&str; 5] =
     ["history.jsonl", "report.json", "plan.json", "status.json", "first-screen.json"];
 

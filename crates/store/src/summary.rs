@@ -149,7 +149,7 @@ pub struct RunSummary {
     pub problem: Option<String>,
 }
 
-/// What one look at a run directory gave, before its status is judged.
+/// What was read from a run directory, before its status is evaluated.
 #[derive(Debug, Default)]
 pub(crate) struct Look {
     report: Option<ReportView>,
@@ -267,7 +267,7 @@ impl Look {
         })
     }
 
-    /// The wall-clock start: the writer's word, else the header's, else what the directory's name says.
+    /// The wall-clock start: the writer's, else the header's, else what the directory's name says.
     pub(crate) fn started(&self, id: &RunId) -> Option<DateTime<Utc>> {
         let header = || {
             let text = self.header.as_ref()?["started"].as_str()?;

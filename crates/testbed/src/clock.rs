@@ -32,7 +32,7 @@ pub(crate) fn now_ms() -> i64 {
     system.saturating_add(AHEAD_MS.load(Ordering::Relaxed))
 }
 
-/// Goes by the file, if one is named, and says when the clock has jumped, whoever moved it.
+/// Follows the file, if one is set, and logs when the clock has jumped, whatever moved it.
 pub(crate) async fn watch() {
     let file = std::env::var_os(FILE).map(PathBuf::from);
     let origin = Instant::now();

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A value is read over and over by pollers that seek back; the first readings of a process tell the story.
+/// A value is read over and over by pollers that seek back; a process's first reads are enough.
 const READS_OF_OFFSET_MAX: usize = 64;
 
 /// A client wrote a value at an offset, or received an acknowledgement for it.

@@ -94,7 +94,7 @@ impl OperationView {
     }
 }
 
-/// Leaves out all but the first `max` polled records; says how many went.
+/// Leaves out all but the first `max` polled records; returns how many were dropped.
 fn cut_records(event: &mut Event, max: usize) -> usize {
     let Payload::Mops(mops) = &mut event.value else { return 0 };
     let (mut room, mut hidden) = (max, 0);

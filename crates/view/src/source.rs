@@ -80,7 +80,7 @@ pub trait Source {
     /// Visits every operation that began or ended between these times (ns, closed), and perhaps others.
     ///
     /// # Errors
-    /// What the visitor says, and whatever keeps the history from being read.
+    /// The visitor's error, or any error from reading the history.
     fn visit(
         &self,
         since: Option<i64>,

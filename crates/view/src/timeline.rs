@@ -166,7 +166,7 @@ fn pickers<S: Source>(
     points: usize,
 ) -> BTreeMap<Class, Sampler<OpSummary>> {
     let mut classes: Vec<(Class, usize)> = counts.into_iter().filter(|(_, n)| *n > 0).collect();
-    // By name, so that the share of each does not hang on which came first.
+    // By name, so that the share of each does not depend on which came first.
     classes.sort_by_key(|((f, kind), _)| (source.f_name(*f).to_owned(), *kind));
     let counts: Vec<usize> = classes.iter().map(|(_, count)| *count).collect();
     let quotas = quotas(&counts, points);

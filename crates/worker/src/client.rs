@@ -55,7 +55,7 @@ impl Epochs {
             let reason = self.reason.lock().take();
             let line = message.to_owned();
             let seen = Observation::ProducerEpoch { producer: self.producer, reason, line };
-            // A recorder that failed fails whoever records next.
+            // A failed recorder also fails its next caller.
             let _ = self.recorder.record(Draft::note(seen));
         }
     }
@@ -112,7 +112,7 @@ impl Polled {
         self.records.is_empty()
     }
 
-    /// The offset behind the last record of each partition.
+    /// The offset after the last record of each partition.
     pub(crate) fn next_offsets(&self) -> impl Iterator<Item = (i32, i64)> {
         let last = |records: &Vec<Record>| records.last().and_then(|record| record.offset);
         self.records.iter().filter_map(move |(p, records)| Some((*p, last(records)? + 1)))
@@ -364,7 +364,7 @@ impl Client {
         self.assign(&all, start).await
     }
 
-    /// The partitions that librdkafka was given, each with the offset that it was told to begin at.
+    /// The partitions that librdkafka was given, each with the offset at which it must start.
     #[cfg(test)]
     pub(crate) async fn assigned_offsets(&self) -> Vec<(i32, Option<i64>)> {
         let asked = self.consumer.ask(Duration::ZERO, |consumer| consumer.assignment()).await;
@@ -447,14 +447,14 @@ impl Client {
         let Client { producer, consumer, .. } = self;
         let closing = spawn_detached("producer", move || drop(producer));
         consumer.close().await;
-        // A client that does not end in time is left to its thread; the run goes on.
+        // A client that does not end in time is left to its thread; the run continues.
         if let Ok(closing) = closing {
             let _ = tokio::time::timeout(CLOSE_LIMIT, closing).await;
         }
     }
 }
 
-/// What all consumers are told.
+/// The configuration that all consumers share.
 pub(crate) fn consumer_config(
     bootstrap: &str,
     settings: &ClientSettings,
@@ -494,7 +494,7 @@ pub(crate) fn take(polled: &mut Polled, topic: &str, message: &BorrowedMessage<'
         ..RecordMeta::default()
     };
     let key = format!("{topic}-{partition}");
-    // A tombstone has no payload; what it would carry stands in a header.
+    // A tombstone has no payload; what it would carry is in a header.
     let header = || {
         let headers = message.headers()?;
         headers.iter().find(|h| h.key == payload::HEADER).and_then(|h| h.value)

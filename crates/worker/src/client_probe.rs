@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a client is heard out about what went wrong.
+/// How long to wait for a client's error messages.
 const LAST_WORDS: Duration = Duration::from_millis(20);
 
 /// A probe that uses the clients' properties.

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After so long the leaders are looked for again, as clients do whose metadata is old. A count of questions would take longer
-/// than a failover where the machine is busy.
+/// The age at which the leaders are looked up again, like a client's stale metadata. A count of queries would take longer than a
+/// failover on a busy machine.
 const METADATA_AGE_MAX: Duration = Duration::from_millis(200);
 
 /// How long one broker may take to name the leaders while all of them are known: one that is paused is not to stop the questions.
@@ -96,7 +96,7 @@ impl EndOffsetClient {
         (reply, troubles)
     }
 
-    /// Asks one broker one question, and gives the partitions' refusals.
+    /// Sends one query to one broker, and returns the partitions' errors.
     async fn ask_one(
         &mut self,
         leader: &str,

@@ -80,7 +80,7 @@ pub struct OpStream {
     mean_gap: Duration,
     stride: i64,
     next_value: i64,
-    /// How many values are handed over at once, at most.
+    /// The most values that are sent together.
     burst: u32,
     first: bool,
 }
@@ -152,7 +152,7 @@ impl OpStream {
         }
     }
 
-    /// The values that are handed over together. Small numbers of them are as frequent as large ones.
+    /// The values that are sent together. Small numbers of them are as frequent as large ones.
     pub(crate) fn values(&mut self) -> Vec<i64> {
         let count = match self.burst {
             0 | 1 => 1,

@@ -43,7 +43,7 @@ pub async fn run(
             all.filter(move |(other, _)| other.end_ms() <= fault.at_ms).map(|(_, done)| done);
         let nemesis = &nemesis;
         async move {
-            // Whoever waits for this fault goes on also when it could not be recorded.
+            // Tasks that wait for this fault continue even if it could not be recorded.
             let _done = done.drop_guard_ref();
             nemesis.one(fault, began, before).await
         }
@@ -89,7 +89,7 @@ impl Nemesis<'_> {
         self.heal(fault, spec.ok().flatten(), &hit).await
     }
 
-    /// Injects a fault and gives the nodes that it hit.
+    /// Injects a fault and returns the nodes that it hit.
     async fn inject(
         &self,
         fault: &PlannedFault,
@@ -210,7 +210,7 @@ async fn resolve(
     }
 }
 
-/// The coordinator of the workload's group, if it has one and a broker tells it in time.
+/// The coordinator of the workload's group, if it has one and a broker reports it in time.
 async fn coordinator(shared: &Shared, stop: &CancellationToken) -> Option<NodeId> {
     let group = shared.plan.workload.group(&shared.plan)?;
     let limit = Instant::now() + ROLE_LIMIT;

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How long clients may take to get going before the main phase begins without them.
 pub const WARM_UP_LIMIT: Duration = Duration::from_secs(15);
-/// How often it is looked whether they have.
+/// The interval at which readiness is polled.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// When the main phase began, and when it is over.
@@ -75,7 +75,7 @@ impl Pacer {
         Pacer { thread, stop, due: Instant::now() }
     }
 
-    /// Waits for the next operation's time. Nothing is left to do once that is behind the end of the main phase or the
+    /// Waits for the next operation's time. Nothing is left to do once that is past the end of the main phase or the
     /// thread is to stop.
     pub(crate) async fn is_due(&mut self, shared: &Shared, gap: Duration) -> bool {
         // A thread that was held up does not make up for it in a burst.

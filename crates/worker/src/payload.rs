@@ -43,7 +43,7 @@ impl Payload<'_> {
     }
 }
 
-/// What comes before the filler, and how long the checksum behind it is.
+/// What comes before the filler, and how long the checksum after it is.
 const FILLER: &str = " x=";
 const CHECKSUM_LEN: usize = " c=00000000".len();
 

@@ -213,7 +213,7 @@ pub const fn burst() -> u32 {
 const BATCHES: [&str; 2] = ["2", "8"];
 
 impl WorkerPlan {
-    /// How many records this thread hands over at once, at most.
+    /// How many records this thread sends at once, at most.
     pub(crate) fn burst_of(&self, thread: u32) -> u32 {
         match self.shape {
             Shape::Pipelined => self.burst,

@@ -47,7 +47,7 @@ const RENAMED: [(&str, &str); 13] = [
     ("sasl.mechanism", "sasl.mechanisms"),
 ];
 
-/// Names that people misspell, beside those of this module; which names exist is asked of librdkafka itself.
+/// Names that people misspell, besides those of this module; which names exist is asked of librdkafka itself.
 const COMMON: [&str; 40] = [
     "acks",
     "api.version.request",

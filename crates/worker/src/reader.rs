@@ -19,7 +19,7 @@ use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
-/// How much longer than it was told to a call may take before the consumer counts as stuck.
+/// How far a call may exceed its timeout before the consumer counts as stuck.
 pub(crate) const STUCK: Duration = Duration::from_secs(10);
 /// How long a client may take to end before it is left to its thread.
 pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
@@ -93,7 +93,7 @@ impl<C: ConsumerContext + 'static> Reader<C> {
     ) -> Result<T, AskError> {
         let (answer, answered) = oneshot::channel();
         let job: Job<C> = Box::new(move |consumer| {
-            // Whoever asked may have given up meanwhile.
+            // The caller may have given up meanwhile.
             let _ = answer.send(job(consumer));
         });
         if !self.stuck.load(Ordering::Relaxed) && self.jobs.send(job).is_ok() {
@@ -151,7 +151,7 @@ impl<C: ConsumerContext + 'static> Reader<C> {
 }
 
 /// From now on no poll returns a record. The library itself polls a consumer that it closes: one that commits by itself would
-/// commit records that nobody was given.
+/// commit records that were never delivered.
 fn stop_handing_out<C: ConsumerContext>(consumer: &BaseConsumer<C>) {
     let paused = consumer.assignment().and_then(|assigned| consumer.pause(&assigned));
     if let Err(error) = paused {
@@ -159,8 +159,8 @@ fn stop_handing_out<C: ConsumerContext>(consumer: &BaseConsumer<C>) {
     }
 }
 
-/// Waits up to `wait` for a first record, then takes what is there, up to `most` records. Ends early when `interrupted`
-/// says so; a record that came together with the interruption is given back apart from the others.
+/// Waits up to `wait` for a first record, then takes what is there, up to `most` records. Ends early when `interrupted` says
+/// so; a record that came together with the interruption is returned separately from the others.
 pub(crate) fn poll<C: ConsumerContext>(
     consumer: &BaseConsumer<C>,
     topic: &str,
@@ -196,24 +196,24 @@ pub(crate) fn poll<C: ConsumerContext>(
     None
 }
 
-/// Runs what blocks in a thread of its own. Unlike the runtime's threads nobody waits for it at the end: a client whose
-/// cluster is gone may never have done with its last words.
+/// Runs blocking code on its own thread. Unlike the runtime's threads it is not awaited at exit: a client whose cluster is
+/// gone may never finish shutting down.
 ///
 /// # Errors
-/// When the machine has no thread to give. What was to run is dropped then, on the caller's thread.
+/// If no thread can be spawned. The closure is then dropped on the caller's thread.
 pub(crate) fn spawn_detached<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<oneshot::Receiver<T>> {
     let (sender, receiver) = oneshot::channel();
     std::thread::Builder::new().name(name.into()).spawn(move || {
-        // Whoever asked may have given up meanwhile.
+        // The caller may have given up meanwhile.
         let _ = sender.send(run());
     })?;
     Ok(receiver)
 }
 
-/// The offset that librdkafka tells of a partition, if it has one to tell.
+/// The offset that librdkafka reports for a partition, if it has one.
 pub(crate) fn known(reply: &TopicPartitionListElem<'_>) -> KafkaResult<Option<i64>> {
     reply.error()?;
     Ok(match reply.offset() {

@@ -147,7 +147,7 @@ pub(crate) struct Line {
 type Written = Result<(u64, i64), RecorderError>;
 type Queued = (Line, oneshot::Sender<Written>);
 
-/// What belongs to whoever writes.
+/// The state of the thread that is currently writing.
 #[derive(Debug)]
 struct Writer {
     queue: mpsc::Receiver<Queued>,
@@ -159,7 +159,7 @@ struct Writer {
     last_time: i64,
     /// Why a write failed.
     failed: Option<String>,
-    /// The threads that got an answer that says something.
+    /// The threads that got a meaningful response.
     answered: BTreeSet<u32>,
 }
 
@@ -170,12 +170,12 @@ pub struct Recorder {
     origin: Instant,
     /// The processes of one thread differ by multiples of it.
     stride: u32,
-    /// Locked before `writer`, and only by whoever flushes.
+    /// Locked before `writer`, and only to flush.
     segments: Mutex<Segments>,
     queue: mpsc::Sender<Queued>,
     /// Whether something was queued that no writer has looked for yet.
     is_queued: AtomicBool,
-    /// Clients only try to take it. Whoever lets it go looks at `is_queued` afterwards.
+    /// Clients only try to take it. A thread that releases it checks `is_queued` afterwards.
     writer: Mutex<Writer>,
 }
 
@@ -262,7 +262,7 @@ impl Recorder {
         futures::executor::block_on(self.append(draft.encode()?))
     }
 
-    /// The same for an encoded event. Its thread does other work while somebody else writes.
+    /// Appends an encoded event. Its thread does other work while another one writes.
     pub(crate) async fn append(&self, line: Line) -> Written {
         let (reply, written) = oneshot::channel();
         // The receiver lives as long as `self`.
@@ -275,7 +275,7 @@ impl Recorder {
     /// Writes what is queued, unless somebody else will.
     fn write_unless_busy(&self) {
         loop {
-            // Of one who queues and one who stops writing, at least one sees what the other did.
+            // Of a thread that queues and one that stops writing, at least one sees what the other did.
             fence(Ordering::SeqCst);
             let is_queued = self.is_queued.load(Ordering::SeqCst);
             let Some(mut writer) = is_queued.then(|| self.writer.try_lock()).flatten() else {
@@ -309,7 +309,7 @@ impl Recorder {
         }
         for (index, (_, reply)) in (first..).zip(queued) {
             let failed = writer.failed.as_ref();
-            // Who was cancelled meanwhile does not ask any more.
+            // A caller that was cancelled meanwhile no longer waits.
             let _ = reply.send(failed.map_or(Ok((index, time)), |why| Err(self.unwritten(why))));
         }
     }

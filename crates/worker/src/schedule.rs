@@ -87,7 +87,7 @@ pub fn parse_setting(text: &str) -> Result<(String, Value), String> {
     Ok((key.to_owned(), value))
 }
 
-/// The sentence that reads as this fault, but for its number.
+/// The sentence that parses as this fault, except for its number.
 impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, target) = (self.f.as_str(), self.target);

@@ -31,7 +31,7 @@ pub(crate) struct Segments {
     packer: Option<(Sender<u64>, JoinHandle<()>)>,
 }
 
-/// The file that is to continue with the history; once it does, the one before.
+/// The file that continues the history; after the switch, the previous one.
 pub(crate) struct Next {
     path: PathBuf,
     pub(crate) file: File,
@@ -96,7 +96,7 @@ impl Segments {
             self.packer = Some((jobs, thread));
         }
         if let Some((jobs, _)) = &self.packer {
-            // Without the thread the segment stays as it is, and is read all the same.
+            // Without the thread the segment stays as it is, and is read anyway.
             let _ = jobs.send(number);
         }
         Ok(())
@@ -125,7 +125,7 @@ fn pack_or_log(folder: &Path, number: u64) {
     }
 }
 
-/// Turns a closed segment into columns. The lines go when the columns are on disk.
+/// Turns a closed segment into columns. The line file is removed once the columns are on disk.
 fn pack(folder: &Path, number: u64) -> Result<(), Box<dyn Error>> {
     let [columns, rows] = segment_names(number).map(|name| folder.join(name));
     let reader = BufReader::with_capacity(1 << 20, File::open(&rows)?);

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// Answers that came so much before the completion of their operation are recorded with their own times.
+/// Acknowledgements that came this long before the completion of their operation are recorded with their own times.
 const APART_NS: i64 = 5_000_000;
 
 /// How many operations a pipelining client has in flight before it waits: enough that a partition without a leader does not keep it
@@ -29,14 +29,14 @@ const IN_FLIGHT_MAX: usize = 32;
 /// The outcome of one record, and when it was known, in nanoseconds of the history.
 type Answer = (client::Answer, i64);
 
-/// An operation whose records were handed over.
+/// An operation whose records were enqueued.
 struct Operation {
     shared: Arc<Shared>,
     process: u32,
     partition: i32,
     key: String,
     values: Vec<i64>,
-    /// How it ends, but for its records.
+    /// Its completion, without its records.
     done: Draft,
     sending: Sending,
 }
@@ -60,7 +60,7 @@ pub(crate) struct InFlight {
 }
 
 impl InFlight {
-    /// Waits until at most this many are left. Says whether any record was not acknowledged.
+    /// Waits until at most this many are left. Returns whether any record was not acknowledged.
     pub(crate) async fn settle(&mut self, most: usize) -> Result<bool, RecorderError> {
         let mut is_troubled = false;
         loop {
@@ -104,7 +104,7 @@ impl Session {
         let Ended { kind, is_open, offset, .. } = operation.end().await?;
         match kind {
             Kind::Info => self.retire().await?,
-            // What is under way still may arrive later than all that this producer sends next.
+            // A send that is still in flight may arrive later than everything that this producer sends next.
             _ if is_open => self.crash().await?,
             _ => {}
         }
@@ -203,7 +203,7 @@ fn verdict(answers: &[Answer]) -> (Kind, Option<&Outcome>) {
     (trouble.filter(|_| !any_ok).map_or(Kind::Ok, |outcome| outcome.kind), trouble)
 }
 
-/// When the acknowledged records were so, as `[count, ns]` of neighbours in order; nothing if all were so just now.
+/// When the records were acknowledged, as `[count, ns]` for runs of adjacent ones; `None` if all were acknowledged just now.
 fn times(answers: &[Answer], now: i64) -> Option<Value> {
     let mut runs: Vec<(usize, i64)> = Vec::new();
     for (_, at) in answers.iter().filter(|(answer, _)| answer.is_ok()) {

@@ -143,7 +143,7 @@ impl Session {
         })
     }
 
-    /// Goes on as the process that another session of the same thread has come to. None that it retired is used again.
+    /// Continues as the process that another session of the same thread has reached. No process that it retired is reused.
     pub(crate) fn go_on_as(&mut self, other: &Session) {
         (self.process, self.newest) = (other.process, other.newest);
     }
@@ -250,7 +250,7 @@ impl Session {
         let records = std::mem::take(&mut polled.records);
         let kept = if keep { records.clone() } else { BTreeMap::new() };
         let groups = self.keyed(records);
-        // Records that came before the error were handed out: such a poll is ok, and carries the error all the same.
+        // Records that came before the error were delivered: such a poll is ok, and carries the error too.
         let kind = if polled.lost.is_some() && groups.is_empty() { Kind::Fail } else { Kind::Ok };
         let mut draft = self.draft(kind, F::Poll, Payload::Mops(vec![Mop::Poll(Some(groups))]));
         draft.error = polled.lost.clone();
@@ -327,7 +327,7 @@ impl Session {
     /// Ends the thread once everything in flight is answered.
     pub async fn close(mut self) {
         if let Err(error) = self.in_flight.settle(0).await {
-            // A recorder that failed fails whoever records next.
+            // A failed recorder also fails its next caller.
             tracing::error!(%error, "an answer is not in the history");
         }
         self.client.close().await;

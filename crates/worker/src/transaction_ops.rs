@@ -143,7 +143,7 @@ impl Session {
         self.recover(request, &answers, kind).await
     }
 
-    /// What an event of the transaction says beside its value.
+    /// The additional fields of an event of the transaction.
     fn extension_fields(
         &self,
         request: &Request,
@@ -300,7 +300,7 @@ impl Session {
 }
 
 impl Answers {
-    /// Waits for what was handed over.
+    /// Waits for the enqueued records.
     async fn wait_for(
         &mut self,
         request: &Request,

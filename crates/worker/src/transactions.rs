@@ -36,7 +36,7 @@ use tokio::time::Instant;
 /// How long one call waits before it is asked again.
 const CALL: Duration = Duration::from_secs(4);
 
-/// How much longer than it was told to a call may wait before it is given up.
+/// How far a call may exceed its timeout before it is abandoned.
 const STUCK: Duration = Duration::from_secs(3);
 
 /// The effect of an error on the producer.

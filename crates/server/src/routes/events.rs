@@ -23,9 +23,9 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// How often progress is told.
+/// How often progress is sent.
 const EVERY: Duration = Duration::from_secs(1);
-/// How many runs in progress are told of to those who watch everything.
+/// How many runs in progress are reported to clients that watch everything.
 const RUNS_WATCHED: usize = 8;
 
 type Events = Sse<
@@ -39,7 +39,7 @@ fn event(name: &str, data: &impl Serialize) -> Event {
     Event::default().event(name).json_data(data).unwrap_or_default()
 }
 
-/// Tells of events as long as whoever asked for them would be let in.
+/// Streams events as long as the client stays authorised.
 fn answer(
     state: AppState,
     caller: Caller,
@@ -66,7 +66,7 @@ struct Watched {
 }
 
 impl Watched {
-    /// Reads on and tells of it.
+    /// Reads new events and reports the progress.
     async fn progress(mut self) -> (Watched, Option<Event>) {
         let dir = self.dir.clone();
         let looked = tokio::task::spawn_blocking(move || {
@@ -121,7 +121,7 @@ pub(crate) async fn of_run(
                 () = stop.cancelled() => return None,
                 _ = one.ticks.tick() => {}
             }
-            // The state is looked at first: what was written before the end is then told, too.
+            // The state is read first, so that everything written before the end is reported too.
             let (store, dir) = (one.state.store.clone(), watched.dir.clone());
             let (update, over) =
                 tokio::task::spawn_blocking(move || state_of(&store, &dir)).await.ok()?;
@@ -181,7 +181,7 @@ pub(crate) async fn of_all(
                 () = stop.cancelled() => return None,
                 change = all.changes.recv() => match change {
                     Ok(change) => all.changed(change).await,
-                    // Whoever fell behind sees the newest state with the next tick.
+                    // A client that fell behind sees the newest state with the next tick.
                     Err(RecvError::Lagged(_)) => {}
                     Err(RecvError::Closed) => return None,
                 },

@@ -29,7 +29,7 @@ pub(crate) struct EvidenceQuery {
     redact: Option<String>,
 }
 
-/// Has one file of evidence made, and gives its name and its bytes.
+/// Creates one file of evidence, and returns its name and its bytes.
 async fn made(
     state: &AppState,
     caller: &Caller,
@@ -144,7 +144,7 @@ pub(crate) async fn ticket(
     let report = loaded.report.and_then(|report| serde_json::from_value::<Report>(report).ok());
     let report = match report {
         Some(report) => report,
-        // Nobody kept what the checker says of it.
+        // No report was saved for it.
         None => state.judge.report(&caller, &state.store, &run).await?,
     };
     let header = loaded.header.and_then(|header| serde_json::from_value(header).ok());

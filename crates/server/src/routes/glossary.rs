@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 use std::sync::LazyLock;
 
-/// The golden corpus: one small history a claim, in a folder called after the anomaly that it shows.
+/// The golden corpus: one small history per claim, in a folder named after the anomaly that it shows.
 #[derive(RustEmbed)]
 #[folder = "../../histories"]
 struct Corpus;

@@ -126,7 +126,7 @@ pub(crate) async fn doctor(
         return Err(ApiError::unprocessable("the plan has no run", "Give it a seed."));
     };
     let turn = Arc::clone(&state.looking).lock_owned().await;
-    // What is tried on this machine is taken back at the end, also when nobody waits for the answer any more.
+    // What is tried on this machine is undone at the end, also when nobody waits for the answer any more.
     let looking = tokio::spawn(async move {
         let _turn = turn;
         looked(&state.judge.program, state.store.root().to_owned(), &first.plan).await
@@ -146,7 +146,7 @@ async fn looked(program: &Path, store: PathBuf, plan: &RunPlan) -> Result<Doctor
     let stdin = child.stdin.take();
     let looking = async {
         if let Some(mut stdin) = stdin {
-            // Who does not read to the end says why on its standard error.
+            // A child that does not read to the end says why on its standard error.
             let _ = stdin.write_all(&plan).await;
         }
         child.wait_with_output().await

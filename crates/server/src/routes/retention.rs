@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 /// The first round comes soon after the start, so that a service that is restarted every night has one, and no sooner, so
-/// that whoever started it with the wrong rule can still end it.
+/// that a user who started it with the wrong rule can still stop it.
 const FIRST_AFTER: Duration = Duration::from_secs(120);
 const EVERY: Duration = Duration::from_secs(3600);
 /// How many runs an answer names.
@@ -35,7 +35,7 @@ pub(crate) struct Round {
     runs: Vec<String>,
 }
 
-/// What the service keeps, and what it took last.
+/// The service's retention rules, and what it deleted last.
 #[derive(Debug, Default)]
 pub(crate) struct RetentionState {
     pub(crate) rules: Retention,

@@ -20,7 +20,7 @@ use utoipa::IntoParams;
 
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: usize = 1000;
-/// Two plans differ in no more settings that anybody reads.
+/// The most differing settings that are listed for two plans.
 const SETTINGS_MAX: usize = 500;
 
 /// What part of the list.
@@ -291,7 +291,7 @@ fn side_by_side(a: Run, b: Run) -> Comparison {
         for (prefix, value) in parts {
             flatten(prefix, value.unwrap_or(&Value::Null), &mut found);
         }
-        // The one follows from the seed, the other stands above.
+        // The first follows from the seed, and the second is shown above.
         found.remove("plan.schedule");
         found.remove("plan.name");
         found

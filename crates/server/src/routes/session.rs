@@ -273,7 +273,7 @@ pub(crate) async fn open_share(
         }
         return Err(ApiError::bad_share());
     };
-    // Who may see every run keeps his own session.
+    // A client that may see every run keeps its own session.
     if caller.role.is_some() && caller.only.is_none() {
         return Ok((StatusCode::SEE_OTHER, [(header::LOCATION, page_of(&token))]).into_response());
     }

@@ -3,7 +3,7 @@
 use super::objects::{Flaw, Model};
 use std::collections::VecDeque;
 
-/// What is asked of an object.
+/// A request to an object.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) enum Call {
     #[default]
@@ -30,7 +30,7 @@ impl Call {
     }
 }
 
-/// What an object answers.
+/// The result of a request.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) enum Answer {
     /// It is done.

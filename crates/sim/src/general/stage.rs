@@ -12,7 +12,7 @@ fn write(key: usize, value: i64) -> Mop {
     Mop::Write { key, value }
 }
 
-/// Plays the scene. Everything that is written lasts, so that the last reads see it.
+/// Plays the scene. Everything that is written persists, so that the last reads see it.
 pub(super) fn play(sim: &mut Simulation<'_>, phenomenon: Phenomenon) {
     let (x, y) = (sim.new_key(), sim.new_key());
     let [x1, x2] = [sim.fresh_value(x), sim.fresh_value(x)];

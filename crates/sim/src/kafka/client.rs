@@ -8,7 +8,7 @@ use perjury_history::{
 use serde_json::{Map, Value};
 use std::collections::VecDeque;
 
-/// Where a client stands with its operation.
+/// The state of a client's operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum State {
     #[default]
@@ -61,9 +61,9 @@ pub(super) struct Group {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Position {
     pub(super) log: usize,
-    /// Behind the last ok poll.
+    /// The position after the last ok poll.
     pub(super) pos: usize,
-    /// Behind the polls of the operation in progress.
+    /// The position after the polls of the operation in progress.
     pub(super) cursor: usize,
     /// Whether an ok poll returned something since the log was assigned.
     pub(super) read: bool,
@@ -159,7 +159,7 @@ struct Shared {
     last_crash: ExtraId,
 }
 
-/// Writes rows down as time goes by.
+/// Records rows as time passes.
 #[derive(Debug)]
 pub(super) struct Recorder {
     pub(super) builder: HistoryBuilder,
@@ -232,7 +232,7 @@ impl Recorder {
         self.row(client.process, Kind::Invoke, client.f(), extra);
     }
 
-    /// The completion of what the client holds. `offsets` and `records` say whether they are told.
+    /// The completion of what the client holds. `offsets` and `records` say whether they are included.
     pub(super) fn complete(&mut self, client: &Client, logs: &[Log], offsets: bool, records: bool) {
         for mop in &client.mops {
             match *mop {

@@ -348,7 +348,7 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Polls the log at this place of the consumer's list; gives the number of records.
+    /// Polls the log at this place of the consumer's list; returns the number of records.
     pub(super) fn poll_one(&mut self, c: usize, at: usize, budget: usize) -> usize {
         let client = &mut self.clients[c];
         let p = &mut client.consumer[at];
@@ -455,11 +455,11 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Whether the completion tells offsets and records.
+    /// Whether the completion includes offsets and records.
     fn reveals(&mut self, c: usize) -> (bool, bool) {
         let client = &self.clients[c];
         let forced = client.special.is_some();
-        // What nobody was told of can come to life.
+        // A write that was never reported can appear later.
         if client.special.is_some_and(|s| s.defect == Defect::ResurrectedWrite) {
             return (false, true);
         }

@@ -164,7 +164,7 @@ impl Simulation<'_> {
     }
 }
 
-/// The offset behind the last record before `end`.
+/// The offset after the last record before `end`.
 fn last_record(log: &super::log::Log, end: usize) -> usize {
     log.record_before(end).map_or(0, |at| at + 1)
 }

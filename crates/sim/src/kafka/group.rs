@@ -48,7 +48,7 @@ impl Simulation<'_> {
         for log in control.logs {
             let kept = old.iter().find(|p| p.log == log).copied();
             let position = kept.unwrap_or_else(|| {
-                // Never beyond what was read, so that nothing is passed over.
+                // Never beyond what was read, so that nothing is skipped.
                 let ok_read = self.logs[log].ok_read;
                 let back =
                     if self.rng.random_bool(0.75) { 0 } else { self.rng.random_range(0..50) };

@@ -20,7 +20,7 @@ pub(super) struct Log {
     pub(super) owner: Option<usize>,
     /// Consumers are served nothing from here on.
     pub(super) hold: Option<usize>,
-    /// This one offset is passed over when serving.
+    /// This one offset is skipped when serving.
     pub(super) hidden: Option<usize>,
     /// Acknowledged records that are gone; the injection is complete when another record follows.
     pub(super) awaiting: Vec<Gone>,
@@ -66,7 +66,7 @@ impl Log {
         value
     }
 
-    /// Appends a record or a hole and gives its offset.
+    /// Appends a record or a hole and returns its offset.
     pub(super) fn append(&mut self, value: i64) -> usize {
         self.slots.push(value);
         self.slots.len() - 1
@@ -92,7 +92,7 @@ impl Log {
         (from..self.end()).filter(|o| self.is_record(*o)).take(limit).count()
     }
 
-    /// The extent of at most `limit` records from here on, and how many they are. It ends right behind a record.
+    /// The extent of at most `limit` records from here on, and how many they are. It ends right after a record.
     pub(super) fn batch(&self, from: usize, limit: usize) -> (usize, usize) {
         let (mut to, mut count) = (from, 0);
         for offset in from..self.end() {

@@ -14,7 +14,7 @@ impl Simulation<'_> {
             Defect::TornTransaction | Defect::TornInfo => {
                 let other = self.active.iter().copied().find(|l| *l != log && self.is_free(*l));
                 let Some(other) = other else { return false };
-                // Of records that are sent together outside of a transaction each stands for itself.
+                // Records that are sent together outside a transaction are independent.
                 if !self.options.transactional {
                     return false;
                 }

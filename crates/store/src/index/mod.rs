@@ -63,7 +63,7 @@ pub struct Index {
     db: Mutex<Connection>,
 }
 
-/// A run as it shall stand in the index.
+/// A run's row in the index.
 struct Line {
     summary: RunSummary,
     started_ms: i64,
@@ -307,7 +307,7 @@ fn severity(verdict: &str) -> i64 {
     }
 }
 
-/// Everything of a run that a search looks at, in small letters.
+/// Everything of a run that a search looks at, in lower case.
 fn words(run: &RunSummary) -> String {
     let mut text = run.id.clone();
     let singles = [&run.headline, &run.workload, &run.cluster, &run.verdict, &run.problem];

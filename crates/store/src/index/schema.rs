@@ -55,7 +55,7 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) fn prepare(db: &mut Connection) -> Result<bool, IndexError> {
     db.busy_timeout(BUSY_TIMEOUT)?;
     db.pragma_update(None, "journal_mode", "wal")?;
-    // The directories are the truth: what a power cut takes from the index is read again.
+    // The directories are the source of truth: what the index loses in a power cut is read again.
     db.pragma_update(None, "synchronous", "normal")?;
     db.pragma_update(None, "foreign_keys", true)?;
     let change = db.transaction_with_behavior(rusqlite::TransactionBehavior::Immediate)?;

@@ -29,7 +29,7 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 struct Look {
     topics: Vec<FetchableTopicResponse>,
     bytes: usize,
-    /// Something should be told at once: an error, or a new high watermark to a follower.
+    /// Something must be sent at once: an error, or a new high watermark to a follower.
     urgent: bool,
 }
 
@@ -45,7 +45,7 @@ impl Look {
     }
 }
 
-/// Answers when there is enough to tell, or the time is up.
+/// Responds when there is enough data, or the time is up.
 pub(super) async fn handle(context: Arc<Context>, request: FetchRequest, answer: Answer) -> Reply {
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(MAX_WAIT);
@@ -193,7 +193,7 @@ fn read(
     result
 }
 
-/// Remembers which high watermark a follower is told, so that the next one is news.
+/// Remembers the high watermark sent to a follower, so that a change can be detected.
 fn note_sent_watermarks(
     context: &Context,
     request: &FetchRequest,

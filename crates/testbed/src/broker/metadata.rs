@@ -82,7 +82,8 @@ fn describe(
     state: &TopicState,
 ) -> MetadataResponseTopic {
     let partitions = (0..).zip(&state.partitions);
-    // One of the switches of Bug::StaleLeader: who believes that it leads says so, and says no epoch.
+    // One of the switches of Bug::StaleLeader: a node that believes that it leads reports itself as leader, without an
+    // epoch.
     let believed = |index: i32, state: &PartitionState| {
         let partition = describe_partition(image, index, state);
         if !context.switches.read_without_lease() {

@@ -45,7 +45,7 @@ pub(super) async fn handle(
         refused: context.switches.refuse(ordinal),
     };
     let mut appending = Box::pin(append_all(Arc::clone(context), request.topic_data, terms));
-    // The one switch of Bug::RequestsOvertake: what comes behind is appended meanwhile.
+    // The one switch of Bug::RequestsOvertake: later batches are appended meanwhile.
     let late = context.switches.overtaken(ordinal);
     let appended = if late.is_none() { Some(appending.as_mut().await) } else { None };
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));

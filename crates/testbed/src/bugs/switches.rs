@@ -21,7 +21,7 @@ const LAZY_SYNC_PERIOD: Duration = Duration::from_secs(2);
 /// `replica_lag_ms`, so that it leaves the in-sync set.
 const LAGGARD_DELAY: Duration = Duration::from_secs(3);
 
-/// How long answers wait behind the commit under [`Bug::SequenceTableLost`].
+/// How long answers wait after the commit under [`Bug::SequenceTableLost`].
 const LATE_ANSWER: Duration = Duration::from_millis(30);
 
 /// How late a change of leaders is applied under [`Bug::StaleLeader`].
@@ -111,7 +111,7 @@ impl Switches {
         self.on(Bug::RequestsOvertake) || self.on(Bug::SequenceGap)
     }
 
-    /// Whether a batch of so many records loses its last one.
+    /// Whether a batch of this many records loses its last one.
     pub(crate) fn cut_batch(&self, records: i32) -> bool {
         self.on(Bug::BatchCut) && records >= LONG_BATCH
     }
@@ -240,7 +240,7 @@ impl Switches {
         self.on(Bug::DoubleAssignment)
     }
 
-    /// Added to the committed offsets that a group of this generation is told.
+    /// Added to the committed offsets that a group of this generation receives.
     pub(crate) fn commit_skew(&self, generation: i32) -> i64 {
         i64::from(self.on(Bug::SkipAfterRebalance) && generation > 1)
     }
@@ -255,7 +255,7 @@ impl Switches {
         self.on(Bug::LogStartTooLow).into()
     }
 
-    /// Whether a record of the time that was asked for is passed over.
+    /// Whether a record of the time that was asked for is skipped.
     pub(crate) fn search_too_late(&self) -> bool {
         self.on(Bug::LateOffsetForTime)
     }
@@ -275,7 +275,7 @@ impl Switches {
         self.on(Bug::EmptyAnswerKept).then_some(EMPTY_KEPT)
     }
 
-    /// Whether a new leader tells its end offset at once.
+    /// Whether a new leader reports its end offset at once.
     pub(crate) fn reports_any_end(&self) -> bool {
         self.on(Bug::ListOffsetsRegression)
     }

@@ -183,7 +183,7 @@ impl Image {
         if broker.broker_epoch != broker_epoch {
             return Err(Refusal::StaleBroker);
         }
-        // A broker that registered and died before it was unfenced may still stand in in-sync sets.
+        // A broker that registered and died before it was unfenced may still be in in-sync sets.
         broker.fenced = true;
         self.leadership_index = index;
         for topic in self.topics.values_mut() {

@@ -49,8 +49,8 @@ enum Written {
 }
 
 impl Coordinators {
-    /// Writes the markers of a decided transaction, then notes that it is complete. Gives up only
-    /// when another node coordinates; that one goes on.
+    /// Writes the markers of a decided transaction, then notes that it is complete. Gives up only when another node
+    /// coordinates; that one continues.
     pub(super) async fn complete(
         self: Arc<Self>,
         shard: Arc<Shard<TransactionShard>>,

@@ -27,7 +27,7 @@ pub(crate) struct Heartbeat {
     pub(crate) owned: Option<Partitions>,
 }
 
-/// What it is told.
+/// What the coordinator sends to a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Instruction {
     pub(crate) epoch: i32,
@@ -38,11 +38,11 @@ pub(crate) struct Instruction {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Member {
     epoch: i32,
-    /// The epoch before: the answer that told the new one may have been lost.
+    /// The epoch before: the answer with the new one may have been lost.
     previous_epoch: i32,
     topics: BTreeSet<String>,
     target: Partitions,
-    /// What it was told last.
+    /// The assignment that it was last sent.
     assigned: Partitions,
     /// What it confirmed last.
     owned: Partitions,

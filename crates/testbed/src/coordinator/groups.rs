@@ -19,7 +19,7 @@ use crate::bugs::Switches;
 use crate::clock::now_ms;
 use crate::log::batch::Marker;
 
-/// Who asks: the group, the member, and the generation that it believes in.
+/// The sender of a request: the group, the member, and the generation that it assumes.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
     pub(crate) group: String,

@@ -81,7 +81,7 @@ pub(crate) struct GroupRecord {
 
 #[cfg(test)]
 impl GroupRecord {
-    /// An empty group after so many generations.
+    /// An empty group at this generation.
     pub(crate) fn of_generation(generation: i32) -> Self {
         Self { generation, ..Self::default() }
     }
@@ -257,8 +257,8 @@ impl Group {
         }
     }
 
-    /// A new client takes the place of the one of the same instance. In a stable group it is told at once what is assigned; it
-    /// is to assign nothing, so that it is not told that it leads.
+    /// A new client replaces the one with the same instance. In a stable group it gets its assignment at once. It must not
+    /// assign anything, so it is never made the leader.
     fn take_place(&mut self, old: &str, request: &JoinRequest, now: Instant) -> Option<Joined> {
         let mut member = self.members.remove(old)?;
         let fenced = ResponseError::FencedInstanceId;
@@ -321,7 +321,7 @@ impl Group {
             })
     }
 
-    /// Begins the join phase, or goes on with it.
+    /// Begins the join phase, or continues it.
     fn rebalance(&mut self, now: Instant) {
         if self.phase != Phase::Joining {
             let first = self.phase == Phase::Empty;

@@ -38,7 +38,7 @@ pub(crate) struct Shard<S> {
     state: Mutex<S>,
 }
 
-/// An error as coordinators tell it: clients then look for the coordinator again, or retry.
+/// Converts an error to a coordinator error: clients then look for the coordinator again, or retry.
 pub(crate) fn coordinator_error(error: &ReplicaError) -> ResponseError {
     match error {
         ReplicaError::Kafka(

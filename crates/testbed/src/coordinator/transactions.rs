@@ -90,7 +90,7 @@ impl Replay for TransactionShard {
     }
 }
 
-/// Who asks: the transactional id, the producer, and on which connection.
+/// The sender of a request: the transactional id, the producer, and its connection.
 #[derive(Debug, Clone)]
 pub(crate) struct Producer {
     pub(crate) transactional_id: String,

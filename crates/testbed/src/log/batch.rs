@@ -24,8 +24,8 @@ pub(super) const CONTROL: i16 = 0x20;
 
 /// What a control record says: the transaction of its producer on this partition has ended.
 ///
-/// Kafka's value holds a version and the coordinator epoch; the ordinal behind them tells which of
-/// the producer's transactions it ends, so that a marker that comes late is recognised.
+/// Kafka's value holds a version and the coordinator epoch; the ordinal after them identifies which of the producer's
+/// transactions it ends, so that a marker that comes late is recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(crate) commit: bool,
@@ -60,7 +60,7 @@ impl BatchHeader {
         self.base_offset + i64::from(self.last_offset_delta)
     }
 
-    /// The offset behind the last record.
+    /// The offset after the last record.
     pub(crate) fn next_offset(&self) -> i64 {
         self.last_offset() + 1
     }
@@ -70,7 +70,7 @@ impl BatchHeader {
         self.producer_id >= 0
     }
 
-    /// The sequence number of the last record; sequence numbers wrap to 0 behind `i32::MAX`.
+    /// The sequence number of the last record; sequence numbers wrap to 0 after `i32::MAX`.
     pub(crate) fn last_sequence(&self) -> i32 {
         advance_sequence(self.base_sequence, self.last_offset_delta)
     }
@@ -179,7 +179,7 @@ pub(crate) fn check(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
-/// Checks what a producer sent for one partition: one batch, nothing behind it.
+/// Checks what a producer sent for one partition: one batch, nothing after it.
 ///
 /// # Errors
 /// As [`check`], or there is not exactly one batch with at least one record.

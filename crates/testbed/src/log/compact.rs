@@ -17,7 +17,7 @@ use super::transactions::TransactionIndex;
 /// How one compaction decides.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Policy {
-    /// Tombstones in batches that are older (milliseconds since the epoch) go.
+    /// Tombstones in batches older than this (milliseconds since the epoch) are removed.
     pub(crate) tombstones_before: i64,
     /// See [`Bug::CompactionKeepsWrong`](crate::Bug::CompactionKeepsWrong): of each key the first
     /// value stays.
@@ -31,8 +31,8 @@ fn counts(header: &BatchHeader, record: &RecordView<'_>, transactions: &Transact
     !header.is_control() && !aborted
 }
 
-/// Rewrites segments that nothing is appended to any more and that are wholly decided. Returns
-/// whether any record went.
+/// Rewrites segments that nothing is appended to any more and that are wholly decided. Returns whether any record was
+/// removed.
 ///
 /// # Errors
 /// A segment cannot be read or written. The files hold the old or the new contents, each whole.

@@ -7,8 +7,8 @@ pub(crate) struct EpochCache {
 }
 
 impl EpochCache {
-    /// Notes that `epoch` begins at `start`. An epoch that is not newer than the last is known
-    /// already. Earlier epochs that would start at or behind `start` hold no records and go.
+    /// Notes that `epoch` begins at `start`. An epoch that is not newer than the last is known already. Earlier epochs
+    /// that would start at or after `start` hold no records and are dropped.
     pub(crate) fn assign(&mut self, epoch: i32, start: i64) {
         if self.entries.last().is_some_and(|(last, _)| *last >= epoch) {
             return;
@@ -17,7 +17,7 @@ impl EpochCache {
         self.entries.push((epoch, start));
     }
 
-    /// Forgets epochs that begin at or behind an offset at which the log was cut.
+    /// Forgets epochs that begin at or after an offset at which the log was cut.
     pub(crate) fn truncate_from_end(&mut self, offset: i64) {
         while self.entries.last().is_some_and(|(_, start)| *start >= offset) {
             self.entries.pop();

@@ -93,8 +93,8 @@ pub(crate) enum AppendError {
 }
 
 impl PartitionLog {
-    /// Opens or creates a log and checks every batch. Behind the first one that is torn, corrupt or
-    /// out of line everything is cut; the number of cut bytes is the second result.
+    /// Opens or creates a log and checks every batch. The log is cut at the first one that is torn, corrupt or out of sequence;
+    /// the number of cut bytes is the second result.
     ///
     /// # Errors
     /// The directory or a segment cannot be created, read or cut.
@@ -213,7 +213,7 @@ impl PartitionLog {
         self.producers.last_ended(producer_id)
     }
 
-    /// Of how many idempotent producers it knows what they sent last.
+    /// How many idempotent producers it has sequence numbers for.
     pub(crate) fn producers(&self) -> usize {
         self.producers.len()
     }
@@ -265,8 +265,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Closes the last segment if it is wholly below `decided`, which must not exceed the last
-    /// stable offset, and compacts all closed segments that are. Returns whether any record went.
+    /// Closes the last segment if it is wholly below `decided`, which must not exceed the last stable offset, and compacts all
+    /// closed segments that are. Returns whether any record was removed.
     ///
     /// # Errors
     /// A file cannot be read or written.
@@ -303,7 +303,7 @@ impl PartitionLog {
     }
 
     /// Where the log would begin without the batches below `bound` that are older than `before` (milliseconds), or that have at
-    /// least `bytes` behind them.
+    /// least `bytes` after them.
     ///
     /// # Errors
     /// A read failed.
@@ -403,8 +403,7 @@ impl PartitionLog {
         largest.map_or(Ok(None), |timestamp| self.find_timestamp(timestamp, bound))
     }
 
-    /// Removes every batch that reaches to `offset` or behind it, durably, and derives epochs and
-    /// producers anew.
+    /// Removes every batch that reaches to `offset` or beyond, durably, and derives epochs and producers anew.
     ///
     /// # Errors
     /// A file cannot be cut or read.
@@ -454,7 +453,7 @@ impl PartitionLog {
         self.generation
     }
 
-    /// Where the marker of the last lazy sync stands.
+    /// The path of the marker of the last lazy sync.
     pub(crate) fn marker_path(&self) -> PathBuf {
         self.dir.join(SYNCED_MARKER)
     }

@@ -53,8 +53,8 @@ impl Segment {
         }
     }
 
-    /// Opens a segment, hands every good batch header to `seen`, and cuts the file behind the last
-    /// batch that is whole, checks, and continues the offsets. Returns the bytes that were cut.
+    /// Opens a segment, hands every good batch header to `seen`, and cuts the file after the last batch that is whole,
+    /// checks, and continues the offsets. Returns the bytes that were cut.
     pub(crate) fn recover(
         path: PathBuf,
         base_offset: i64,
@@ -179,7 +179,7 @@ impl Segment {
         Ok(bytes.into())
     }
 
-    /// Removes every batch that reaches to `offset` or behind it, durably.
+    /// Removes every batch that reaches to `offset` or beyond, durably.
     pub(crate) fn truncate(&mut self, offset: i64) -> io::Result<()> {
         let mut cut = None;
         self.walk(offset, |header, position| {

@@ -114,7 +114,7 @@ impl LeaderState {
         }
     }
 
-    /// The log start offset that a follower last told.
+    /// The log start offset that a follower last reported.
     pub(crate) fn start_of(&self, id: u32) -> i64 {
         self.followers.get(&id).map_or(0, |follower| follower.start_offset)
     }
@@ -125,14 +125,14 @@ impl LeaderState {
         members.into_iter().all(|follower| follower.start_offset >= offset)
     }
 
-    /// Whether the follower does not know of this high watermark yet; notes that it is told.
+    /// Records that this high watermark is sent to the follower.
     pub(crate) fn note_sent_watermark(&mut self, id: u32, watermark: i64) {
         if let Some(follower) = self.followers.get_mut(&id) {
             follower.sent_watermark = watermark;
         }
     }
 
-    /// The high watermark that the follower was last told.
+    /// The high watermark that was last sent to the follower.
     pub(crate) fn sent_watermark(&self, id: u32) -> i64 {
         self.followers.get(&id).map_or(-1, |follower| follower.sent_watermark)
     }

@@ -29,7 +29,7 @@ use crate::settings::{RETENTION_BYTES, RETENTION_MS};
 /// How often in-sync sets are looked at.
 const ISR_PERIOD: Duration = Duration::from_millis(50);
 
-/// How often high watermarks are written down.
+/// How often high watermarks are checkpointed.
 const CHECKPOINT_PERIOD: Duration = Duration::from_secs(1);
 
 /// How often logs are compacted, and retention deletes.

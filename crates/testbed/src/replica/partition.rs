@@ -409,7 +409,7 @@ impl Partition {
         if self.switches.keep_divergent_tail()
             && let Ok(first) = batch::parse_header(records)
         {
-            // What diverges is kept up to the leader's next batch, so that the logs go on.
+            // What diverges is kept up to the leader's next batch, so that the logs continue.
             self.cut(&mut state, first.base_offset, "divergent")?;
         }
         let result = state.log.replicate(records);
@@ -447,7 +447,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Compacts what is decided. Returns whether any record went.
+    /// Compacts what is decided. Returns whether any record was removed.
     ///
     /// # Errors
     /// The disk failed.
@@ -470,7 +470,7 @@ impl Partition {
         self.lock().log.take_unsynced()
     }
 
-    /// Believes a sync, unless the log was cut since.
+    /// Records a completed sync, unless the log was truncated since.
     pub(crate) fn synced(&self, unsynced: &Unsynced) {
         let mut state = self.lock();
         if state.log.generation() == unsynced.generation {
@@ -486,7 +486,7 @@ impl Partition {
         self.publish(&mut state);
     }
 
-    /// Where the marker of lazy syncs stands.
+    /// The path of the marker of lazy syncs.
     pub(crate) fn marker_path(&self) -> std::path::PathBuf {
         self.lock().log.marker_path()
     }

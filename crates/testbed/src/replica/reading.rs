@@ -98,13 +98,13 @@ impl Partition {
         Ok(Fetched { records, watermark, stable, start, aborted, ..Fetched::default() })
     }
 
-    /// Behind the last record that consumers may see.
+    /// The offset after the last record that consumers may see.
     fn consumer_bound(&self, state: &State) -> i64 {
         // The one switch of Bug::ExposeUncommitted.
         if self.switches.read_uncommitted_tail() { state.log.end_offset() } else { state.watermark }
     }
 
-    /// Behind the last record that `read_committed` consumers may see.
+    /// The offset after the last record that `read_committed` consumers may see.
     fn stable_bound(&self, state: &State) -> i64 {
         let bound = self.consumer_bound(state);
         // The one switch of Bug::LsoTooFar.
@@ -119,8 +119,8 @@ impl Partition {
     /// its log begins at `start`.
     ///
     /// # Errors
-    /// This replica does not lead, the follower's epoch is not current, the sender is no replica,
-    /// the offset is behind the log end, or the disk failed.
+    /// This replica does not lead, the follower's epoch is not current, the sender is no replica, the offset is beyond the log end,
+    /// or the disk failed.
     pub(crate) fn read_as_follower(
         &self,
         follower: u32,
@@ -163,9 +163,9 @@ impl Partition {
         }
     }
 
-    /// The leader epoch, and behind the last record that consumers of this isolation may see. As in
-    /// KIP-207, a new leader does not tell before its high watermark reached the start of its epoch,
-    /// because what its predecessor told may lie ahead of its own.
+    /// The leader epoch, and the offset after the last record that consumers of this isolation may see. As in KIP-207, a new leader
+    /// does not respond before its high watermark has reached the start of its epoch, because its predecessor may have reported a
+    /// higher one.
     ///
     /// # Errors
     /// This replica does not lead, the epoch is not current, or `OFFSET_NOT_AVAILABLE`.
@@ -284,8 +284,8 @@ impl Partition {
         }
     }
 
-    /// As leader: deletes what is decided and older than `before` (milliseconds), or has at least `bytes` behind it. Followers
-    /// do as their leader does.
+    /// As leader: deletes what is decided and older than `before` (milliseconds), or has at least `bytes` after it. Followers do as
+    /// their leader does.
     ///
     /// # Errors
     /// The disk failed.

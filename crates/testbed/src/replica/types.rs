@@ -53,7 +53,7 @@ impl Isolation {
     }
 }
 
-/// What a fetch of one partition gives.
+/// The result of fetching one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fetched {
     pub(crate) records: Bytes,
@@ -64,7 +64,8 @@ pub(crate) struct Fetched {
     pub(crate) start: i64,
     /// The aborted transactions among the records.
     pub(crate) aborted: Vec<Aborted>,
-    /// A follower learns a high watermark or a log start that it was not told before, or a consumer where to fetch.
+    /// The response has news: a new high watermark or log start for a follower, or a replica to fetch from for a
+    /// consumer.
     pub(crate) news: bool,
     /// The replica from which the consumer is to fetch instead.
     pub(crate) preferred: Option<u32>,

@@ -108,7 +108,7 @@ impl Administrator {
     async fn run(mut self, mut turn: Pacer) -> Result<(), SessionError> {
         let mut turns = 0u32;
         while self.is_due(&mut turn).await {
-            // Topics take their time; every fifth turn is theirs.
+            // Topic operations are slow; they get every fifth turn.
             if turns.is_multiple_of(5) {
                 self.topic_life(&mut turn).await?;
             } else {

@@ -36,7 +36,7 @@ pub(super) const DESCRIPTION: Description = Description {
 
 /// How many record keys are in use at a time.
 const IN_USE: i64 = 6;
-/// After so many sends of a thread one key falls silent and another comes into use.
+/// After this many sends of a thread one key falls silent and another comes into use.
 const MOVES_ON_AFTER: i64 = 24;
 /// One send in this many is a tombstone.
 const TOMBSTONE_ONE_IN: u32 = 12;
@@ -94,7 +94,7 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
                 }
             }
             Planned::Poll if rng.random_ratio(1, RESTORE_ONE_IN) => {
-                // A consumer of the same client would go on where it is.
+                // A consumer of the same client would continue at its position.
                 session.crash().await?;
                 session.assign_whole(&assigned).await?;
             }

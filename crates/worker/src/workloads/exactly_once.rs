@@ -201,7 +201,7 @@ impl Processor {
         self.placed = false;
     }
 
-    /// Asks where the group stands, and reads from there. Says whether that is known.
+    /// Queries the group's committed offsets, and reads from there. Returns whether they are known.
     async fn resume(&mut self) -> Result<bool, SessionError> {
         let group = self.session.role.transactional.as_ref().map(|t| t.group.as_str());
         let asked = self.session.draft(Kind::Invoke, F::parse("committed"), Payload::None);

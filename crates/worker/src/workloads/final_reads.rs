@@ -26,7 +26,7 @@ pub struct FinalPhase {
     pub reason: Option<String>,
 }
 
-/// What the final reads came to, by key.
+/// The result of the final reads, by key.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// Up to where each partition had to be read.
@@ -93,13 +93,13 @@ pub(super) async fn final_phase(
     Ok(ended)
 }
 
-/// Records what the final phase came to.
+/// Records the result of the final phase.
 pub(super) fn note(shared: &Shared, note: impl Into<Note>) -> Result<(), SessionError> {
     shared.recorder.record(Draft::note(note))?;
     Ok(())
 }
 
-/// Sends to a partition until an acknowledgement lies past everything acknowledged before. Says whether it got there.
+/// Sends to a partition until an acknowledgement lies past everything acknowledged before. Returns whether it got there.
 async fn overwrite(
     shared: &Shared,
     session: &mut Session,
@@ -181,10 +181,10 @@ const SILENCE: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 struct Reading {
     at: i64,
-    /// Whether the consumer was told that it is at the end. The end of a log can be holes or markers, which no record reaches.
-    /// But a new leader may also tell an end that is not the end yet.
+    /// Whether the consumer saw the end of the partition. The end of a log can be holes or markers, which no record reaches. But a
+    /// new leader may also report an end that is too low.
     is_ended: bool,
-    /// Since when it gives nothing more, although its log continues up to the target.
+    /// Since when it has returned nothing, although its log continues up to the target.
     silent_since: Option<Instant>,
 }
 
@@ -202,7 +202,7 @@ impl Reading {
     }
 }
 
-/// Reads partitions from the beginning to these offsets, and gives by key how far it came until `limit`.
+/// Reads partitions from the beginning to these offsets, and returns by key how far it got until `limit`.
 pub(super) async fn read_all(
     session: &mut Session,
     targets: &BTreeMap<i32, i64>,

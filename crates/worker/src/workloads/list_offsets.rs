@@ -43,12 +43,12 @@ pub(super) const DESCRIPTION: Description = Description {
 const ASK_SHARE: f64 = 0.1;
 /// One question in this many is for the offset of a time.
 const TIME_ONE_IN: u32 = 4;
-/// So far back are the times that are asked for, in milliseconds.
+/// How far back the queried times are, in milliseconds.
 const BACK_MS: i64 = 5_000;
 /// How long librdkafka may take for one partition.
 const WATERMARKS_LIMIT: Duration = Duration::from_secs(2);
 
-/// Who asks on behalf of a thread.
+/// The client that queries on behalf of a thread.
 enum Asker {
     Protocol(EndOffsetClient),
     Librdkafka,
@@ -77,7 +77,7 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
         if only_asks || rng.random_bool(ASK_SHARE) {
             let one = rng.random_range(0..shared.plan.topic.partitions);
             let all = rng.random_bool(0.5);
-            // Who speaks the protocol asks without a pause, since the answers of a failover last for moments.
+            // A protocol client queries without a pause, since the responses of a failover last only moments.
             if matches!(asker, Asker::Librdkafka) && rng.random_ratio(1, TIME_ONE_IN) {
                 ask_for_time(&mut session, one, rng.random_range(0..BACK_MS)).await?;
                 continue;
@@ -137,7 +137,7 @@ async fn ask(
     if session.client().is_stuck() { session.crash().await } else { Ok(()) }
 }
 
-/// Asks for the first record of a partition from so many milliseconds ago on, as an operation.
+/// Asks for the first record of a partition from this many milliseconds ago on, as an operation.
 async fn ask_for_time(
     session: &mut Session,
     partition: i32,
@@ -173,7 +173,7 @@ fn named(ends: &Ends) -> Value {
     Value::Object(value)
 }
 
-/// What librdkafka tells an application: beginnings and high watermarks.
+/// What librdkafka reports to an application: log start offsets and high watermarks.
 async fn watermarks(
     session: &mut Session,
     partitions: &[i32],

@@ -37,7 +37,7 @@ pub(super) fn observers(concurrency: u32) -> u32 {
 /// Runs `work` in most threads of a run, and observers of its topic in the others.
 ///
 /// # Errors
-/// The first that a thread gives.
+/// The first error of any thread.
 pub(super) async fn with_observers<T>(
     shared: Arc<Shared>,
     stop: &CancellationToken,
@@ -60,7 +60,7 @@ where
     .await
 }
 
-/// A consumer that reads committed, as a process, with one that reads uncommitted beside it.
+/// A read_committed consumer, as a process, together with a read_uncommitted one.
 pub(super) struct Observer {
     pub(super) session: Session,
     raw: Client,
@@ -78,7 +78,7 @@ impl Observer {
         Ok(Observer { session, raw, raw_settings })
     }
 
-    /// Looks at what a consumer sees that reads uncommitted, as an operation. Says whether there was anything.
+    /// Reads with read_uncommitted, as an operation. Returns whether there was anything.
     ///
     /// # Errors
     /// When an event cannot be recorded, or no new client can be made.
@@ -110,7 +110,7 @@ impl Observer {
         Ok(any)
     }
 
-    /// Asks for the last stable offset of each partition, then for its high watermark, as one operation. Gives both.
+    /// Asks for the last stable offset of each partition, then for its high watermark, as one operation. Returns both.
     ///
     /// # Errors
     /// When an event cannot be recorded.
@@ -143,7 +143,7 @@ impl Observer {
         Ok(stable.into_iter().filter_map(|(p, s)| Some((p, (s, *high.get(&p)?)))).collect())
     }
 
-    /// Ends the looking on; the session continues.
+    /// Stops observing; the session continues.
     pub(super) async fn end(self) -> Session {
         self.raw.close().await;
         self.session

@@ -108,8 +108,8 @@ async fn overwrite(
     Ok(accepted)
 }
 
-/// Asks for the ends until no transaction is open below the high watermarks that were told first. Gives the last stable
-/// offsets and these high watermarks, if anything was told.
+/// Queries the ends until no transaction is open below the first reported high watermarks. Returns the last stable
+/// offsets and these high watermarks, if any were reported.
 async fn settled(
     shared: &Shared,
     observer: &Observer,
@@ -154,7 +154,7 @@ async fn read(
     let limit = Instant::now() + Duration::from_millis(shared.plan.final_time_limit_ms);
     let wait = Duration::from_millis(shared.plan.client.poll_ms.max(200));
     while observer.peek(wait).await? && Instant::now() < limit && !stop.is_cancelled() {}
-    // Consumers that read committed are told that they are at the end when they are at the last stable offset.
+    // A read_committed consumer sees the end of a partition at the last stable offset.
     let stable = ends.iter().map(|(p, (stable, _))| (*p, *stable)).collect();
     reads.reached.extend(read_all(&mut observer.session, &stable, limit, stop).await?);
     Ok(())

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 /// The mean time between two members of the group that leave or crash, in runs that are long enough for it.
 const CHURN: Duration = Duration::from_secs(4);
-/// At least so many times that long is a run: in shorter ones members go sooner after each other.
+/// The minimum length of a run, in multiples of that time: in shorter runs members leave at shorter intervals.
 const GOES_MIN: u32 = 6;
-/// Of so many members that go, one crashes. The group then stands still until it does not wait for it any more.
+/// One in this many departing members crashes. The group then stalls until it stops waiting for that member.
 const CRASH_ONE_IN: u32 = 4;
 /// In one of this many seeds a member waits for a partition. It has nothing to commit, nor anything to say when it left.
 const SPARE_ONE_IN: u64 = 4;
-/// So many members leave properly before the first may crash: two, since one of them may have nothing to commit.
+/// How many members leave properly before the first may crash: two, since one of them may have nothing to commit.
 const PROPER_FIRST: usize = 2;
 
 /// How many threads are members: as many as there are partitions, but two at least, and at most every second thread. Of some
@@ -38,20 +38,21 @@ pub(super) enum Act {
     Crash,
 }
 
-/// The operations of one member, without end, from the seed alone. That it goes has a time, all else an order.
+/// The endless operations of one member, determined only by the seed. Departures have a time; all other operations only have
+/// an order.
 #[derive(Debug)]
 pub(super) struct Acts {
     rng: ChaCha8Rng,
     /// Draws when it commits, apart from the rest, whose number depends on time.
     styles: ChaCha8Rng,
-    /// When it goes, since the main phase began, and how; the next one last.
+    /// When it leaves, since the main phase began, and how; the next one last.
     goes: Vec<(Duration, Act)>,
-    /// When it commits; drawn again for each process that follows on one that went.
+    /// When it commits; drawn again for each process that follows a departure.
     style: Style,
 }
 
-/// When members go, since the main phase began, which, and how. All threads draw the same, so that they go one at a time:
-/// a group comes together again before the next one goes.
+/// When members leave, since the main phase began, which ones, and how. All threads draw the same, so that they leave one at
+/// a time: a group re-forms before the next one leaves.
 fn departures(plan: &WorkerPlan) -> Vec<(Duration, u32, Act)> {
     let mut rng = ChaCha8Rng::seed_from_u64(plan.seed ^ 0x6368_7572_6e21);
     let (limit, members) = (Duration::from_millis(plan.time_limit_ms), members(plan));
@@ -108,7 +109,7 @@ impl Acts {
         Acts { rng, styles, goes, style }
     }
 
-    /// The next operation, so long after the main phase began.
+    /// The next operation, at `elapsed` since the main phase began.
     pub(super) fn next(&mut self, elapsed: Duration) -> Act {
         if let Some((_, how)) = self.goes.pop_if(|(at, _)| elapsed >= *at) {
             let next = Style::draw(&mut self.styles);

@@ -140,7 +140,7 @@ async fn run_member(
     while turn.is_due(&shared, stream.gap()).await {
         session.late_commit().await?;
         match acts.next(shared.time.elapsed()) {
-            // Whoever commits by itself is not helped.
+            // A member that commits automatically gets no explicit commits.
             Act::PollCommitted | Act::Commit if by_itself => session.poll(false).await?,
             Act::CommitAndLeave if by_itself => session.leave().await?,
             Act::Poll => session.poll(false).await?,
@@ -283,7 +283,7 @@ impl GroupThread {
         events.iter().map(entry).collect()
     }
 
-    /// What the group told during a poll, as an operation of its own; the poll's `rebalance_log` says the same.
+    /// The rebalance events of a poll, as a separate operation; the poll's `rebalance_log` has the same.
     fn rebalanced(&mut self, events: &[GroupEvent]) -> Result<(), SessionError> {
         for partition in events.iter().flat_map(|event| &event.partitions) {
             self.last.remove(partition);
@@ -405,13 +405,13 @@ impl GroupThread {
         self.retire(SESSION_TIMEOUT).await
     }
 
-    /// The thread continues as a new member; the old one is silent for so long, and then leaves.
+    /// The thread continues as a new member; the old one is silent for `silent`, and then leaves.
     async fn retire(&mut self, silent: Duration) -> Result<(), SessionError> {
         self.renew(silent)?;
         self.subscribe().await
     }
 
-    /// The next process has a client that did nothing yet; the old one is silent for so long, and then ends.
+    /// The next process has a client that did nothing yet; the old one is silent for `silent`, and then ends.
     fn renew(&mut self, silent: Duration) -> Result<(), SessionError> {
         let fresh = Self::member(&self.shared, self.instance.as_deref())?;
         std::mem::replace(&mut self.member, fresh).abandon(silent);
@@ -435,7 +435,7 @@ impl GroupThread {
         match commit_as(&self.shared, &former, deadline).await {
             Ok(()) => self.record(asked.ended(Kind::Ok)),
             Err(error) => {
-                // A broker that refused did not take it; one that could not be asked was told nothing.
+                // A broker that refused did not accept it; an unreachable one never received it.
                 let unknown = matches!(
                     error,
                     ProbeError::Timeout { what: "its answer", .. }
