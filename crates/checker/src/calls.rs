@@ -6,7 +6,7 @@
 //! invoked with `[key nil]`, or is invoked with a key and returns a pair with it, or if every invocation has a pair or only a
 //! key. A compare-and-set has a nested pair, or the key before its two values. A response may omit the key.
 //!
-//! # Versions and other things beside a value
+//! # Versions and other data that come with a value
 //! If no operation writes maps, a read that returns a map with a `value` carries additional data, such as a revision. If every
 //! operation is invoked with `[nil value]`, as in Jepsen's test of etcd, responses are pairs of a version and a value.
 //!
@@ -14,7 +14,7 @@
 //! Some clients choose it themselves, so that only the completion has it. This is assumed if no invocation of the function has a
 //! value, or if an invocation leaves fields empty that its completion fills.
 //!
-//! # Invocations that are missing
+//! # Missing invocations
 //! In a history with invocations, a completion without one counts as invoked at the start of the history.
 
 use perjury_history::{History, Kind, OpError, Process, Scalar, wellformed};

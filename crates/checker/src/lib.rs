@@ -49,7 +49,7 @@
 //! returns the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* decides which cases the contract prohibits,
 //! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
 //!
-//! # In pieces
+//! # Shards, streams and shrinking
 //! [`check_shard`] checks one history on several machines. [`Stream`] takes a history event by event and reports definite violations at any
 //! time. [`shrink()`] reduces an invalid history to the operations that matter.
 //!

@@ -9,7 +9,7 @@
 //! Runs execute in parallel, each as a child process with its own store ([`CalibrationRunner`]). Each outcome is appended
 //! to a file at once, so an interrupted calibration can be resumed.
 //!
-//! # What a calibration says of another run
+//! # Estimates for other runs
 //! [`power`] states for each bug the probability that a run of a given plan finds it. Its trials are *faults*, not writes:
 //! what happens to the writes under one fault has one cause. The chance per trial is the lower end of the interval of the
 //! measured recall, so that few calibration runs promise little.

@@ -3,7 +3,7 @@
 //! Every append adds a value that is unique for its list, and a read returns the whole list. A list therefore shows the
 //! order of all versions before it, and every dependency can be inferred.
 //!
-//! # Anomalies beside cycles
+//! # Anomalies other than cycles
 //! - `G1a`: an ok transaction read a value whose append failed.
 //! - `G1b`: it read a list that ends with an intermediate append: the writing transaction later appended to the same list again.
 //! - `internal`: it read a list that contradicts its own earlier reads or appends.

@@ -4,7 +4,7 @@
 //! Runs that Perjury recorded: the header has a workload or requests faults. An imported history does not record faults or final reads, so
 //! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
-//! # What is demanded
+//! # What is required
 //! - at least one witnessed fault of every requested kind, and at least one witnessed fault in any case;
 //! - [`TESTED_MIN`] acknowledged writes during witnessed faults or in the two seconds before them;
 //! - at least one ok send, and one ok poll that returned a record;
