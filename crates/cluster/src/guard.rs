@@ -84,7 +84,7 @@ pub fn run(mut input: impl BufRead, mut output: impl Write) -> GuardReport {
     report
 }
 
-/// Kills a process with its group, and says whether there was anything to kill.
+/// Kills a process with its group, and returns whether there was anything to kill.
 fn kill_all_of(process: ProcessIdentity) -> bool {
     if matches!(signal::send(process, ProcessSignal::Kill), Ok(Delivery::Sent)) {
         return true;

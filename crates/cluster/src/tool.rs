@@ -12,8 +12,7 @@ const POLL: Duration = Duration::from_millis(2);
 /// Where administrators' tools are when `PATH` does not say so.
 const SYSTEM_PATH: &str = "/usr/sbin:/sbin:/usr/bin:/bin";
 
-/// Runs a tool with `input` on its standard input and gives its standard output. Blocks for at
-/// most 30 s.
+/// Runs a tool with `input` on its standard input and returns its standard output. Blocks for at most 30 s.
 ///
 /// # Errors
 /// When it cannot be started, ends in failure or takes too long.

@@ -55,7 +55,7 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
-/// JSON for people, ending with a newline.
+/// Pretty-printed JSON, ending with a newline.
 pub(crate) fn pretty(value: &Value) -> String {
     format!("{value:#}\n")
 }

@@ -8,19 +8,19 @@
 //! |---|---|---|
 //! | `list-offsets` | ok: `{key: end}` or `{key: {"beginning", "end", "high_watermark", "last_stable", "leader_epoch"}}` | |
 //! | `offsets-for-times` | invoked: `{key: milliseconds}`; ok: `{key: {"offset", "ts"}}` or `{key: null}`, the first record from that time on | |
-//! | `peek` | ok: `{key: [[offset, value], …]}`: what a consumer was given that reads uncommitted in a run whose others read committed | |
+//! | `peek` | ok: `{key: [[offset, value], …]}`: what a `read_uncommitted` consumer received in a `read_committed` run | |
 //! | `commit` | invoked: `{key: offset}` or `{key: {"offset"}}`, the offset of the next record to read; nothing for the consumer's position | `group`, `member`, `generation` |
 //! | `committed` | ok: `{key: offset or null}` | `group` |
 //! | `assigned`, `revoked`, `lost` | `{"keys": […]}` | `group`, `member`, `generation` |
 //! | `init-transactions` | | `transactional_id` |
 //! | `seek` | `{key: offset}`: the client moves its consumer; an assign that moves it to the beginning says `seek_to_beginning` | |
-//! | `pause`, `resume` | `[key, …]`: the application keeps its consumer from being given anything there, or lets it be given them again | |
-//! | `delete-records` | `{key: offset}`, below which all go; -1 for all that are there; ok: where the log begins now | |
+//! | `pause`, `resume` | `[key, …]`: the application pauses or resumes these keys of its consumer | |
+//! | `delete-records` | `{key: offset}`, deletes all records below it; -1 for all records; ok: where the log begins now | |
 //! | `alter-consumer-group-offsets` | `{key: offset}` | `group` |
 //! | `unsubscribe`, `close` | the consumer forgets its positions | |
 //! | `create-topics`, `delete-topics`, `delete-groups` | names | |
 //! | `subscribe` | keys | `group`, `member` |
-//! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that has others than the configuration says |
+//! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that differs from the configuration |
 //! | `send`, `txn` | micro-operations | `record_ts`: the timestamp that the producer gave its records, in milliseconds |
 //! | `send` | micro-operations | `producer`: the process whose producer sent it, where one has several operations in flight |
 //! | `assign`, `subscribe`, `poll` | | `isolation_level` of a consumer that has another one than the configuration says |

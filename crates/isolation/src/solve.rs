@@ -437,7 +437,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Looks at more writers for each read that needs one. Says whether there was any.
+    /// Looks at more writers for each read that needs one. Returns whether there was any.
     fn widen(&mut self) -> bool {
         let needs = |choice: &Option<Choice>| {
             choice.as_ref().and_then(|c| c.other).is_some_and(|other| self.holds(other))

@@ -154,7 +154,7 @@ fn middle(row: usize) -> f64 {
     ROW * number(row) + BAR / 2.0 + 4.0
 }
 
-/// The clients, each beside the first of its rows.
+/// The clients, each next to the first of its rows.
 fn names(layout: &Layout) -> String {
     let height = ROW * number(layout.clients.len()) + 8.0;
     let mut svg = format!("<svg width=\"{NAMES}\" height=\"{height}\" aria-hidden=\"true\">\n");

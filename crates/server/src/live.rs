@@ -105,7 +105,7 @@ impl Tail {
         }
     }
 
-    /// Reads what was appended; says whether all was read.
+    /// Reads what was appended; returns whether all was read.
     pub(crate) fn look(&mut self) -> io::Result<bool> {
         let seen = &mut self.seen;
         self.follower.look(|event| seen.event(event))

@@ -266,7 +266,7 @@ impl End<'_> {
         self.ctx.may_be_gone(self.id, slot, Some(self.read.end))
     }
 
-    /// Whether a transaction may have been open where the read ended: read_committed consumers see nothing after it.
+    /// Whether a transaction may have been open where the read ended: `read_committed` consumers see nothing after it.
     fn is_hidden(&self, offset: Option<i64>) -> bool {
         let (ctx, key) = (self.ctx, self.key);
         // Kafka's default is a minute, and brokers look every ten seconds (transaction.max.timeout.ms;

@@ -276,7 +276,7 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the record was visible to all consumers by the row `by`. A transaction's end is acknowledged before its markers are
-    /// written. Until then, and after an open transaction, read_committed consumers see nothing.
+    /// written. Until then, and after an open transaction, `read_committed` consumers see nothing.
     pub(crate) fn was_visible(&self, key: &KeyIndex, slot: Slot, by: usize) -> bool {
         // Records that only the leader has are visible to nobody.
         let sent = key.writer(slot).is_some_and(|sent| {

@@ -6,7 +6,7 @@
 //! - *truncated*: an ok operation that ended before the poll was invoked had read it, and none that was invoked after the
 //!   poll had ended did;
 //! - otherwise *stale*: its send was acknowledged before the poll was invoked;
-//! - otherwise *resurrected*: an ok operation that was invoked after a poll had passed over it read it.
+//! - otherwise *resurrected*: an ok operation that was invoked after a poll had skipped it read it.
 //!
 //! Only the picked value of an offset counts, and only if it appears nowhere else and cannot legally be gone (see `facts::removals`). Of
 //! all gaps over an offset, the witness is the one invoked last (truncated, stale) or ended first (resurrected). One sweep over the gaps

@@ -1,6 +1,6 @@
 //! # What it is
-//! A poll returned a value before the send of that value was invoked; or a read_committed consumer received a value before
-//! the commit of its transaction was invoked, or above the last stable offset.
+//! A poll returned a value before the send of that value was invoked; or a `read_committed` consumer received a value
+//! before the commit of its transaction was invoked, or above the last stable offset.
 //!
 //! # How it is found
 //! For each value: the completion of the first ok operation that polled it comes before the invocation of the operation

@@ -5,7 +5,7 @@
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
 //! case for each key and offset.
 //!
-//! Consumers with read_uncommitted see records whose transaction may abort, but for them too the record at an offset never
+//! Consumers with `read_uncommitted` see records whose transaction may abort, but for them too the record at an offset never
 //! changes. What they saw (`peek`) is checked against that log and against what they saw before, with one case for each key
 //! and offset.
 //!

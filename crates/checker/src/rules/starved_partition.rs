@@ -7,7 +7,7 @@
 //! topic-partition for which its group had a committed offset or, if consumers start at the beginning, one that is new to it. It starves
 //! from then, or from the acknowledgement of the next record if that is later, until the last ok poll that did not return that record.
 //! Members of a group share one position. Time does not count while no polling member owned the topic-partition, or while the application
-//! had paused it. A case is listed above the declared budget (`delivery_ms`), or else above 60 s. No case is sound for read_committed
+//! had paused it. A case is listed above the declared budget (`delivery_ms`), or else above 60 s. No case is sound for `read_committed`
 //! consumers, which may wait for an open transaction, or for a member that does not record its rebalances.
 //!
 //! A consumer with an unknown position may have started at the end of the log. From its first poll, it has as long to find the end as it

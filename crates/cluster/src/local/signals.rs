@@ -206,7 +206,7 @@ impl LocalProcesses {
     }
 }
 
-/// Polls until `condition` holds, at most `bound`; says whether it holds.
+/// Polls until `condition` holds, at most `bound`; returns whether it holds.
 async fn becomes(bound: Duration, condition: impl Fn() -> bool) -> bool {
     let deadline = tokio::time::Instant::now() + bound;
     while !condition() {

@@ -28,7 +28,7 @@ impl Frame {
     /// A frame around `message`.
     pub(super) fn around(message: &[u8]) -> Self {
         let mut bytes = BytesMut::with_capacity(message.len() + LENGTH);
-        // Messages are bounded far below 2 GiB by whoever read them.
+        // Messages are bounded far below 2 GiB when they are read.
         bytes.extend_from_slice(&u32::try_from(message.len()).unwrap_or(u32::MAX).to_be_bytes());
         bytes.extend_from_slice(message);
         Self(bytes.freeze())

@@ -146,7 +146,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Answers a request in the node's place; says whether that was possible.
+    /// Answers a request in the node's place; returns whether that was possible.
     async fn forge(
         &self,
         head: RequestHead,

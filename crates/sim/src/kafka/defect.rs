@@ -73,7 +73,7 @@ pub enum Defect {
 const POLL_ORDER: &[&str] =
     &["int-poll-skip", "poll-skip", "int-nonmonotonic-poll", "nonmonotonic-poll"];
 const SKIPS: &[&str] = &["int-poll-skip", "poll-skip"];
-/// What follows when acknowledged records are missing, beside the loss itself.
+/// What follows when acknowledged records are missing, besides the loss itself.
 const LOSS: &[&str] = &["int-poll-skip", "poll-skip", "torn-transaction", "truncated-log"];
 /// What follows when one offset has two values.
 const REUSE: &[&str] = &[

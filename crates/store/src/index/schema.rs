@@ -51,7 +51,7 @@ const TABLES: &str = "
 /// Another process that writes the index needs far less.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sets the connection up and makes the tables if there are none. Says whether they are those of this version.
+/// Sets the connection up and makes the tables if there are none. Returns whether they are those of this version.
 pub(super) fn prepare(db: &mut Connection) -> Result<bool, IndexError> {
     db.busy_timeout(BUSY_TIMEOUT)?;
     db.pragma_update(None, "journal_mode", "wal")?;

@@ -75,7 +75,7 @@ impl Answer {
     }
 }
 
-/// A request that is to be decoded and handed to whoever handles it.
+/// A request that is to be decoded and handed to its handler.
 struct Call<'a> {
     context: &'a Arc<Context>,
     body: Bytes,

@@ -31,7 +31,7 @@ const MARKERS_VERSION: i16 = 1;
 /// The version of AddPartitionsToTxn that can verify only.
 const VERIFY_VERSION: i16 = 4;
 
-/// The tag under which a marker's ordinal travels, beside the fields of Kafka's request.
+/// The tag under which a marker's ordinal travels, in addition to the fields of Kafka's request.
 pub(crate) const ORDINAL_TAG: i32 = 1_000;
 
 /// How long one attempt to reach another broker may take.

@@ -137,7 +137,7 @@ async fn ask(
     if session.client().is_stuck() { session.crash().await } else { Ok(()) }
 }
 
-/// Asks for the first record of a partition from this many milliseconds ago on, as an operation.
+/// Queries the first record of a partition at or after this many milliseconds ago, as an operation.
 async fn ask_for_time(
     session: &mut Session,
     partition: i32,

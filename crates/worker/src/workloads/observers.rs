@@ -1,6 +1,6 @@
 //! Observers of the transactional workloads: threads that watch without taking part.
 //!
-//! An observer polls as a read_committed consumer, reads the log as a read_uncommitted one, and asks for the last
+//! An observer polls as a `read_committed` consumer, reads the log as a `read_uncommitted` one, and asks for the last
 //! stable offset and the high watermark. What it sees of uncommitted records is not a `poll`, since such records may be
 //! aborted later: it is recorded as `peek`.
 
@@ -60,7 +60,7 @@ where
     .await
 }
 
-/// A read_committed consumer, as a process, together with a read_uncommitted one.
+/// A `read_committed` consumer, as a process, together with a `read_uncommitted` one.
 pub(super) struct Observer {
     pub(super) session: Session,
     raw: Client,
@@ -78,7 +78,7 @@ impl Observer {
         Ok(Observer { session, raw, raw_settings })
     }
 
-    /// Reads with read_uncommitted, as an operation. Returns whether there was anything.
+    /// Reads with `read_uncommitted`, as an operation. Returns whether there was anything.
     ///
     /// # Errors
     /// When an event cannot be recorded, or no new client can be made.

@@ -3,7 +3,7 @@
 //! With all faults healed, one more thread commits transactions to each partition until its log has grown past the
 //! highest acknowledged offset. Then it waits until every last stable offset has reached the high watermark, which takes
 //! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning with
-//! read_committed, and once more with read_uncommitted.
+//! `read_committed`, and once more with `read_uncommitted`.
 
 use super::final_reads::{FinalPhase, Reads, beginnings, note, read_all};
 use super::observers::Observer;
@@ -73,8 +73,8 @@ fn writer(shared: &Shared, topic: &TopicSettings) -> Role {
     transactional::writer(&shared.plan, topic, &id, &id)
 }
 
-/// Commits transactions to a partition until one of them lies past everything acknowledged before. Says whether any was
-/// committed.
+/// Commits transactions to a partition until one of them lies past everything acknowledged before. Returns whether any
+/// was committed.
 async fn overwrite(
     session: &mut Session,
     stream: &mut Stream,

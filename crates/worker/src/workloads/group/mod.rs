@@ -342,7 +342,7 @@ impl GroupThread {
         Ok(())
     }
 
-    /// Asks for the group's committed offsets of all partitions. Says whether there was an answer.
+    /// Asks for the group's committed offsets of all partitions. Returns whether there was an answer.
     async fn ask_committed(&mut self) -> Result<bool, SessionError> {
         let asked = self.draft(Kind::Invoke, "committed", Payload::None);
         self.record(asked.clone())?;
