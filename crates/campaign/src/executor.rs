@@ -1,5 +1,5 @@
-//! Who makes a run: a child process, so that a client library that crashes, or memory that runs out, ends one run and not
-//! the service.
+//! Executes each run in a child process, so that a crashing client library or a lack of memory ends one run and not the
+//! service.
 
 use async_trait::async_trait;
 use perjury_run::{Access, MachineClusters, RunPlan};
@@ -13,34 +13,34 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio_util::sync::CancellationToken;
 
-/// How long a run may take to end its cluster and check what it recorded once it was told to stop.
+/// How long a run may take to end its cluster and check what it recorded once it was asked to stop.
 const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 /// How many of its last lines are kept to say why it failed.
 const LINES_KEPT: usize = 20;
 
-/// Makes one run in a directory that holds its `plan.json`.
+/// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
 pub trait Executor: Send + Sync + 'static {
-    /// Makes the run and returns when nothing of it is left running. When `stop` is cancelled the run ends early. What
-    /// the run came to is in its directory; an error says why there may be nothing.
+    /// Executes the run and returns when nothing of it is left running. When `stop` is cancelled the run ends early. The
+    /// result is in its directory; an error says why there may be none.
     ///
     /// # Errors
-    /// A sentence for people.
+    /// An error message.
     async fn execute(&self, dir: &RunDir, stop: &CancellationToken) -> Result<(), String>;
 }
 
-/// Runs `perjury run` as a child. The child ends itself when its standard input is closed, so that none is left when
-/// this process dies, however it dies.
+/// Runs `perjury run` as a child. The child exits when its standard input is closed, so that none is left when this process
+/// dies, however it dies.
 #[derive(Debug, Clone)]
 pub struct ProcessExecutor {
     /// The program, usually this one.
     pub program: PathBuf,
     /// The folder that holds the runs.
     pub store: PathBuf,
-    /// The clusters of this machine. A store may come from anywhere, with campaigns in it that nobody here has seen: a plan
-    /// that names a program, a file, a variable or an address beyond theirs is refused.
+    /// The clusters of this machine. A store may come from anywhere and hold unreviewed campaigns, so a plan that uses any
+    /// other program, file, variable or address is refused.
     pub clusters: Arc<MachineClusters>,
-    /// What the user of this machine has agreed to besides.
+    /// What the user of this machine has allowed in addition.
     pub agreed: BTreeSet<Access>,
 }
 
@@ -68,7 +68,7 @@ impl Executor for ProcessExecutor {
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
-            // A Ctrl-C at the terminal of the service is the service's to pass on.
+            // The service forwards a Ctrl-C from its terminal itself.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()

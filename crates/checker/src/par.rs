@@ -1,15 +1,14 @@
-//! Work dealt out to scoped threads, with results in a fixed order.
+//! Distributes work over scoped threads, with results in a fixed order.
 //!
-//! Which thread does what never shows in a result: every item is worked on by one thread alone, and results are put
-//! back by the item's number. A panic in a worker continues in the caller.
+//! Results never depend on scheduling: each item is processed by one thread, and results are stored by item number. A panic
+//! in a worker propagates to the caller.
 
 use perjury_history::KeyId;
 use std::panic::resume_unwind;
 use std::thread;
 
-/// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they give: item `i` of the
-/// result is item `i / shards` of shard `i % shards`. Each shard must give one item for every number below `len` that
-/// it owns.
+/// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they return: item `i` of the result
+/// is item `i / shards` of shard `i % shards`. Each shard must return one item for every number below `len` that it owns.
 fn shards<T: Send>(
     len: usize,
     threads: usize,
@@ -48,7 +47,7 @@ impl Keys {
     }
 }
 
-/// Deals the wanted keys out to threads, each of which gives one item for each of its own. The result has one for every key.
+/// Distributes the wanted keys over threads, each of which returns one item per key. The result has one item for every key.
 pub(crate) fn by_key<T: Send + Default>(
     wanted: &[bool],
     threads: usize,

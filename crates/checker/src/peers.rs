@@ -1,11 +1,11 @@
 //! Several machines check one history, each a [shard](perjury_history::Shard) of it.
 //!
-//! All of them run the same check. Most rules ask nothing but the records of one topic-partition, and their cases are added up.
-//! Where one needs more, each shard says what it knows and hears what the others do: which operations of unknown outcome took
-//! effect, what was read of a transaction, the dependencies among which a cycle can be. So all come to the report of the whole.
+//! All of them run the same check. Most rules need only the records of one topic-partition, and their cases are added up. For
+//! the others, the shards exchange what they know: which operations of unknown outcome took effect, what was read of a
+//! transaction, and the dependencies that could form a cycle. So every shard produces the report for the whole history.
 //!
-//! Whether there is an exchange must follow from what all shards know, never from the records of one. Otherwise they get out of
-//! step, which each of them notices.
+//! Whether an exchange happens must depend only on what all shards know, never on the records of one. Otherwise they get out of
+//! step, which each of them detects.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,28 +13,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{Location, resume_unwind};
 use std::sync::OnceLock;
 
-/// How the checks of all shards of a history speak to each other.
+/// The channel between the checks of all shards of a history.
 pub trait Exchange: Sync {
-    /// Gives this line to all, waits for theirs, and returns them in the order of the shards, with this one among them.
+    /// Sends this line to all shards, waits for theirs, and returns all lines in shard order, including this one.
     ///
     /// # Errors
     /// When one of them cannot be reached.
     fn all_gather(&self, line: String) -> Result<Vec<String>, ExchangeError>;
 }
 
-/// Why the shards of a history have no report.
+/// Why a sharded check failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the shards of the history cannot be checked together: {0}")]
 pub struct ExchangeError(pub String);
 
-/// The other shards. A whole history has none, and hears itself at no cost.
+/// The other shards. An unsharded history has none, and exchanges cost it nothing.
 #[derive(Default)]
 pub(crate) struct Peers<'a> {
     exchange: Option<&'a dyn Exchange>,
     failure: OnceLock<ExchangeError>,
 }
 
-/// What shards can tell each other.
+/// A message between shards.
 pub(crate) trait Message: Serialize + DeserializeOwned {}
 impl<T: Serialize + DeserializeOwned> Message for T {}
 
@@ -71,7 +71,7 @@ impl<'a> Peers<'a> {
         self.gather(own).into_iter().flatten()
     }
 
-    /// Whether it is so in any shard.
+    /// Whether it is true in any shard.
     #[track_caller]
     pub(crate) fn any(&self, own: bool) -> bool {
         self.gather(own).contains(&true)
@@ -104,7 +104,7 @@ impl<'a> Peers<'a> {
     }
 }
 
-/// `step` names the place in the check at which all must be.
+/// `step` identifies the point in the check that all shards must have reached.
 fn gather<T: Message>(
     exchange: &dyn Exchange,
     step: &str,

@@ -1,4 +1,4 @@
-//! Folders for what is tried on this machine.
+//! Scratch folders for trials on this machine.
 
 use crate::error::about;
 use crate::journals;
@@ -26,13 +26,14 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Makes a folder for `what`, such as `trial`.
+    /// Creates a folder for `what`, such as `trial`.
     ///
     /// # Errors
-    /// When it cannot be written down; then none is made.
+    /// If it cannot be recorded in the journal; then no folder is created.
     pub fn new(what: &str) -> io::Result<Self> {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
-        // Whoever could guess the name would make the folder first, with links to files that are then written over.
+        // An attacker who could guess the name could create the folder first, with links to files that would then be
+        // overwritten.
         let random = RandomState::new().hash_one(number);
         let path = std::env::temp_dir().join(format!("perjury-{what}-{random:016x}"));
         let failed = about(path.display().to_string());
@@ -53,7 +54,7 @@ impl Scratch {
         &self.path
     }
 
-    /// For what is done to the machine on its account.
+    /// Its undo journal, for changes made on its behalf.
     #[must_use]
     pub fn journal(&self) -> Arc<UndoJournal> {
         Arc::clone(&self.journal)
@@ -63,7 +64,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         self.undo_log.undo_all();
-        // What could not be taken back is tried again by the next start.
+        // What could not be undone is tried again by the next start.
         if pending(self.journal.path()).is_ok_and(|open| open.is_empty()) {
             let _ = std::fs::remove_file(self.journal.path());
         }

@@ -1,12 +1,10 @@
-//! The undo journal: what was done to this machine and not yet taken back.
+//! The undo journal: changes to this machine that have not been undone yet.
 //!
-//! Each entry is appended before (a fault) or right after (a started process, whose pid is not
-//! known before) it takes effect, and marked when it is taken back. After a crash [`replay`] takes
-//! back the rest: it lets stopped processes continue and kills left-over ones, each only if pid, start
-//! time and boot still match, and removes rules, mounts, files and namespaces, whose names no other
-//! run shares. The journal is written but not forced to the disk: a crash of this
-//! process keeps it in the page cache, and a crash of the machine ends every process in it anyway.
-//! Where each journal is is in one place of the machine, so that every next start finds it.
+//! Each entry is appended before it takes effect (a fault) or right after (a started process, whose pid is not known before),
+//! and marked when it is undone. After a crash [`replay`] undoes the rest. It resumes stopped processes and kills left-over
+//! ones, but only if pid, start time and boot still match. It also removes rules, mounts, files and namespaces, whose names no
+//! other run shares. The journal is not synced: a crash of this process leaves it in the page cache, and a crash of the machine
+//! ends all its processes anyway. All journals are registered in one place on the machine, so the next start finds them.
 
 use crate::error::about;
 use crate::journals;
@@ -27,7 +25,7 @@ use std::time::{Duration, SystemTime};
 pub const FILE_NAME: &str = "undo.jsonl";
 /// A longer line is not one of ours.
 const MAX_LINE_BYTES: u64 = 4096;
-/// A tool that a killed process had just started continues for a moment, and does what was written down before.
+/// A tool that a killed process had just started continues for a moment, and does what was recorded before.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// One line of the journal.
@@ -38,7 +36,7 @@ enum Line {
     Undone { undone: u64 },
 }
 
-/// Something that has to be taken back.
+/// A change that must be undone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoEntry {
     /// Number of the entry within its journal, ascending from 1.
@@ -51,11 +49,11 @@ pub struct UndoEntry {
     /// The node it was done for; absent for what all nodes share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
-    /// The process that did it and will take it back unless it dies.
+    /// The process that made the change and will undo it unless it dies.
     pub by: ProcessIdentity,
 }
 
-/// What became of an entry at a replay.
+/// The result of replaying an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undone {
     /// The entry.
@@ -72,13 +70,13 @@ pub enum UndoOutcome {
     Resumed,
     /// The process was killed.
     Killed,
-    /// The thing that was made, mounted or set is gone.
+    /// What was created, mounted or set has been removed.
     Removed,
     /// It had ended or was removed already, or the machine was restarted since.
     NothingLeft,
-    /// The process that did it still runs and will take it back; the entry stays open.
+    /// The process that made the change still runs and will undo it; the entry stays open.
     InUse,
-    /// It could not be taken back; the entry stays open.
+    /// It could not be undone; the entry stays open.
     Failed(String),
 }
 
@@ -98,15 +96,14 @@ pub struct UndoJournal {
 }
 
 impl UndoJournal {
-    /// Opens the journal at `path`, made when missing, to append to it, and enters it among those of
-    /// this machine.
+    /// Opens the journal at `path` for appending, creates it if missing, and registers it on this machine.
     ///
     /// # Errors
     /// When it cannot be read or written.
     pub fn open(path: &Path) -> io::Result<Self> {
         let journal = Self::append_to(path)?;
         if let Err(error) = journals::enter(path, journal.by) {
-            // That of a run is found in its store all the same.
+            // A run's journal is still found through its store.
             tracing::warn!(%error, "the undo journal will only be found by a run with the same store");
         }
         Ok(journal)
@@ -133,7 +130,7 @@ impl UndoJournal {
         &self.path
     }
 
-    /// Writes down an action and returns its number, for [`UndoJournal::undone`].
+    /// Records an action and returns its number, for [`UndoJournal::undone`].
     ///
     /// # Errors
     /// When it cannot be written; then the action must not be done.
@@ -147,7 +144,7 @@ impl UndoJournal {
         Ok(seq)
     }
 
-    /// Marks an action as taken back.
+    /// Marks an action as undone.
     ///
     /// # Errors
     /// When it cannot be written; a later replay then finds nothing left of it.
@@ -205,7 +202,7 @@ fn read(path: &Path) -> io::Result<Contents> {
     Ok(Contents { open: open.into_values().collect(), last, torn })
 }
 
-/// The entries of the journal at `path` that were not taken back; none when there is no journal.
+/// The entries of the journal at `path` that have not been undone; none when there is no journal.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -213,9 +210,8 @@ pub fn pending(path: &Path) -> io::Result<Vec<UndoEntry>> {
     Ok(read(path)?.open)
 }
 
-/// Takes back what the journal at `path` has open: stopped processes are resumed, then left-over ones are killed. Each entry is
-/// marked, so that a second replay finds nothing. What another process did that
-/// still runs is left alone: that is a cluster in use.
+/// Undoes the open entries of the journal at `path`: resumes stopped processes, then kills left-over ones. Each entry is
+/// marked, so a second replay finds nothing. Entries of a process that still runs are left alone: that cluster is in use.
 ///
 /// # Errors
 /// When the journal cannot be read or written.
@@ -223,7 +219,7 @@ pub fn replay(path: &Path) -> io::Result<Vec<Undone>> {
     replay_unless(path, |entry, this| entry.by != this && entry.by.is_alive())
 }
 
-/// The same, where `in_use` says which entries are left alone, given this process.
+/// Replays a journal, skipping the entries for which `in_use` holds, given this process.
 fn replay_unless(
     path: &Path,
     in_use: impl Fn(&UndoEntry, ProcessIdentity) -> bool,
@@ -253,14 +249,14 @@ fn replay_unless(
     Ok(report)
 }
 
-/// Waits until nothing that was written down last can still be in progress.
+/// Waits until the last recorded action can no longer be in progress.
 fn wait_for_aftermath(path: &Path) {
     let written = std::fs::metadata(path).and_then(|meta| meta.modified());
     let age = written.map(|at| SystemTime::now().duration_since(at).unwrap_or_default());
     std::thread::sleep(AFTERMATH.saturating_sub(age.unwrap_or_default()));
 }
 
-/// What a part of this process has done and not yet taken back, written down in the undo journal.
+/// The changes that a part of this process has not undone yet, recorded in the undo journal.
 #[derive(Debug)]
 pub(crate) struct UndoLog {
     journal: Arc<UndoJournal>,
@@ -273,15 +269,15 @@ impl UndoLog {
         Self { journal, open: Mutex::default() }
     }
 
-    /// Writes down an action that is about to be done.
+    /// Records an action that is about to be done.
     pub(crate) fn note(&self, action: UndoAction, node: Option<NodeId>) -> io::Result<()> {
         let seq = self.journal.record(action.clone(), node)?;
         self.open.lock().push((seq, action));
         Ok(())
     }
 
-    /// Takes back the newest action that equals `action`, if there is one. What cannot be taken back
-    /// stays in the journal for the next replay.
+    /// Undoes the newest action that equals `action`, if there is one. If that fails, it stays in the journal for the next
+    /// replay.
     pub(crate) fn undo(&self, action: &UndoAction) {
         let found = {
             let mut open = self.open.lock();
@@ -299,7 +295,7 @@ impl UndoLog {
         }
     }
 
-    /// Takes back everything, in the order in which a replay would.
+    /// Undoes everything, in the order in which a replay would.
     pub(crate) fn undo_all(&self) {
         let mut actions: Vec<UndoAction> =
             self.open.lock().iter().map(|(_, action)| action.clone()).collect();
@@ -335,10 +331,9 @@ fn undo_entry(entry: &UndoEntry, journal: &UndoJournal) -> UndoOutcome {
     }
 }
 
-/// Takes back what any process of this user that was killed has left on this machine: replays the
-/// journal of every run in a store, `<store>/<name>/<time>/undo.jsonl`, and every other that was
-/// opened here. A journal that cannot be read is passed over with a warning, since it may be of a run
-/// that is being removed. Gives what was done, with the journal, for each that had something open.
+/// Undoes what this user's killed processes have left on this machine. Replays the journal of every run in a store,
+/// `<store>/<name>/<time>/undo.jsonl`, and every other registered journal. An unreadable journal is skipped with a warning,
+/// since its run may be in the middle of being removed. Returns each journal that had open entries, with what was done.
 #[must_use]
 pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
     let folders = |dir: &Path| {
@@ -353,7 +348,7 @@ pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
     journals.extend(entered.iter().map(|one| one.journal.clone()));
     let mut all = Vec::new();
     for journal in journals.into_iter().filter(|journal| journals::is_own(journal)) {
-        // What this very process does at the same time is under way, too.
+        // This process's own concurrent changes are in use too.
         match replay_unless(&journal, |entry, _| entry.by.is_alive()) {
             Ok(undone) if undone.is_empty() => {}
             Ok(undone) => all.push((journal, undone)),

@@ -1,4 +1,4 @@
-//! One picture of the cluster from the metadata of all its nodes.
+//! One view of the cluster, merged from the metadata of all its nodes.
 //!
 //! Nodes learn of a change one after the other, so at any moment their metadata disagree. For a
 //! partition the highest leader epoch wins (KIP-101): it only ascends, and a node that is behind
@@ -40,13 +40,13 @@ struct Pending {
     epoch: Option<i32>,
     /// When the signal was sent, once that is known.
     fault_ns: Option<u64>,
-    /// When a new leader was first seen, who, and its epoch.
+    /// When a new leader was first seen, which node it is, and its epoch.
     elected: Option<(u64, NodeId, Option<i32>)>,
-    /// When the victim was let go on or started again.
+    /// When the victim was resumed or restarted.
     up_ns: Option<u64>,
 }
 
-/// The merged picture, with the elections that are waited for.
+/// The merged view, with the elections that are pending.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterView {
     views: BTreeMap<NodeId, NodeView>,
@@ -59,19 +59,19 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// From now on the controller in the nodes' metadata means nothing.
+    /// Ignores the controller in the nodes' metadata from now on.
     pub fn ignore_controller(&mut self) {
         self.no_controller = true;
     }
 
-    /// Takes in what `from` answered at `at_ns` and returns what changed in the merged picture.
+    /// Merges the response of `from` at `at_ns`, and returns what changed in the view.
     pub fn observe(
         &mut self,
         at_ns: u64,
         from: NodeId,
         metadata: &ClusterMetadata,
     ) -> Vec<Observation> {
-        // An answer that was under way when the node was hit says nothing about what comes after.
+        // A response that was in flight when the node was hit says nothing about what comes after.
         if self.down.contains(&from) {
             return Vec::new();
         }
@@ -122,15 +122,14 @@ impl ClusterView {
         (before != id).then_some(Observation::TopicRecreated { topic, id })
     }
 
-    /// Says that a fault is about to hit `node`: its answers do not count from now on, and the
-    /// partitions that it leads need a new leader. The election's time starts only with
-    /// [`ClusterView::set_fault_time`].
+    /// Records that a fault is about to hit `node`: its answers do not count from now on, and the partitions that it
+    /// leads need a new leader. The election's time starts only with [`ClusterView::set_fault_time`].
     pub fn node_goes_down(&mut self, node: NodeId) {
         self.down.insert(node);
         self.views.remove(&node);
         for (key, view) in &self.partitions {
             if view.current.leader == Some(node) {
-                // A partition that still waits from an earlier fault goes on counting from that.
+                // A partition that still waits from an earlier fault keeps counting from that.
                 self.pending.entry(key.clone()).or_insert_with(|| Pending {
                     victim: node,
                     epoch: view.current.leader_epoch,
@@ -142,8 +141,8 @@ impl ClusterView {
         }
     }
 
-    /// Says when the signal of the fault on `node` was sent, or that none was (`None`): then its
-    /// partitions wait for nothing. Returns the elections that this completes.
+    /// Records when the signal of the fault on `node` was sent, or that none was (`None`): then its partitions expect
+    /// no election. Returns the elections that this completes.
     pub fn set_fault_time(&mut self, node: NodeId, fault_ns: Option<u64>) -> Vec<Observation> {
         let fresh = |p: &Pending| p.victim == node && p.fault_ns.is_none();
         let Some(fault_ns) = fault_ns else {
@@ -159,7 +158,7 @@ impl ClusterView {
         self.complete_elections()
     }
 
-    /// Says that `node` was restarted or resumed: its answers count again.
+    /// Records that `node` was restarted or resumed: its answers count again.
     pub fn node_comes_up(&mut self, node: NodeId, at_ns: u64) {
         self.down.remove(&node);
         for pending in self.pending.values_mut().filter(|p| p.victim == node) {
@@ -167,7 +166,7 @@ impl ClusterView {
         }
     }
 
-    /// Says that `node`'s process has ended without a fault of ours.
+    /// Records that `node`'s process has ended without an injected fault.
     pub fn node_ended(&mut self, node: NodeId) {
         self.views.remove(&node);
     }
@@ -237,8 +236,8 @@ impl ClusterView {
         }
     }
 
-    /// The in-sync set of the current term: the leader knows it first, so its word counts; while
-    /// the leader is not heard, more than half of the live nodes must agree.
+    /// The in-sync set of the current term: the leader knows it first, so its report wins; while the leader is not
+    /// heard, more than half of the live nodes must agree.
     fn agreed_isr(
         &self,
         from: NodeId,

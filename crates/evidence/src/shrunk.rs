@@ -1,10 +1,10 @@
-//! The few operations that show the anomaly, beside the whole history.
+//! The shrunk history that shows the anomaly, included next to the whole one.
 
 use crate::prepared::Focus;
 use perjury_checker::{Options, Progress, Report, shrink};
 use perjury_history::{History, jsonl};
 
-/// How many parts of a history are checked before what is left is taken.
+/// How many parts of a history are checked before shrinking stops.
 const CHECKS_MAX: u64 = 3000;
 /// How many operations these parts may have in all. A bound by the clock would give another bundle on another machine.
 const OPERATIONS_MAX: u64 = 20_000_000;

@@ -55,12 +55,12 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
-/// JSON for people, ending with a newline.
+/// Pretty-printed JSON, ending with a newline.
 pub(crate) fn pretty(value: &Value) -> String {
     format!("{value:#}\n")
 }
 
-/// What each node printed round the anomaly, a file a node.
+/// What each node printed around the anomaly, one file per node.
 fn logs(prepared: &Prepared) -> Vec<(String, String)> {
     let mut files: BTreeMap<String, String> = BTreeMap::new();
     for line in &prepared.lines {

@@ -1,36 +1,35 @@
 //! One row of a history: the operation model in its readable form.
 //!
 //! # Groups, transactional ids and ends of logs
-//! Beside sends and polls, clients of Kafka have operations of other functions, whose values are JSON, and operations say
-//! things beside their values, in further fields ([`Event::ext`]) of the completion or else of the invocation:
+//! Besides sends and polls, Kafka clients have other functions, whose values are JSON. Operations also carry additional fields
+//! ([`Event::ext`]), on the completion or else on the invocation:
 //!
 //! | `f` | value | beside |
 //! |---|---|---|
 //! | `list-offsets` | ok: `{key: end}` or `{key: {"beginning", "end", "high_watermark", "last_stable", "leader_epoch"}}` | |
 //! | `offsets-for-times` | invoked: `{key: milliseconds}`; ok: `{key: {"offset", "ts"}}` or `{key: null}`, the first record from that time on | |
-//! | `peek` | ok: `{key: [[offset, value], …]}`: what a consumer was given that reads uncommitted in a run whose others read committed | |
+//! | `peek` | ok: `{key: [[offset, value], …]}`: what a `read_uncommitted` consumer received in a `read_committed` run | |
 //! | `commit` | invoked: `{key: offset}` or `{key: {"offset"}}`, the offset of the next record to read; nothing for the consumer's position | `group`, `member`, `generation` |
 //! | `committed` | ok: `{key: offset or null}` | `group` |
 //! | `assigned`, `revoked`, `lost` | `{"keys": […]}` | `group`, `member`, `generation` |
 //! | `init-transactions` | | `transactional_id` |
 //! | `seek` | `{key: offset}`: the client moves its consumer; an assign that moves it to the beginning says `seek_to_beginning` | |
-//! | `pause`, `resume` | `[key, …]`: the application keeps its consumer from being given anything there, or lets it be given them again | |
-//! | `delete-records` | `{key: offset}`, below which all go; -1 for all that are there; ok: where the log begins now | |
+//! | `pause`, `resume` | `[key, …]`: the application pauses or resumes these keys of its consumer | |
+//! | `delete-records` | `{key: offset}`, deletes all records below it; -1 for all records; ok: where the log begins now | |
 //! | `alter-consumer-group-offsets` | `{key: offset}` | `group` |
 //! | `unsubscribe`, `close` | the consumer forgets its positions | |
 //! | `create-topics`, `delete-topics`, `delete-groups` | names | |
 //! | `subscribe` | keys | `group`, `member` |
-//! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that has others than the configuration says |
+//! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that differs from the configuration |
 //! | `send`, `txn` | micro-operations | `record_ts`: the timestamp that the producer gave its records, in milliseconds |
 //! | `send` | micro-operations | `producer`: the process whose producer sent it, where one has several operations in flight |
 //! | `assign`, `subscribe`, `poll` | | `isolation_level` of a consumer that has another one than the configuration says |
 //! | `poll`, `txn` | micro-operations | `rebalance_log`: `[{"type": "assigned", "keys": […], "generation": 3}]`, in order |
 //! | `send`, `txn` | micro-operations | `transactional_id`; `commit_at`: when the commit was invoked, in nanoseconds since the start of the run; `offsets`: `{key: offset}` that the transaction commits for `group`; `derived`: `[[input key, input value, output key, output value], …]` |
 //!
-//! A member without a name is its process; static members must be named, since a new process continues as the same member.
-//! A group without a name is one with all others that have none. `lost` is a `revoked` that the group decided without the
-//! member. Offsets that a client commits on its own accord are not recorded, so that it must not do so where groups are
-//! judged.
+//! An unnamed member is identified by its process. Static members must be named, since a new process continues as the same member. All
+//! unnamed groups count as one group. `lost` is a `revoked` that the group decided without the member. Automatic offset commits are not
+//! recorded, so they must be disabled if groups are checked.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -58,7 +57,7 @@ impl Scalar {
     }
 }
 
-/// A derived one would make an error for every text, before it tries the second variant.
+/// A derived implementation would create an error for every string before it tries the second variant.
 impl<'de> Deserialize<'de> for Scalar {
     fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let scalar = match serde_json::Value::deserialize(from)? {
@@ -96,14 +95,14 @@ impl std::fmt::Display for Scalar {
     }
 }
 
-/// The process that did it: a logical single-threaded client, the nemesis that injects faults, or the cluster as observed.
+/// The process of an event: a logical single-threaded client, the nemesis that injects faults, or the observed cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
-    /// A client, numbered from 0. A process whose operation ended in info is retired and its number never returns.
+    /// A client, numbered from 0. A process whose operation ended in info is retired and its number is never reused.
     Client(u32),
     /// The process that injects faults. Its events are always info.
     Nemesis,
-    /// What was seen of the cluster itself: formation, leader changes, log lines. Its events are always info.
+    /// Observations of the cluster: formation, leader changes, log lines. Its events are always info.
     Cluster,
 }
 
@@ -166,13 +165,13 @@ pub enum F {
     Poll,
     /// Sends and polls mixed; also any transaction of a general history.
     Txn,
-    /// The consumer is given exactly these topic-partitions.
+    /// Assigns exactly these topic-partitions to the consumer.
     Assign,
     /// The consumer joins a group for the topics of these keys.
     Subscribe,
     /// The client is torn down; completes as info.
     Crash,
-    /// A look at the broker's state of topic-partitions; not analysed.
+    /// Dumps the broker's state of topic-partitions; not analysed.
     DebugTopicPartitions,
     /// Anything else: a fault (`kill`, `pause`, …), a cluster event (`leader`, `formation`, …), or the function of a
     /// general history (`read`, `write`, `cas`, …).
@@ -250,8 +249,8 @@ pub type PolledKey = (Scalar, Vec<Record>);
 /// A micro-operation of a send, poll or txn.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mop {
-    /// `["send", k, v]` as invoked or never reached; `["send", k, [offset, v]]` once answered, where the offset is
-    /// null when the acknowledgement carried none.
+    /// `["send", k, v]` when invoked or never attempted; `["send", k, [offset, v]]` once acknowledged. The offset is null if the
+    /// acknowledgement had none.
     Send {
         /// The topic-partition.
         key: Scalar,
@@ -260,7 +259,7 @@ pub enum Mop {
         /// Outer `None`: not answered. Inner `None`: answered without an offset.
         offset: Option<Option<i64>>,
     },
-    /// `["poll"]` as invoked or never reached; `["poll", {k: [[offset, v], …]}]` once answered.
+    /// `["poll"]` when invoked or never attempted; `["poll", {k: [[offset, v], …]}]` once it has returned.
     Poll(Option<Vec<PolledKey>>),
 }
 
@@ -274,9 +273,9 @@ pub struct OpError {
     pub message: String,
 }
 
-/// Errors after which a record may be in the log, by their names in small letters without signs and without "exception" or "error".
-/// They are brokers' (Kafka protocol, error codes), or of a client that gave up on a request that was in progress or no longer
-/// agrees with the broker on what was written last (librdkafka, message persistence; Java's producer, `delivery.timeout.ms`).
+/// Errors after which a record may be in the log, by their names in lower case without punctuation and without "exception" or "error". They
+/// come from brokers (Kafka protocol, error codes), or from a client that gave up on a request that was in progress or no longer agrees
+/// with the broker on what was written last (librdkafka, message persistence; Java's producer, `delivery.timeout.ms`).
 const OPEN: [&str; 25] = [
     "notenoughreplicasafterappend",
     "network",
@@ -295,7 +294,7 @@ const OPEN: [&str; 25] = [
     "unknownproducerid",
     "destroy",
     "kafkastorage",
-    // The application stopped waiting, and the request went on.
+    // The application stopped waiting, and the request continued.
     "interrupt",
     "interrupted",
     "canceled",
@@ -312,18 +311,18 @@ const OPEN: [&str; 25] = [
 const RETRIED: [&str; 4] =
     ["notenoughreplicas", "leadernotavailable", "unknowntopicorpartition", "corruptmessage"];
 
-/// Errors by which a coordinator refuses the offset of one partition, and takes the others (Kafka protocol guide, OffsetCommit).
+/// Errors by which a coordinator refuses the offset of one partition, and accepts the others (Kafka protocol guide, OffsetCommit).
 const OF_A_PARTITION: [&str; 3] =
     ["topicauthorization", "unknowntopicorpartition", "offsetmetadatatoolarge"];
 
 /// Java's exceptions that only carry another one.
 const WRAPPERS: [&str; 3] = ["ExecutionException", "CompletionException", "KafkaException"];
 
-/// What clients in other languages say in sentences when no answer came.
+/// The messages of clients in other languages for a request without a response.
 const UNANSWERED: [&str; 5] =
     ["timeout", "timedout", "deadlineexceeded", "connectionreset", "brokenpipe"];
 
-/// Of these, what a database says that has given a statement up itself, and with it the transaction.
+/// Among these, the messages of a database that cancelled a statement itself, and with it the transaction.
 const CANCELLED: [&str; 3] = ["lock", "statementtimeout", "idleintransaction"];
 
 /// Errors of a producer whose transactional id somebody else took over.
@@ -350,7 +349,7 @@ const REFUSED: [&str; 13] = [
 /// What the names of more such errors contain.
 const REFUSALS: [&str; 3] = ["toolarge", "authorization", "serialization"];
 
-/// What Java's producer says when it gave a record up before it knew where to send it, or had no memory for it.
+/// What Java's producer says when it gave up on a record before it knew where to send it, or had no memory for it.
 const UNSENT: [&str; 3] =
     ["not present in metadata", "Failed to update metadata", "Failed to allocate"];
 
@@ -363,7 +362,7 @@ impl OpError {
         words.find(|word| word.ends_with("Exception") && !wraps(word))
     }
 
-    /// The code in small letters, without signs and without what all codes of some clients end with.
+    /// The code in lower case, without punctuation and without the suffix that some clients add to all codes.
     fn name(&self) -> String {
         let code = self.cause().unwrap_or(&self.code);
         let code = code.rsplit('.').next().unwrap_or_default().to_lowercase();
@@ -390,13 +389,13 @@ impl OpError {
             || UNSENT.iter().any(|words| self.message.contains(words))
     }
 
-    /// Whether it speaks of the last attempt alone, where a producer makes several.
+    /// Whether the error describes only the last attempt of a producer that retries.
     #[must_use]
     pub fn is_retried(&self) -> bool {
         RETRIED.contains(&self.name().as_str())
     }
 
-    /// Whether it may be about one of the partitions of a commit alone.
+    /// Whether the error may apply to only one of the partitions of a commit.
     #[must_use]
     pub fn is_of_a_partition(&self) -> bool {
         let name = self.name();
@@ -409,8 +408,8 @@ impl OpError {
         self.name().contains("deserializ")
     }
 
-    /// Whether it leaves open if a transaction was committed. A client that retries a commit after a lost response may find that
-    /// another producer has taken over the transactional id, which ends the transaction as first requested (KIP-98).
+    /// Whether the error leaves it unknown if a transaction committed. A client that retries a commit after a lost response may find that
+    /// another producer has taken over the transactional id, which completes the transaction as first requested (KIP-98).
     #[must_use]
     pub fn leaves_commit_open(&self) -> bool {
         self.leaves_open() || FENCED.contains(&self.name().as_str())
@@ -427,22 +426,22 @@ pub enum Payload {
     Mops(Vec<Mop>),
     /// The keys of an assign, subscribe or debug-topic-partitions.
     Keys(Vec<Scalar>),
-    /// Any other datum: faults, cluster events, operations of general histories.
+    /// Any other value: faults, cluster events, operations of general histories.
     Json(serde_json::Value),
 }
 
 /// One row of a history.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// Position in the history, dense from 0.
+    /// The position in the history, numbered consecutively from 0.
     pub index: u64,
-    /// Monotonic nanoseconds since the start of the run. Absent in some foreign histories.
+    /// Monotonic nanoseconds since the start of the run. Absent in some imported histories.
     pub time: Option<i64>,
-    /// The process that did it. Absent in some foreign histories.
+    /// The process. Absent in some imported histories.
     pub process: Option<Process>,
-    /// Asked, or how it ended.
+    /// The event type: invoke, ok, fail or info.
     pub kind: Kind,
-    /// What was asked.
+    /// The function (Jepsen's `:f`).
     pub f: F,
     /// The argument, or the result.
     pub value: Payload,

@@ -1,6 +1,6 @@
-//! The history of a run directory: `history.jsonl`, and the segments in which everything before it stands.
+//! The history of a run directory: `history.jsonl`, and the segments that hold all earlier events.
 //!
-//! The recorder may be at work meanwhile: what is read is what had been recorded when `history.jsonl` was opened.
+//! The recorder may still be writing: the result is what had been recorded when `history.jsonl` was opened.
 
 use crate::IntakeError;
 use perjury_history::parts::{SEGMENTS, segment_names};
@@ -12,20 +12,20 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
 
-/// So many segments at most are read while one is appended: appending does not keep up with more.
+/// The most segments that are read ahead while one is appended: appending does not keep up with more.
 const AHEAD_MAX: usize = 4;
 
 /// Reads the whole history of the run whose `history.jsonl` has this path. `name` is for messages.
 ///
 /// # Errors
-/// Names file and line of what cannot be read.
+/// Reports the file and line that cannot be read.
 pub fn read_run(path: &Path, name: &str) -> Result<History, IntakeError> {
     let file = File::open(path).map_err(|source| IntakeError::Io { name: name.into(), source })?;
     join_segments(lines(file, name)?, path, name)
 }
 
-/// Puts the segments of a run before what its `history.jsonl` holds, the file with this path. Without them that is a part, and
-/// stays one.
+/// Prepends a run's segments to `last`, the content of its `history.jsonl` at this path. If the segments are missing, the
+/// result remains a part.
 ///
 /// # Errors
 /// As [`read_run`].
@@ -51,13 +51,13 @@ pub fn join_segments(last: History, path: &Path, name: &str) -> Result<History, 
     Ok(parts.finish())
 }
 
-/// Reads the segment of this number alone.
+/// Reads only the segment with this number.
 ///
 /// # Errors
 /// As [`read_run`].
 pub fn read_segment(folder: &Path, number: u64) -> Result<History, IntakeError> {
     let [columns, rows] = segment_names(number);
-    // Lines may become columns between two looks.
+    // A line file may be converted to columns between two lookups.
     for relative in [&columns, &rows, &columns] {
         let path = folder.join(relative);
         let name = path.display().to_string();

@@ -1,7 +1,7 @@
-//! What settings and plans make this machine use: programs, files, environment variables and addresses.
+//! The resources of this machine that settings and plans use: programs, files, environment variables and addresses.
 //!
-//! Whoever names one of them decides what runs here. So they come from the command line of this machine's user or from its
-//! own `clusters.toml`, never from the network, and a plan from elsewhere is shown before it is run.
+//! Choosing one of them decides what runs here. So they come from this machine's command line or its `clusters.toml`, never
+//! from the network, and a plan from elsewhere is shown before it is run.
 
 use crate::plan::{ClusterPlan, RunPlan};
 use crate::settings::Settings;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// Something of this machine or its network that settings name.
+/// A resource of this machine or its network that settings refer to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Access {
     /// What it is, such as `program`.
@@ -72,14 +72,16 @@ fn is_tuning(key: &str, value: &str) -> bool {
     is_name && is_value && !TELLING.iter().any(|part| key.contains(part))
 }
 
-/// The same for a client's property. Those of security are never tuning: they decide who can be talked to as whom.
+/// Whether a client property is mere tuning. Security properties never are: they decide which hosts can be reached with which
+/// identity.
 fn is_client_tuning(key: &str, value: &str) -> bool {
     let secure = ["ssl", "sasl", "security", "https", "oauth"];
     is_tuning(key, value) && !secure.iter().any(|part| key.contains(part))
 }
 
 impl Settings {
-    /// What these settings name of this machine or its network, for a cluster of this driver. Nothing is read for it.
+    /// The resources of this machine or its network that these settings use, for a cluster of this driver. Nothing is read for
+    /// it.
     #[expect(
         clippy::too_many_lines,
         reason = "it names every setting, so that no new one is forgotten"
@@ -161,7 +163,7 @@ impl Settings {
 }
 
 impl RunPlan {
-    /// What the plan names of this machine or its network.
+    /// The resources of this machine or its network that the plan uses.
     #[must_use]
     pub fn accesses(&self) -> BTreeSet<Access> {
         let RunPlan {
@@ -203,7 +205,8 @@ impl RunPlan {
     }
 }
 
-/// All by which the plan of operations and faults can name anything. Every field stands here, so that no new one is forgotten.
+/// The only part of the worker's plan that can refer to resources. Every field is listed here, so that no new one is
+/// forgotten.
 fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
     let WorkerPlan {
         client,

@@ -1,7 +1,7 @@
-//! Follows a history that grows: the recorder appends, and a verdict runs along in bounded memory.
+//! Follows a growing history: the recorder appends, and a live check runs in bounded memory.
 //!
-//! The file is the only thing between the run and whoever watches it, so that watching works for any run that grows in
-//! the store, and a watcher that dies takes nothing with it.
+//! The file is the only link between a run and its watchers. So watching works for any growing run in the store, and a
+//! watcher that dies does not affect the run.
 
 use perjury_checker::{Live, LiveOptions, Options};
 use perjury_history::jsonl::{self, ReadOptions};
@@ -28,7 +28,7 @@ pub struct Follower {
     parts: u64,
     under_way: Option<Part>,
     live: Option<Live>,
-    /// Lines that are no events.
+    /// Lines that are not events.
     unreadable: u64,
     first_violation_ns: Option<i64>,
 }
@@ -36,9 +36,10 @@ pub struct Follower {
 /// The part of the history that is being read.
 #[derive(Debug)]
 enum Part {
-    /// It is appended to, or was when it was opened: so many bytes were read. It stays readable when it goes.
+    /// A file that is being appended to, or was when it was opened, and how many bytes were read. It stays readable
+    /// after it is removed.
     Lines(File, u64),
-    /// It was closed long ago: so many events were forwarded.
+    /// A closed segment, and how many of its events were forwarded.
     Segment(Box<History>, usize),
 }
 
@@ -49,7 +50,7 @@ impl Follower {
         Follower { path: path.into(), ..Follower::default() }
     }
 
-    /// The verdict that runs along; none before the header was read.
+    /// The live check; `None` before the header was read.
     #[must_use]
     pub fn live(&self) -> Option<&Live> {
         self.live.as_ref()
@@ -67,8 +68,8 @@ impl Follower {
         self.unreadable
     }
 
-    /// Reads what was appended, at most 16 MiB of it, and hands each event to `each`. Says whether all was read. A line
-    /// that is not whole yet is read the next time.
+    /// Reads what was appended, at most 16 MiB of it, and passes each event to `each`. Returns whether all was read. An
+    /// incomplete line is read the next time.
     ///
     /// # Errors
     /// When the file is there and cannot be read.
@@ -141,7 +142,7 @@ impl Follower {
         Ok((here.dev(), here.ino()) != (there.dev(), there.ino()))
     }
 
-    /// Reads on in an open file, from so many bytes on. Says whether all was read.
+    /// Continues reading an open file from this byte offset. Returns whether all was read.
     fn lines(
         &mut self,
         mut file: &File,
@@ -155,7 +156,7 @@ impl Follower {
             line.clear();
             let n = reader.read_until(b'\n', &mut line)? as u64;
             if n == 0 || line.last() != Some(&b'\n') {
-                // What is longer than a whole look is passed over, so that a look always gets on.
+                // A line longer than a whole read is skipped, so that every read makes progress.
                 if seen == 0 && n == BYTES_A_LOOK {
                     *read += n;
                     self.unreadable += 1;
@@ -183,7 +184,7 @@ impl Follower {
         }
     }
 
-    /// A part begins; the first one says what the verdict follows from.
+    /// A part begins; the first one's header configures the live check.
     fn begin(&mut self, header: &Header) {
         self.live.get_or_insert_with(|| {
             let bounds = LiveOptions { window: WINDOW, ..LiveOptions::default() };

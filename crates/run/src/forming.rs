@@ -1,11 +1,11 @@
-//! Forming a cluster while telling how far each node has come.
+//! Forms a cluster and reports the progress of each node.
 
 use crate::execute::Console;
 use perjury_cluster::{Cluster, Formation, FormationError, Observation};
 use perjury_history::note::NodeProgress;
 use std::time::{Duration, Instant};
 
-/// How often progress is told; a first report comes at once.
+/// How often progress is printed; a first report comes at once.
 const PRINT_EVERY: Duration = Duration::from_millis(1_900);
 
 /// Forms a cluster, and reports every 2 s what each node is waiting for.
@@ -40,7 +40,7 @@ pub async fn form(
     }
 }
 
-/// How far a node has come, in one line.
+/// The progress of a node, in one line.
 #[must_use]
 pub fn line(node: &NodeProgress) -> String {
     let mut parts = vec![format!("node {}", node.node)];

@@ -1,4 +1,4 @@
-//! The verdict that runs along with a run: each violation is told when it is definite, and ends the run if that is wanted.
+//! The live check of a run: reports each violation once it is definite, and ends the run if requested.
 
 use crate::execute::Console;
 use crate::follow::Follower;
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the history is looked at.
 const EVERY: Duration = Duration::from_millis(250);
-/// How many violations are told one by one.
+/// How many violations are printed one by one.
 const PRINTED_MAX: usize = 5;
 
 /// The first definite violation of a run.

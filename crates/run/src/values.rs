@@ -10,7 +10,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The text of a number, a truth value or a text: all spellings of a value are read by its own `FromStr`.
+/// The text of a number, boolean or string: all spellings of a value are parsed by its own `FromStr`.
 fn written(value: Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text),
@@ -25,7 +25,7 @@ fn written(value: Value) -> Result<String, String> {
 pub struct Span(pub Duration);
 
 impl Span {
-    /// So many milliseconds.
+    /// A span of this many milliseconds.
     #[must_use]
     pub const fn of_millis(ms: u64) -> Span {
         Span(Duration::from_millis(ms))
@@ -53,13 +53,13 @@ impl fmt::Display for Span {
     }
 }
 
-/// How many clients: a number, or `3n` for three a node.
+/// How many clients: a number, or `3n` for three per node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "Value")]
 pub enum Clients {
-    /// So many.
+    /// A total number.
     Number(u32),
-    /// So many for each node.
+    /// A number per node.
     PerNode(u32),
 }
 
@@ -165,7 +165,7 @@ impl fmt::Display for Pair {
     }
 }
 
-/// Pairs as a table, in which a value may be a number or a truth value.
+/// Pairs as a table, in which a value may be a number or a boolean.
 pub(crate) mod table {
     use super::{Pair, written};
     use serde::de::Error;

@@ -1,8 +1,8 @@
 //! The wall clock of this process, which a file can move.
 //!
 //! It is the file that libfaketime reads, named by `FAKETIME_TIMESTAMP_FILE`, with one offset such as `+60.000` in seconds.
-//! Nodes read it themselves, because that library and the allocator that these nodes are linked with wait for each other
-//! at the start. Nothing but the wall clock is moved: leases and time-outs go by the monotonic one.
+//! Nodes read it themselves, because that library and the allocator that these nodes are linked with deadlock at startup.
+//! Nothing but the wall clock is moved: leases and time-outs use the monotonic one.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -32,7 +32,7 @@ pub(crate) fn now_ms() -> i64 {
     system.saturating_add(AHEAD_MS.load(Ordering::Relaxed))
 }
 
-/// Goes by the file, if one is named, and says when the clock has jumped, whoever moved it.
+/// Follows the file, if one is set, and logs when the clock has jumped, whatever moved it.
 pub(crate) async fn watch() {
     let file = std::env::var_os(FILE).map(PathBuf::from);
     let origin = Instant::now();

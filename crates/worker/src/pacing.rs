@@ -1,10 +1,9 @@
-//! The time of the main phase: it counts from when clients have got going.
+//! The clock of the main phase, which starts when the clients are up and running.
 //!
-//! Clients need a moment to find their brokers, and a group a moment to come together; on a busy machine that is seconds.
-//! A run whose time and faults began before would spend them on clients that do nothing, and prove little. So the main
-//! phase begins to count once every thread got an answer that says something, or after [`WARM_UP_LIMIT`] at the latest:
-//! a cluster that does not answer is what a run is to show, too. Operations before that moment are recorded and judged
-//! like all others.
+//! Clients need a moment to find their brokers, and a group needs a moment to form; on a busy machine that is seconds. A
+//! run that started its clock and faults earlier would spend them on idle clients, and prove little. So the main phase
+//! starts once every thread has got a meaningful response, or after [`WARM_UP_LIMIT`] at the latest, since a run must
+//! also show a cluster that does not respond. Earlier operations are recorded and checked like all others.
 
 use crate::session::Shared;
 use std::sync::OnceLock;
@@ -14,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How long clients may take to get going before the main phase begins without them.
 pub const WARM_UP_LIMIT: Duration = Duration::from_secs(15);
-/// How often it is looked whether they have.
+/// The interval at which readiness is polled.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// When the main phase began, and when it is over.
@@ -32,18 +31,18 @@ impl PhaseClock {
         PhaseClock { length, began: OnceLock::new(), begins: CancellationToken::new() }
     }
 
-    /// From now on it counts. Later calls change nothing.
+    /// Starts the clock. Later calls change nothing.
     pub fn begin(&self) {
         self.began.get_or_init(Instant::now);
         self.begins.cancel();
     }
 
-    /// Waits until it counts.
+    /// Waits until the clock starts.
     pub async fn begun(&self) {
         self.begins.cancelled().await;
     }
 
-    /// How long it has counted; nothing before it began.
+    /// The time since the clock started; zero before that.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         self.began.get().map_or(Duration::ZERO, Instant::elapsed)
@@ -76,7 +75,7 @@ impl Pacer {
         Pacer { thread, stop, due: Instant::now() }
     }
 
-    /// Waits for the next operation's time. Nothing is left to do once that is behind the end of the main phase or the
+    /// Waits for the next operation's time. Nothing is left to do once that is past the end of the main phase or the
     /// thread is to stop.
     pub(crate) async fn is_due(&mut self, shared: &Shared, gap: Duration) -> bool {
         // A thread that was held up does not make up for it in a burst.

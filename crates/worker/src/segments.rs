@@ -1,8 +1,8 @@
-//! Long histories leave `history.jsonl` in segments.
+//! Splits long histories into segments.
 //!
-//! A file that has grown large gets a second name, `segments/000000.jsonl`, and then a new one takes its first name in one
-//! step: whatever dies meanwhile, each event is in a file that readers look for, and readers look for none twice
-//! ([`perjury_history::parts`]). Behind the recorder's back a thread turns closed segments into columns.
+//! A file that has grown large gets a second name, `segments/000000.jsonl`, and then a new file atomically takes over its first name.
+//! After any crash, each event is in a file that readers look for, and readers read none twice ([`perjury_history::parts`]). A
+//! background thread converts closed segments to columns.
 
 use perjury_history::parts::{SEGMENTS, segment_names};
 use perjury_history::{Part, ReadOptions, jsonl};
@@ -31,7 +31,7 @@ pub(crate) struct Segments {
     packer: Option<(Sender<u64>, JoinHandle<()>)>,
 }
 
-/// The file that is to continue with the history; once it does, the one before.
+/// The file that continues the history; after the switch, the previous one.
 pub(crate) struct Next {
     path: PathBuf,
     pub(crate) file: File,
@@ -96,7 +96,7 @@ impl Segments {
             self.packer = Some((jobs, thread));
         }
         if let Some((jobs, _)) = &self.packer {
-            // Without the thread the segment stays as it is, and is read all the same.
+            // Without the thread the segment stays as it is, and is read anyway.
             let _ = jobs.send(number);
         }
         Ok(())
@@ -125,7 +125,7 @@ fn pack_or_log(folder: &Path, number: u64) {
     }
 }
 
-/// Turns a closed segment into columns. The lines go when the columns are on disk.
+/// Turns a closed segment into columns. The line file is removed once the columns are on disk.
 fn pack(folder: &Path, number: u64) -> Result<(), Box<dyn Error>> {
     let [columns, rows] = segment_names(number).map(|name| folder.join(name));
     let reader = BufReader::with_capacity(1 << 20, File::open(&rows)?);

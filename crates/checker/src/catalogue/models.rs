@@ -1,4 +1,4 @@
-//! Anomalies that consistency models exclude: cycles of operations, what else Elle finds in transactions, and objects that
+//! Anomalies that consistency models exclude: dependency cycles, Elle's other anomalies of transactions, and objects that
 //! are not linearizable.
 
 use super::clause::Clause::{
@@ -76,7 +76,7 @@ pub(crate) const CYCLES: [Entry; 15] = [
     cycle("G0-realtime", "interleaved writes against real time", WriteIsolation),
 ];
 
-/// What the search says of a whole class of cycles, or of itself: less than any cycle says.
+/// Results about a whole class of cycles, or about the search itself. They are less specific than any cycle.
 pub(crate) const CYCLE_CLASSES: [Entry; 14] = [
     cycle("PL-2-cycle-exists", "a cycle of reads and writes", NoCircularReads),
     cycle("strong-session-PL-2-cycle-exists", "a cycle with a process's order", NoCircularReads),

@@ -1,10 +1,9 @@
-//! Records that stand twice although they were sent once.
+//! Causes of records that appear twice although they were sent once.
 //!
-//! A retried batch that is appended again shows who forgot it: the leader that had written it itself, when both copies stand
-//! in its term, or a successor. A first copy that vanished later was read before it was committed, and the second is right.
-//! Sequence numbers begin again with the producer's epoch, so that no leader can recognise what a client sends again in the next one.
-//! Where the history says in which epochs a log holds the two copies, that decides.
-//! Batches of a producer that is not idempotent cannot be recognised by anybody.
+//! A retried batch that is appended again shows which leader forgot it: the one that wrote it, if both copies are in its term, or
+//! else a successor. If the first copy vanished later, it was read before it was committed, and the second copy is correct. Sequence
+//! numbers restart with each producer epoch, so no leader can recognise a retry in the next epoch. If the history records the epochs
+//! of both copies, these decide. Retries of a producer that is not idempotent can never be recognised.
 
 use super::chain::{self, elected, operation};
 use super::{Proof, loss, slots};
@@ -34,7 +33,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
     if let Some(vanished) = loss::prove(ctx, seen, (key, either[0], slot)) {
         return Some(vanished);
     }
-    // A copy whose place another record had, too, may never have stood in one log with the other.
+    // A copy whose offset also held another record may never have been in one log with the other copy.
     if [first, second].iter().any(|offset| slots(ctx, key, *offset, None).len() > 1) {
         return None;
     }
@@ -124,7 +123,7 @@ fn stored(
 ) -> Option<StoredEpoch> {
     let (_, id) = raised.line.as_ref()?.split_once("PID{Id:")?;
     let id: i64 = id.split(',').next()?.parse().ok()?;
-    // Logs are read when clients have ended.
+    // Logs are read after the clients have ended.
     let is_note = |row: &usize| !matches!(ctx.history.process(*row), Some(Process::Client(_)));
     (0..ctx.history.len()).rev().take_while(is_note).find_map(|row| {
         match ctx.history.note(row)? {

@@ -1,10 +1,9 @@
 //! Fetches that left out records which the leader had all the time.
 //!
-//! A fetch for which there is something is answered at once. So a consumer that passes over what was in the log before it was
-//! assigned the topic-partition was answered from a later offset than it asked for. One that had caught up waits for new
-//! records, and the answer may begin with the one that ended its wait: this passes over new records alone, up to wherever the
-//! log ends just then, while a wrong index leads to the same few places. Where a history shows neither clearly, nothing is
-//! named.
+//! A fetch returns at once if records are available. So a consumer that skips records from before its assignment was served
+//! from a later offset than it requested. A consumer that has caught up waits for new records, and the response may wrongly
+//! start with the record that ended the wait. That skips only new records, up to the current end of the log, whereas a wrong
+//! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
 
 use super::Proof;
 use super::chain::operation;
@@ -22,10 +21,10 @@ const WAITED_NS: i64 = 500_000_000;
 /// Entries of an offset index are further apart than this, in records: `index.interval.bytes` is 4096 by default.
 const INDEX_RECORDS: u32 = 16;
 
-/// Of what a poll passed over at once, so many places are looked at.
+/// How many offsets of one gap in a poll are examined.
 const PLACES_MAX: u32 = 64;
 
-/// What records that were left out look like.
+/// The anomalies that skipped records appear as.
 pub(super) const PASSED_OVER: [&str; 6] = [
     "lost-write",
     "truncated-log",
@@ -48,7 +47,7 @@ struct Case {
     node: i32,
 }
 
-/// Proves which kind of fetch passed over records.
+/// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let assigned = assignments(ctx);
     let is_old = |sent: usize, poll: usize| {
@@ -112,7 +111,7 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
     all
 }
 
-/// The first record that was passed over and whose send and poll are as meant.
+/// The first skipped record whose send and poll satisfy the predicate.
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
     let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
@@ -132,7 +131,7 @@ fn case(
     let (table, poll) = (ctx.index.key(key), range.row as usize);
     let slot = table.picked_at(place);
     let sent = table.writer(slot).filter(|row| ctx.is_ok(*row) && is_meant(*row, poll))?;
-    // What nobody was ever given may not have been written at all.
+    // A record that no consumer ever received may not have been written at all.
     let was_read = table.first_read(slot).is_some();
     let stands_once = table.first_and_last(slot) == Some((place, place));
     let may_be_gone = || ctx.may_be_gone(key, slot, Some(poll));
@@ -152,7 +151,7 @@ fn case(
     is_kept.then_some(Case { key, offset, sent, poll, node: term.node })
 }
 
-/// Whether polls passed over records up to places of one topic-partition that are closer together than an index's entries.
+/// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
 fn is_scattered(ctx: &Context<'_>) -> bool {
     ctx.walk.passages.iter().any(|passages| {
         let mut ends: Vec<u32> = passages.iter().map(|passage| passage.end).collect();

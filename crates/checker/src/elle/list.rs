@@ -3,18 +3,18 @@
 //! Every append adds a value that is unique for its list, and a read returns the whole list. A list therefore shows the
 //! order of all versions before it, and every dependency can be inferred.
 //!
-//! # Anomalies beside cycles
+//! # Anomalies other than cycles
 //! - `G1a`: an ok transaction read a value whose append failed.
-//! - `G1b`: it read a list that ends with an append that its transaction followed by another one to the same list.
-//! - `internal`: it read a list that contradicts what it itself read or appended before.
+//! - `G1b`: it read a list that ends with an intermediate append: the writing transaction later appended to the same list again.
+//! - `internal`: it read a list that contradicts its own earlier reads or appends.
 //! - `future-read`: it read a value that it itself appends only later.
 //! - `duplicate-elements`: a list holds a value twice.
-//! - `incompatible-order`: of two lists read from a key neither is a prefix of the other.
+//! - `incompatible-order`: two reads of a key returned lists of which neither is a prefix of the other.
 //! - `dirty-update`: a committed append builds upon one that failed.
 //! - `lost-write`: an acknowledged append is gone, although one that was invoked only afterwards is there ([`super::lost`]).
 //! - `lost-update`: several ok transactions read the same version of a list and appended to it.
-//! - `phantom-read`: a value was read that nobody appended (ours). Values with which every list read from a key begins were there
-//!   at first.
+//! - `phantom-read`: a value was read that no transaction appended (Perjury's own). Values that start every list read from a key
+//!   count as its initial contents.
 
 use super::lost;
 use super::report::{Cases, GeneralExample};
@@ -25,7 +25,7 @@ use crate::words::counted;
 use perjury_history::Kind;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// What everybody else looks up.
+/// The lookup tables that all checks of lists share.
 pub(super) struct Lists<'t> {
     txns: &'t Txns,
     /// The transaction that appended a value, failed ones included; of several the one that may have happened.
@@ -36,7 +36,7 @@ pub(super) struct Lists<'t> {
     longest: FxHashMap<u32, (u32, u32)>,
     /// How many values a list held before anybody appended to it.
     held: FxHashMap<u32, usize>,
-    /// The same with every value once: the version order.
+    /// The longest list without duplicates: the version order.
     orders: FxHashMap<u32, Vec<u32>>,
     /// The position of a value in it.
     positions: FxHashMap<u64, u32>,
@@ -99,7 +99,7 @@ impl<'t> Lists<'t> {
         Ok(lists)
     }
 
-    /// With how many values that nobody appended all lists read from a key begin.
+    /// How many never-appended values all lists read from a key start with.
     fn held_at_first(&self) -> FxHashMap<u32, usize> {
         let unwritten =
             |k: u32| self.longest(k).iter().take_while(move |v| self.writer(k, **v).is_none());
@@ -122,7 +122,7 @@ impl<'t> Lists<'t> {
         held
     }
 
-    /// Which lists are taken to have held something at first.
+    /// A note on the lists that are assumed to have initial contents.
     pub(super) fn note(&self) -> Option<String> {
         let (key, n) = self.held.iter().filter(|(_, n)| **n > 0).min()?;
         let values = counted(*n as u64, "value", "values");
@@ -148,8 +148,8 @@ impl<'t> Lists<'t> {
         self.writer(key, value).filter(|w| self.txns.txns[*w as usize].is_possible())
     }
 
-    /// The value that stands directly before another in the version order. A value that nobody read stands after all
-    /// that were read. `None` is the initial state.
+    /// The value that comes directly before another in the version order. A value that nobody read comes after all that were read.
+    /// `None` is the initial state.
     fn before(&self, key: u32, value: u32) -> Option<u32> {
         let order = self.orders.get(&key)?;
         match self.positions.get(&pair(key, value)) {
@@ -507,7 +507,7 @@ impl<'t> Lists<'t> {
     /// All dependencies between transactions that may have happened.
     pub(super) fn edges(&self) -> Vec<(u32, u32, Rel)> {
         let mut edges = Vec::new();
-        // Who read a list that ends with this value; `None` stands for the empty list.
+        // The readers of each list that ends with this value; `None` stands for the empty list.
         let mut readers: FxHashMap<(u32, Option<u32>), Vec<u32>> = FxHashMap::default();
         for (t, txn, mop) in self.txns.each().filter(|(_, txn, _)| txn.is_possible()) {
             let Mop::List(k, Some(range)) = mop else { continue };

@@ -1,7 +1,7 @@
 //! Consistency models of transactions: which anomalies each prohibits, and which implies which.
 //!
-//! The relations are those that Elle works with; it takes them from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis
-//! and others (2014), Cerone, Bernardi and Gotsman (2015), Daudjee and Salem (2004, 2006), and Liu and others (ROLA).
+//! The relations are Elle's; it takes them from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis and others (2014), Cerone,
+//! Bernardi and Gotsman (2015), Daudjee and Salem (2004, 2006), and Liu and others (ROLA).
 
 use std::collections::BTreeSet;
 
@@ -167,7 +167,7 @@ const DECIDED: [&str; 8] = [
 ];
 
 /// Whether a model holds where dependencies between items show which are refuted: it does if one that implies it is decided and
-/// not refuted. Others may be refuted by what nobody looked for.
+/// not refuted. Others may be refuted by anomalies that were not checked.
 pub(super) fn is_decided(model: &str, is_refuted: impl Fn(&str) -> bool) -> bool {
     let sessions = |name: &str| name.starts_with("strong-");
     let known = |name: &str| DECIDED.contains(&name) || sessions(name);
@@ -208,7 +208,7 @@ const IMPLIED: &[(&str, &[&str])] = &[
     ("write-skew", &["G2"]),
 ];
 
-/// The models that can be asked for, each by its own name.
+/// The canonical names of all supported models.
 pub fn model_names() -> impl Iterator<Item = &'static str> {
     MODELS.iter().map(|m| m.name)
 }
@@ -219,15 +219,15 @@ fn find(name: &str) -> Option<usize> {
     MODELS.iter().position(|m| m.name == name || m.aliases.contains(&name))
 }
 
-/// The own name of a model given by any of its names.
+/// The canonical name of a model, given any of its aliases.
 pub fn canonical_model(name: &str) -> Option<&'static str> {
     find(name).map(|m| MODELS[m].name)
 }
 
-/// The own names of models that were asked for by any of their names.
+/// The canonical names of the requested models, given any of their aliases.
 ///
 /// # Errors
-/// A sentence that names the unknown one and all that there are.
+/// A message with the unknown name and all valid ones.
 pub fn consistency_models(asked: &[String]) -> Result<Vec<String>, String> {
     let known = asked.iter().map(|name| {
         canonical_model(name.trim()).map(str::to_owned).ok_or_else(|| {
@@ -260,7 +260,7 @@ fn stronger(model: usize) -> Vec<usize> {
     (0..MODELS.len()).filter(|m| weaker(*m).contains(&model)).collect()
 }
 
-/// The models of which a report names the strongest that is left, each before those that it implies.
+/// The models from which a report lists the strongest unrefuted one, each before those that it implies.
 const LADDER: [&str; 10] = [
     "strict-serializable",
     "strong-session-serializable",
@@ -285,7 +285,7 @@ pub(super) fn strongest(left: impl Fn(&str) -> bool) -> Vec<&'static str> {
     named
 }
 
-/// Whether whatever satisfies one model satisfies the other as well. Both are given by their own names.
+/// Whether whatever satisfies one model satisfies the other as well. Both are given by their canonical names.
 pub(super) fn implies(model: &str, other: &str) -> bool {
     let weakest = find(other);
     find(model).is_some_and(|m| closure(vec![m], weaker).iter().any(|w| Some(*w) == weakest))

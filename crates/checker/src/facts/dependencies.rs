@@ -1,6 +1,6 @@
 //! The dependencies of Kafka histories (Jepsen `tests.kafka`, section 3.1 of the project's account of it).
 //!
-//! - `wr`: the first sent a value that the second polled, every value of every poll, whatever became of either.
+//! - `wr`: the first sent a value that the second polled, every value of every poll, whatever the outcome of either.
 //! - `ww`, only if asked: the first sent the value that directly precedes, in the version order of a key, a value that
 //!   the second sent.
 //! - `rw` is not drawn: a poll returns some records, not all that there are, so it does not follow that a poll came
@@ -16,10 +16,10 @@ use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind};
 use perjury_linear::Budget;
 
-/// Which dependencies are drawn.
+/// Which dependency edges to add.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct KafkaOptions {
-    /// Whether `ww` edges are drawn.
+    /// Whether to add `ww` edges.
     pub ww: bool,
     /// What to search for.
     pub search: Options,
@@ -107,7 +107,7 @@ impl Kafka<'_, '_> {
         found
     }
 
-    /// What an edge rests on in this shard, and in which key.
+    /// The evidence for an edge in this shard, and its key.
     fn reason(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Option<(KeyId, Reason)> {
         if rel == Rel::Wr {
             let (id, slot) = self.polled_of(from, to)?;
@@ -124,7 +124,7 @@ impl Kafka<'_, '_> {
         Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
     }
 
-    /// Lets the shard that has the records of a step say what it rests on.
+    /// Lets the shard that has the records of a step supply its evidence.
     fn explain_together(&self, cycles: &mut [Cycle], peers: &Peers<'_>) {
         let vertex = |event: u64| u32::try_from(event - self.history.first()).unwrap_or(u32::MAX);
         let edges = |cycle: &Cycle| -> Vec<_> {

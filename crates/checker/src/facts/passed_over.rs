@@ -1,16 +1,16 @@
-//! What polls passed over: the common ground of truncated-log, stale-read and resurrected-write.
+//! Offsets that polls skipped: the basis of truncated-log, stale-read and resurrected-write.
 //!
-//! A [`Gap`] says that one answer to one poll held records on both sides of some places and nothing at them: at that
-//! moment the log had nothing there, permanently, since offsets are filled in order. Each value whose place a gap covers, and
-//! that an ok operation read at some time, is put into one class:
+//! A [`Gap`] means that one poll response had records on both sides of some offsets and nothing at them. Offsets are filled in order, so
+//! the log should never have anything there. Each value that lies in a gap, and that an ok operation read at some time, falls into one
+//! class:
 //! - *truncated*: an ok operation that ended before the poll was invoked had read it, and none that was invoked after the
 //!   poll had ended did;
 //! - otherwise *stale*: its send was acknowledged before the poll was invoked;
-//! - otherwise *resurrected*: an ok operation that was invoked after a poll had passed over it read it.
+//! - otherwise *resurrected*: an ok operation that was invoked after a poll had skipped it read it.
 //!
-//! Only the picked value of a place takes part, and only if it stands nowhere else and may not be gone (see `facts::removals`). Of all gaps over a place the one
-//! invoked last (truncated, stale) or ended first (resurrected) is the witness; both are found by sweeping the gaps once,
-//! each place being assigned once.
+//! Only the picked value of an offset counts, and only if it appears nowhere else and cannot legally be gone (see `facts::removals`). Of
+//! all gaps over an offset, the witness is the one invoked last (truncated, stale) or ended first (resurrected). One sweep over the gaps
+//! finds both and assigns each offset once.
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, NONE, Slot};
@@ -18,21 +18,21 @@ use crate::facts::walk::Gap;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
 
-/// The class of a passed-over value.
+/// The class of a skipped value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Class {
-    /// Read before, and gone.
+    /// Read earlier, and now gone.
     Truncated,
-    /// Acknowledged before, and not visible.
+    /// Acknowledged earlier, but not visible.
     Stale,
-    /// Not there, and there later.
+    /// Missing at first, and present later.
     Resurrected,
 }
 
-/// One passed-over value with its witnesses.
+/// One skipped value with its witnesses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Passed {
-    /// What became of it.
+    /// Its class.
     pub(crate) class: Class,
     /// The topic-partition.
     pub(crate) key: KeyId,
@@ -40,11 +40,11 @@ pub(crate) struct Passed {
     pub(crate) slot: Slot,
     /// The row that proves that the value was there, or was to be there.
     pub(crate) proof: usize,
-    /// The poll that passed over it.
+    /// The poll that skipped it.
     pub(crate) poll: usize,
 }
 
-/// A value that a poll passed over, before it is known who read it when.
+/// A value that a poll skipped, before its reads are known.
 #[derive(Debug, Clone, Copy)]
 struct Candidate {
     /// The completion of the passing poll that was invoked last, and its invocation.
@@ -56,7 +56,7 @@ struct Candidate {
     read: Option<(usize, usize)>,
 }
 
-/// Every value that a poll passed over although an ok operation read it, with its class, by key and value.
+/// Every value that a poll skipped although an ok operation read it, with its class, by key and value.
 pub(crate) fn classify(ctx: &Context<'_>) -> Vec<Passed> {
     let mut candidates: FxHashMap<(KeyId, Slot), Candidate> = FxHashMap::default();
     for (id, key) in ctx.index.keys() {

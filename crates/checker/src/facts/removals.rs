@@ -1,9 +1,9 @@
-//! What may be gone from a log without anything being lost: superseded records of compacted topics, tombstones, and
-//! records that somebody asked to delete.
+//! Records that may legally be gone from a log: superseded records of compacted topics, tombstones, and records that a client asked
+//! to delete.
 //!
-//! On a compacted topic (`compacted` in the header's configuration) sends say beside their values which record key they
-//! carry (`record_key`) and whether they are a tombstone (`tombstone`); or polls show the keys of records. Where keys are known and
-//! nothing is said of the topics, they may be compacted as well.
+//! On a compacted topic (`compacted` in the header's configuration), sends also carry their record key (`record_key`) and whether
+//! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
+//! topics may be compacted too.
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
@@ -100,8 +100,7 @@ impl Removals {
         })
     }
 
-    /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have
-    /// stood.
+    /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
     pub(crate) fn is_deleted(
         &self,
         ctx: &Context<'_>,
@@ -114,7 +113,7 @@ impl Removals {
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
         let sent = key.sent_at(slot);
         deletions.iter().any(|deletion| {
-            // What was sent only afterwards did not stand there.
+            // A record that was sent only afterwards was not there.
             by.is_none_or(|by| deletion.invoked < by)
                 && (deletion.ended.is_none() || sent < deletion.ended)
                 && place.zip(deletion.below).is_none_or(|(place, below)| place < below)

@@ -1,7 +1,7 @@
-//! Cases of which each is checked against what was in force for it.
+//! Judges each case by the settings that were in force for it.
 //!
-//! Topics may have settings of their own, settings may change, and producers may ask for different things. Rules find what the
-//! strongest of these promises prohibit; here each case is judged by the promise that was made for it.
+//! Topics may have their own settings, settings may change, and producers may be configured differently. Rules find what the
+//! strongest of these promises prohibits; this module judges each case by the promise that applied to it.
 
 use super::contract::{Judge, Rule};
 use crate::catalogue::{Clause, Entry};
@@ -14,7 +14,7 @@ use perjury_history::History;
 /// How many cases of an anomaly are looked at one by one.
 pub(crate) const CASES_MAX: usize = 100_000;
 
-/// The same cases, without those as violations that were not prohibited where and when they happened.
+/// The same cases, but those that were not prohibited where and when they happened no longer count as violations.
 pub(crate) fn by_case(
     judge: &Judge<'_>,
     history: &History,

@@ -1,24 +1,23 @@
-//! Coverage: did the run test anything? What is missing makes the verdict unknown, never valid.
+//! Coverage: did the run test anything? Missing coverage makes the verdict unknown, never valid.
 //!
 //! # Which histories must prove coverage
-//! Those that a recorder of ours made: the header names a workload or asks for faults. A foreign history says nothing of
-//! faults or final reads; of it only successful sends and reads are demanded, and under the Jepsen contract not even
-//! those, so that verdicts compare.
+//! Runs that Perjury recorded: the header has a workload or requests faults. An imported history does not record faults or final reads, so
+//! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
-//! # What is demanded
-//! - of every kind of fault that was asked for, at least one that was witnessed, and one witnessed fault in any case;
+//! # What is required
+//! - at least one witnessed fault of every requested kind, and at least one witnessed fault in any case;
 //! - [`TESTED_MIN`] acknowledged writes during witnessed faults or in the two seconds before them;
 //! - at least one ok send, and one ok poll that returned a record;
-//! - a final read that completed, and of which the history shows that it did;
+//! - a final read that the history shows to have completed;
 //! - what the plan's `coverage_min` asks for: `{"ok txn": 10}` is ten operations with the function `txn` that ended in ok;
 //! - times on every row;
-//! - values that only one operation each sends;
+//! - unique values: each is sent by only one operation;
 //! - a well-formed history, not torn, not interrupted, without an error of the recorder.
 //!
-//! Well-formedness: overlapping invocations, completions without invocation, mismatched functions, a retired process that
-//! continues and time that goes back by more than clocks differ make any history unknown, whoever recorded it and under
-//! either contract; what is measured in time is left out if time goes back at all. What a foreign history lacks (process, time, invocations, as in Jepsen's
-//! unit tests) is no flaw of it. A definite violation still beats unknown: analyses go by the order of rows.
+//! Well-formedness: overlapping invocations, completions without invocation, mismatched functions, a retired process that continues, and
+//! time that goes back by more than clock noise make any history unknown, from any recorder and under either contract. If time goes back at
+//! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
+//! violation still beats unknown, because analyses use the order of rows.
 
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
@@ -59,12 +58,12 @@ impl CoverageCheck {
     }
 }
 
-/// Whether a recorder of ours made the history.
+/// Whether Perjury recorded the history.
 pub(crate) fn is_native(history: &History) -> bool {
     history.header.workload.is_some() || !history.header.nemesis.is_empty()
 }
 
-/// Why a shard says nothing without the others; nothing for a history that is none.
+/// Why a shard proves nothing without the others; `None` for a history that is not a shard.
 pub(crate) fn lone_shard(history: &History) -> Option<ReasonDetail> {
     let of = history.header.shard?.of;
     let message = format!(
@@ -244,9 +243,8 @@ fn shape(history: &History, native: bool, gate: &mut CoverageCheck) {
     let reversed =
         |p: &Problem| matches!(p.kind, ProblemKind::ReversedTime | ProblemKind::ClockNoise);
     gate.time_reversed = problems.iter().any(reversed);
-    // Every judgement goes by the order of rows, which clocks that differ by a little leave as it is.
-    // Recorders of other objects go on with a process whose operation ended in info: that one has no end either way. What a
-    // consumer reads next depends on it.
+    // Every judgement uses the order of rows, which small clock differences do not affect. Recorders of other objects reuse a process whose
+    // operation ended in info; that operation has no end either way. But what a consumer reads next depends on it.
     let harmless = |kind: ProblemKind| match kind {
         ProblemKind::ClockNoise => true,
         ProblemKind::RetiredProcess => history.mops_len() == 0,
@@ -321,9 +319,8 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
     }
 }
 
-/// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last
-/// record that anybody ever saw below its target.
-/// Gives what is not so, as a sentence.
+/// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last record that
+/// anybody ever saw below its target. Returns a sentence if that is not so.
 pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     let read = ctx.around.final_read.as_ref().filter(|read| read.completed)?;
     let mut highest = vec![i64::MIN; ctx.index.keys_len()];
@@ -339,7 +336,7 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     for (id, key) in ctx.index.keys() {
         let name = ctx.key(id);
         let Some(target) = read.targets.get(&name) else {
-            // Topics that come and go in mid-run are nobody's to read in the end.
+            // Topics that are created and deleted in mid-run need no final read.
             let is_meant =
                 read.targets.is_empty() || read.targets.keys().any(|k| topic(k) == topic(&name));
             if is_meant && key.slots().any(|slot| key.was_sent(slot, Kind::Ok)) {
@@ -369,8 +366,8 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
     (!behind.is_empty()).then_some(message)
 }
 
-/// How many acknowledged records were passed over that compaction may have removed, if nobody says whether their topics are
-/// compacted, as a sentence.
+/// How many acknowledged records were skipped that compaction may have removed, if nobody says whether their topics are compacted, as a
+/// sentence.
 pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
     if !ctx.may_be_compacted {
         return None;
@@ -402,7 +399,7 @@ fn topic(key: &str) -> &str {
     key.rsplit_once('-').map_or("", |(topic, _)| topic)
 }
 
-/// Did the faults bite, and did clients work meanwhile?
+/// Did the faults take effect, and did clients work meanwhile?
 fn bitten(history: &History, around: &FaultTimeline, ok: OkOps, gate: &mut CoverageCheck) {
     let asked = asked(history);
     if asked.is_empty() {

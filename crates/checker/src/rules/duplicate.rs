@@ -2,9 +2,9 @@
 //! One value is at two or more offsets of a key.
 //!
 //! # How it is found
-//! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
-//! case for each key and value. A case is sound if one operation alone sent the value, and the history has it: then the
-//! application did not ask for two records. Nor is it one if the producer tried for so long that brokers may have forgotten it.
+//! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One case for
+//! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
+//! not ask for two records. It is not sound if the producer retried for so long that brokers may have forgotten it.
 
 use super::Found;
 use super::observe::Observations;
@@ -38,7 +38,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
-            // A copy tells most where the application was told that all went well.
+            // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             tally.add(is_once && excuse.is_none(), weight, ctx.at(row, id), ((id, slot), excuse));
         }

@@ -5,13 +5,13 @@
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
 //! case for each key and offset.
 //!
-//! Consumers that read uncommitted see records whose transaction may be aborted, but at an offset they too see one record
-//! for ever: what they saw (`peek`) is checked against that log, and against what they saw before, one case for each key and
-//! offset.
+//! Consumers with `read_uncommitted` see records whose transaction may abort, but for them too the record at an offset never
+//! changes. What they saw (`peek`) is checked against that log and against what they saw before, with one case for each key
+//! and offset.
 //!
-//! With acknowledgements that need not last (the operations' own acks, where the history names them), a lost record's offset
-//! is given out again. So a case is sound only if two of the values must stay there: because their acknowledgements last, or
-//! because they were *polled* at the offset, since consumers are shown what every in-sync replica has.
+//! If acknowledgements are not durable (by each operation's own acks, if recorded), a lost record's offset is reused. So a
+//! case is sound only if two of the values must stay there: because their acknowledgements are durable, or because they were
+//! *polled* at the offset, since consumers see only what every in-sync replica has.
 
 use super::Found;
 use super::observe::Observations;
@@ -32,7 +32,7 @@ struct Case {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    // Whether the acknowledgement of a value is one that lasts.
+    // Whether the acknowledgement of a value is durable.
     let lasts = |key: &KeyIndex, slot: &u32| {
         ctx.promises.durable(key.writer(Slot(*slot)).and_then(|writer| ctx.acks(writer)))
     };
@@ -63,17 +63,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     found.and(peeked(ctx), ctx.options.examples_max)
 }
 
-/// Who was given another value than expected, and who expected it.
+/// The peek that returned an unexpected value, and the source of the expected one.
 #[derive(Debug)]
 struct Peeked {
     key: KeyId,
     offset: i64,
-    /// What the log holds, or what an earlier look at this row was given.
+    /// What the log holds, or what an earlier peek at this row returned.
     expected: (Scalar, Option<usize>),
     given: (Scalar, usize),
 }
 
-/// Every record of every look at uncommitted records: key, offset, value and row.
+/// Every record of every peek: key, offset, value and row.
 fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)> {
     ctx.observed().peeks.iter().flat_map(move |row| {
         let seen = ctx.history.json(*row).and_then(Value::as_object);

@@ -1,4 +1,4 @@
-//! Who saw which value at which offset: looked up for the few places that an example speaks of.
+//! Looks up which operations saw which value at an offset, for the few offsets that an example mentions.
 
 use crate::facts::Context;
 use crate::facts::index::{Slot, reads_count, writes_count};
@@ -84,7 +84,7 @@ impl Observations {
         }
     }
 
-    /// Who saw this value there.
+    /// The operations that saw this value there.
     pub(crate) fn get(&self, key: KeyId, offset: i64, slot: Slot) -> Seen {
         self.seen.get(&(key, offset, slot)).copied().unwrap_or_default()
     }

@@ -1,18 +1,17 @@
 //! # What it is
-//! A question for a group's committed offset was answered with one that nobody had committed, or only a transaction that was
-//! aborted.
+//! A query for a group's committed offset returned one that was never committed, or only by an aborted transaction.
 //!
 //! # How it is found
-//! For each answer to `committed` all commits of the group that had begun by then, in transactions or not: a case is an
-//! offset that none of them has. The group may have had an older one if no commit of its had ended before, unless the
-//! history shows the topic-partition from its first record on.
+//! Each response to `committed` is compared with all commits of the group that had begun by then, transactional or not. A case is an
+//! offset that none of them has. If none of its commits had ended before, the group may have had an older offset, unless the history
+//! covers the topic-partition from its first record.
 //!
-//! An offset that was committed only before the group was deleted is a case as well: its offsets went with it.
+//! An offset that was committed only before the group was deleted is also a case: deleting a group deletes its offsets.
 //!
-//! Automatic commits are not recorded. Where there may be some, only an offset that none can have is a case: one beyond the end
-//! of the log, or, if the group had an offset before or begins at the beginning, beyond a record that none of its members was
-//! ever given. What somebody did to the group or its offsets by hand explains anything. Nor is a case sound if the group may
-//! have had members who are not in the history.
+//! Automatic commits are not recorded. If there may be some, only an offset that none of them can have is a case: one beyond the end
+//! of the log, or, if the group had an offset before or starts at the beginning, one beyond a record that none of its members ever
+//! received. A manual change to the group or its offsets explains any offset. A case is also not sound if the group may have had
+//! members that are not in the history.
 
 use super::Found;
 use super::misplaced_commit::left_out;
@@ -90,15 +89,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// The row by which somebody of the group was given anything after it was asked for its offset: the generation that held then is the
-/// one before.
+/// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query
+/// is the one before.
 fn next_given(ctx: &Context<'_>, seen: &Committed) -> usize {
     let mut given = ctx.observed().assignments.iter().filter(|a| a.group == seen.at.0);
     given.find(|a| a.row > seen.row).map_or(seen.row, |a| a.row)
 }
 
-/// Whether no client can have committed this offset by itself: it commits its position, and an application's own commits are
-/// recorded where any are, or where the configuration speaks of commits.
+/// Whether no client can have committed this offset automatically: it commits its position, and an application's own commits are
+/// recorded where any are, or where the configuration mentions commits.
 fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
     let Some(id) = ctx.key_named(&seen.at.1) else { return false };
     let config = &ctx.promises.config;
@@ -128,8 +127,8 @@ fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
         && from.is_some_and(|from| left_out(ctx, id, (from, offset, seen.row), got).is_some())
 }
 
-/// Whether the member to which this poll belongs still had the topic-partition when the question was answered, as far as the
-/// history tells of rebalances: another one may have begun at the end of the log.
+/// Whether the member to which this poll belongs still had the topic-partition when the query returned, as far as the history
+/// records rebalances: another one may have begun at the end of the log.
 fn keeps(ctx: &Context<'_>, seen: &Committed, poll: usize) -> bool {
     let (group, key) = &seen.at;
     let mut since = ctx.observed().assignments.iter().filter(|a| poll < a.row && a.row < seen.row);

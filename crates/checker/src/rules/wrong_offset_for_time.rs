@@ -1,16 +1,15 @@
 //! # What it is
-//! The cluster was asked for the first record at or after a time, and named a later one, an earlier one, none, or one that is
-//! not there.
+//! A query for the first record at or after a time returned a later one, an earlier one, none, or one that does not exist.
 //!
 //! # How it is found
-//! From `offsets-for-times`, asked as `{key: milliseconds}` and answered as `{key: {"offset", "ts"}}`, `{key: offset}` or
-//! `{key: null}`. The timestamp of a record is the one that polls returned; else the producer's (`record_ts`), where the topic is
-//! said to keep that (`message.timestamp.type=CreateTime`); else that of an answer. It is a case if
-//! - a record at or after the time, visible before the question was asked and not possibly gone, stands below the offset;
-//! - the record at the offset is older than the time, or has another timestamp than the answer says;
-//! - no record stood at the offset: it was deleted before, was sent only afterwards, or the log did not go so far.
+//! Uses `offsets-for-times`, which takes `{key: milliseconds}` and returns `{key: {"offset", "ts"}}`, `{key: offset}` or
+//! `{key: null}`. A record's timestamp is the one that polls returned; or else the producer's (`record_ts`), if the topic is
+//! configured to keep it (`message.timestamp.type=CreateTime`); or else the one in a response. It is a case if
+//! - a record at or after the time, visible before the query and not possibly gone, is below the offset;
+//! - the record at the offset is older than the time, or its timestamp differs from the response;
+//! - no record was at the offset: it was deleted before, was sent only afterwards, or the log did not reach that far.
 //!
-//! That none is named is not sound while a former leader may have answered.
+//! An empty response is not a sound case if a former leader may have sent it.
 
 use super::Found;
 use crate::facts::Context;
@@ -31,7 +30,7 @@ const MARKER: &str = "The history does not say whether there are transactions: t
 /// By topic-partition and offset: the timestamp of the record, in milliseconds; nothing where polls disagree.
 type Times = BTreeMap<(KeyId, i64), Option<i64>>;
 
-/// What was asked and answered of one topic-partition.
+/// One query and its result for one topic-partition.
 #[derive(Debug, Clone, Copy)]
 struct Answer {
     key: KeyId,
@@ -110,7 +109,7 @@ fn times(ctx: &Context<'_>, answers: &[Answer]) -> Times {
     all
 }
 
-/// The first record that the answer passed over.
+/// The first record that the response skipped.
 fn passed(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<(Evidence, Option<Excuse>)> {
     let Answer { key, asked, invoked, row, .. } = *answer;
     let table = ctx.index.key(key);

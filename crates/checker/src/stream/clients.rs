@@ -1,4 +1,4 @@
-//! What is remembered of each process: its open operation, and where it is.
+//! The state kept for each process: its open operation and its position.
 
 use perjury_history::F;
 use rustc_hash::FxHashMap;
@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 pub(super) struct Stand {
     pub(super) event: u64,
     pub(super) offset: i64,
-    /// Whether what it sent was acknowledged so that it stays: an operation of unknown outcome may take effect later.
+    /// Whether its send was acknowledged durably: an operation of unknown outcome may take effect later.
     pub(super) lasts: bool,
 }
 

@@ -1,4 +1,4 @@
-//! `perjury shrink`: the few operations of an invalid history that show why.
+//! `perjury shrink`: reduces an invalid history to the few operations that show the violation.
 
 use crate::commands::check::{self, CheckConfigArgs};
 use crate::exit::usage;
@@ -81,7 +81,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes the history whole or not at all.
+/// Writes the history atomically.
 fn save(history: &History, out: &Path) -> Result<()> {
     let folder = out.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let cannot = || format!("cannot write {}", out.display());

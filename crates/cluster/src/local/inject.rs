@@ -24,8 +24,8 @@ impl LocalProcesses {
         }
     }
 
-    /// Heals such a fault. A node whose disk failed is stopped on the way, and has to be started
-    /// then. The results come in the order of `nodes`.
+    /// Heals such a fault. A node whose disk failed is stopped in the process, and must be started again. The results
+    /// come in the order of `nodes`.
     pub async fn heal(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
         match fault.kind.domain() {
             FaultDomain::Network => self.heal_network(fault, nodes).await,
@@ -239,7 +239,7 @@ fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
     )
 }
 
-/// A question that was asked before and after a fault.
+/// An observation before and after a fault.
 pub(super) fn sight(
     what: impl Into<String>,
     before: impl Into<String>,

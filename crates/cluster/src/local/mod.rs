@@ -73,7 +73,7 @@ pub struct LocalProcesses {
 }
 
 impl LocalProcesses {
-    /// Room for the processes of `nodes`. Starts nothing.
+    /// Creates the process table for `nodes`. Starts nothing.
     #[must_use]
     pub fn new(context: RunContext, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let slot = |node| {
@@ -136,7 +136,7 @@ impl LocalProcesses {
         }
     }
 
-    /// Where a node itself listens for clients, past any proxy.
+    /// Where a node itself listens for clients, bypassing any proxy.
     #[must_use]
     pub fn direct_address(&self, node: NodeId) -> Option<String> {
         self.slots.get(&node)?.address()
@@ -168,7 +168,7 @@ impl LocalProcesses {
         self.slots.get(&node).map(|slot| slot.capture.ring().tail(lines)).unwrap_or_default()
     }
 
-    /// Starts the process, and writes down that it has to be ended.
+    /// Starts the process, and records that it has to be ended.
     async fn launch(
         &self,
         slot: &Slot,

@@ -1,4 +1,4 @@
-//! One connection through a link: two streams of frames, each read, decided about and written.
+//! One connection through a link: two streams of frames, each read, matched against the rules and written.
 
 use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
@@ -35,7 +35,7 @@ struct Outgoing {
 enum Awaited {
     /// From the node, and meant for the client.
     Answer(RequestHead),
-    /// From the node, to a request that the client asked only once.
+    /// From the node, in response to a duplicate that the client did not send.
     Second(RequestHead),
     /// Forged, and waiting for its turn.
     Forged(Frame),
@@ -59,7 +59,7 @@ pub(super) async fn carry(
     let (down, downward) = mpsc::channel(QUEUE);
     let pending = Pending::default();
     let connection = Connection { state: &state, pending: &pending, number };
-    // The way down ends with the node, not with whoever may forge an answer.
+    // The downstream direction ends with the node, not with a task that may forge a response.
     let forger = down.downgrade();
     let upwards = async {
         let (read, written) = tokio::join!(
@@ -146,7 +146,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Answers a request in the node's place; says whether that was possible.
+    /// Answers a request in the node's place; returns whether that was possible.
     async fn forge(
         &self,
         head: RequestHead,
@@ -209,7 +209,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Hands a response on, as rules and addresses want it; says whether the connection continues.
+    /// Forwards a response, applying the rules and rewriting addresses. Returns whether the connection continues.
     async fn answer(
         &self,
         head: RequestHead,

@@ -1,4 +1,4 @@
-//! Rows of one history in another: parts are cut out, and put together again.
+//! Copies rows between histories, to split a history into parts and join them again.
 
 use super::builder::{ExtraId, HistoryBuilder};
 use super::{History, MopRef, RecordsRef};
@@ -79,8 +79,8 @@ impl<'a> Copier<'a> {
 }
 
 impl HistoryBuilder {
-    /// Appends the rows of a history that was read apart, as if they had been read after those that are here: completions
-    /// find their invocations, and records that were polled before are kept once.
+    /// Appends the rows of a history that was read separately, as if they had been read after those that are here:
+    /// completions find their invocations, and records that were polled before are kept once.
     pub(crate) fn append(&mut self, mut part: History) {
         let moved = std::mem::take(&mut part.extras).into_iter().map(|extra| self.share(extra));
         let extras = (0..).zip(moved).collect();
@@ -91,7 +91,8 @@ impl HistoryBuilder {
 }
 
 impl History {
-    /// The same events in parts of so many at most, one part at least, which [`Parts`](crate::Parts) puts together again.
+    /// Splits the history into parts of at most `events` events, always at least one. [`Parts`](crate::Parts) joins them
+    /// again.
     pub fn parts(&self, events: usize) -> impl ExactSizeIterator<Item = History> {
         let events = events.max(1);
         let count = self.len().div_ceil(events).max(1);

@@ -11,7 +11,7 @@ use std::io::{self, BufWriter, Write};
 /// other readers ignore.
 ///
 /// # Errors
-/// Those of the destination.
+/// Any I/O error of the writer.
 pub fn write_edn(history: &History, mut to: impl Write) -> io::Result<()> {
     write_rows(history, BufWriter::new(&mut to))
 }
@@ -76,7 +76,7 @@ fn general(to: &mut impl Write, mops: &[Value]) -> io::Result<()> {
         match mop.as_array().and_then(|parts| parts.split_first()) {
             Some((Value::String(name), rest)) => {
                 to.write_all(b"[")?;
-                // Under their own names those of Kafka would be read as such, which they are not when they stand here.
+                // Under their own names they would be read as Kafka micro-operations, which they are not here.
                 match super::name(name) {
                     "send" | "poll" => string(to, name)?,
                     plain => keyword(to, plain)?,

@@ -1,11 +1,12 @@
 //! The client reports of etcd's robustness tests, `client-N/operations.json`: requests and responses as Porcupine takes them.
 //!
-//! They become transactions over registers: one for each key of the store, and one for the last revision that a response told,
-//! which every change reads and writes, and everything else reads. So they have one order. A range reads what it returned. That
-//! another key is missing is told where it was there before, as far as the revisions say.
+//! They become transactions over registers: one register for each key of the store, and one for the last revision that a
+//! response reported. Every change reads and writes that register, and every other operation reads it, which orders them all. A
+//! range request reads the keys that it returned. Another key is recorded as missing if the revisions show that it existed
+//! before.
 //!
-//! What ended in an error may have happened, or happen later. Reads of old revisions, leases by themselves, compactions and
-//! defragmentations say nothing of the present values.
+//! An operation that ended in an error may have happened, or may happen later. Reads of old revisions, leases by themselves,
+//! compactions and defragmentations carry no information about current values.
 
 use crate::columns::{History, HistoryBuilder};
 use crate::event::{Event, F, Kind, Payload, Process};
@@ -190,7 +191,7 @@ struct Store<'o> {
     leases: FxHashMap<i64, Vec<(&'o Put, bool)>>,
 }
 
-/// The register that holds the last revision of the store that a response told.
+/// The register that holds the last revision of the store that a response reported.
 const REVISION: &str = "(revision)";
 
 /// What a key holds that was deleted at this revision.
@@ -252,7 +253,7 @@ impl<'o> Store<'o> {
             let revision = op.output.revision;
             let is_last = |put: &Put| store.value(&put.key, revision - 1) == Some(&put.value);
             let ended: Vec<_> = store.leased(op).filter(|(put, _)| is_last(put)).collect();
-            // What changed nothing has the revision of something else.
+            // An operation that changed nothing has the revision of another.
             if !ended.is_empty() && !store.changes.contains_key(&revision) {
                 store.changes.insert(revision, lease.id);
                 store
@@ -365,7 +366,7 @@ impl<'o> Store<'o> {
     }
 }
 
-/// What was asked for: the values of reads are not known yet.
+/// The invocation's value: the results of reads are not known yet.
 fn asked(mops: &[Value]) -> Value {
     let open = |mop: &Value| if mop[0] == "r" { json!(["r", mop[1], null]) } else { mop.clone() };
     mops.iter().map(open).collect()
@@ -378,7 +379,7 @@ pub(super) fn is_one(text: &str) -> bool {
     text.lines().take(3).any(|line| line.contains("\"ClientId\":")) && is_request()
 }
 
-/// Takes in the operations of one client. Gives whether the last one was cut off.
+/// Reads the operations of one client. Returns whether the last one was cut off.
 fn operations(
     source: impl BufRead,
     name: &str,

@@ -1,4 +1,4 @@
-//! The end of a run: what is open completes, and readers go through every topic-partition from the beginning.
+//! The end of a run: open operations complete, and readers go through every topic-partition from the beginning.
 
 use super::client::{Client, Planned, Position, State};
 use super::engine::Simulation;
@@ -164,7 +164,7 @@ impl Simulation<'_> {
     }
 }
 
-/// The offset behind the last record before `end`.
+/// The offset after the last record before `end`.
 fn last_record(log: &super::log::Log, end: usize) -> usize {
     log.record_before(end).map_or(0, |at| at + 1)
 }

@@ -31,7 +31,7 @@ const MARKERS_VERSION: i16 = 1;
 /// The version of AddPartitionsToTxn that can verify only.
 const VERIFY_VERSION: i16 = 4;
 
-/// The tag under which a marker's ordinal travels, beside the fields of Kafka's request.
+/// The tag under which a marker's ordinal travels, in addition to the fields of Kafka's request.
 pub(crate) const ORDINAL_TAG: i32 = 1_000;
 
 /// How long one attempt to reach another broker may take.
@@ -43,14 +43,14 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// What became of a marker.
 enum Written {
     Done,
-    /// Another coordinator is at work.
+    /// Another coordinator has taken over.
     Fenced,
     Again,
 }
 
 impl Coordinators {
-    /// Writes the markers of a decided transaction, then notes that it is complete. Gives up only
-    /// when another node coordinates; that one goes on.
+    /// Writes the markers of a decided transaction, then notes that it is complete. Gives up only when another node
+    /// coordinates; that one continues.
     pub(super) async fn complete(
         self: Arc<Self>,
         shard: Arc<Shard<TransactionShard>>,

@@ -1,10 +1,10 @@
-//! Record batches of format version 2, as far as a broker looks into them: the header.
+//! Record batches of format version 2, as far as a broker parses them: the header.
 //!
-//! Layout (Kafka protocol, "Record Batch"): base offset 0..8, length 8..12 (of what follows),
-//! partition leader epoch 12..16, magic 16, CRC-32C 17..21 (of everything behind it), attributes
-//! 21..23, last offset delta 23..27, base timestamp 27..35, max timestamp 35..43, producer id 43..51,
-//! producer epoch 51..53, base sequence 53..57, record count 57..61, records. Base offset and leader
-//! epoch lie outside the CRC, so a leader stamps them without touching the contents.
+//! Layout (Kafka protocol, "Record Batch"): base offset 0..8, length 8..12 (of what follows), partition leader epoch
+//! 12..16, magic 16, CRC-32C 17..21 (of everything after it), attributes 21..23, last offset delta 23..27, base
+//! timestamp 27..35, max timestamp 35..43, producer id 43..51, producer epoch 51..53, base sequence 53..57, record
+//! count 57..61, records. Base offset and leader epoch lie outside the CRC, so a leader stamps them without touching
+//! the contents.
 
 /// Bytes of a batch header.
 pub(crate) const HEADER_BYTES: usize = 61;
@@ -24,8 +24,8 @@ pub(super) const CONTROL: i16 = 0x20;
 
 /// What a control record says: the transaction of its producer on this partition has ended.
 ///
-/// Kafka's value holds a version and the coordinator epoch; the ordinal behind them tells which of
-/// the producer's transactions it ends, so that a marker that comes late is recognised.
+/// Kafka's value holds a version and the coordinator epoch; the ordinal after them identifies which of the producer's
+/// transactions it ends, so that a marker that comes late is recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(crate) commit: bool,
@@ -60,7 +60,7 @@ impl BatchHeader {
         self.base_offset + i64::from(self.last_offset_delta)
     }
 
-    /// The offset behind the last record.
+    /// The offset after the last record.
     pub(crate) fn next_offset(&self) -> i64 {
         self.last_offset() + 1
     }
@@ -70,7 +70,7 @@ impl BatchHeader {
         self.producer_id >= 0
     }
 
-    /// The sequence number of the last record; sequence numbers wrap to 0 behind `i32::MAX`.
+    /// The sequence number of the last record; sequence numbers wrap to 0 after `i32::MAX`.
     pub(crate) fn last_sequence(&self) -> i32 {
         advance_sequence(self.base_sequence, self.last_offset_delta)
     }
@@ -179,7 +179,7 @@ pub(crate) fn check(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
-/// Checks what a producer sent for one partition: one batch, nothing behind it.
+/// Checks what a producer sent for one partition: one batch, nothing after it.
 ///
 /// # Errors
 /// As [`check`], or there is not exactly one batch with at least one record.

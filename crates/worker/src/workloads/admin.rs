@@ -1,6 +1,6 @@
-//! The workload `admin`: topics are made, extended and deleted, and records deleted, while others send and poll.
+//! The workload `admin`: topics are created, extended and deleted, and records deleted, while others send and poll.
 //!
-//! One thread administrates: it makes a small topic, sends to it, adds partitions, sends to these too, reads all of it
+//! One thread is the admin: it creates a small topic, sends to it, adds partitions, sends to these too, reads all of it
 //! back and deletes it; in between it deletes old records of the topic under test. All other threads do what they do in
 //! the workload `queue`.
 
@@ -108,7 +108,7 @@ impl Administrator {
     async fn run(mut self, mut turn: Pacer) -> Result<(), SessionError> {
         let mut turns = 0u32;
         while self.is_due(&mut turn).await {
-            // Topics take their time; every fifth turn is theirs.
+            // Topic operations are slow; they get every fifth turn.
             if turns.is_multiple_of(5) {
                 self.topic_life(&mut turn).await?;
             } else {

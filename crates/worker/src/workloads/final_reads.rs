@@ -1,8 +1,8 @@
 //! The final phase, the same for all workloads whose records can be read by anybody.
 //!
-//! With all faults healed, one more thread writes to each partition until it accepts writes again and until its log has
-//! grown past the highest acknowledged offset, so that a lost tail stands *inside* the log and not behind its end; then
-//! it reads every partition from the beginning to its end offset, within a time limit, and says whether it got there.
+//! With all faults healed, one more thread writes to each partition until it accepts writes again and until its log has grown past
+//! the highest acknowledged offset, so that a lost tail lies *inside* the log and not past its end; then it reads every partition
+//! from the beginning to its end offset, within a time limit, and records whether it got there.
 
 use crate::client::{Client, StartAt};
 use crate::generator::OpStream;
@@ -26,7 +26,7 @@ pub struct FinalPhase {
     pub reason: Option<String>,
 }
 
-/// What the final reads came to, by key.
+/// The result of the final reads, by key.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// Up to where each partition had to be read.
@@ -93,13 +93,13 @@ pub(super) async fn final_phase(
     Ok(ended)
 }
 
-/// Records what the final phase came to.
+/// Records the result of the final phase.
 pub(super) fn note(shared: &Shared, note: impl Into<Note>) -> Result<(), SessionError> {
     shared.recorder.record(Draft::note(note))?;
     Ok(())
 }
 
-/// Sends to a partition until an acknowledgement lies past everything acknowledged before. Says whether it got there.
+/// Sends to a partition until an acknowledgement lies past everything acknowledged before. Returns whether it got there.
 async fn overwrite(
     shared: &Shared,
     session: &mut Session,
@@ -146,7 +146,7 @@ async fn believable_ends(
     }
 }
 
-/// Where the logs of a topic begin, by key, as far as the cluster says it. Records that were gone by then were below it.
+/// The log start offsets of a topic by key, as far as the cluster reports them. Records that were gone by then were below them.
 pub async fn beginnings(shared: &Shared, topic: &TopicSettings) -> BTreeMap<String, i64> {
     const LIMIT: Duration = Duration::from_secs(5);
     let mut reported = BTreeMap::new();
@@ -181,10 +181,10 @@ const SILENCE: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 struct Reading {
     at: i64,
-    /// Whether the consumer was told that it is at the end. The end of a log can be holes or markers, which no record reaches.
-    /// But a new leader may also tell an end that is not the end yet.
+    /// Whether the consumer saw the end of the partition. The end of a log can be holes or markers, which no record reaches. But a
+    /// new leader may also report an end that is too low.
     is_ended: bool,
-    /// Since when it gives nothing more, although its log continues up to the target.
+    /// Since when it has returned nothing, although its log continues up to the target.
     silent_since: Option<Instant>,
 }
 
@@ -202,7 +202,7 @@ impl Reading {
     }
 }
 
-/// Reads partitions from the beginning to these offsets, and gives by key how far it came until `limit`.
+/// Reads partitions from the beginning to these offsets, and returns by key how far it got until `limit`.
 pub(super) async fn read_all(
     session: &mut Session,
     targets: &BTreeMap<i32, i64>,

@@ -2,8 +2,8 @@
 //!
 //! With all faults healed, one more thread commits transactions to each partition until its log has grown past the
 //! highest acknowledged offset. Then it waits until every last stable offset has reached the high watermark, which takes
-//! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning as
-//! consumers do that read committed, and once more as those that read uncommitted.
+//! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning with
+//! `read_committed`, and once more with `read_uncommitted`.
 
 use super::final_reads::{FinalPhase, Reads, beginnings, note, read_all};
 use super::observers::Observer;
@@ -73,8 +73,8 @@ fn writer(shared: &Shared, topic: &TopicSettings) -> Role {
     transactional::writer(&shared.plan, topic, &id, &id)
 }
 
-/// Commits transactions to a partition until one of them lies past everything acknowledged before. Says whether any was
-/// committed.
+/// Commits transactions to a partition until one of them lies past everything acknowledged before. Returns whether any
+/// was committed.
 async fn overwrite(
     session: &mut Session,
     stream: &mut Stream,
@@ -108,8 +108,8 @@ async fn overwrite(
     Ok(accepted)
 }
 
-/// Asks for the ends until no transaction is open below the high watermarks that were told first. Gives the last stable
-/// offsets and these high watermarks, if anything was told.
+/// Queries the ends until no transaction is open below the first reported high watermarks. Returns the last stable
+/// offsets and these high watermarks, if any were reported.
 async fn settled(
     shared: &Shared,
     observer: &Observer,
@@ -154,7 +154,7 @@ async fn read(
     let limit = Instant::now() + Duration::from_millis(shared.plan.final_time_limit_ms);
     let wait = Duration::from_millis(shared.plan.client.poll_ms.max(200));
     while observer.peek(wait).await? && Instant::now() < limit && !stop.is_cancelled() {}
-    // Consumers that read committed are told that they are at the end when they are at the last stable offset.
+    // A read_committed consumer sees the end of a partition at the last stable offset.
     let stable = ends.iter().map(|(p, (stable, _))| (*p, *stable)).collect();
     reads.reached.extend(read_all(&mut observer.session, &stable, limit, stop).await?);
     Ok(())

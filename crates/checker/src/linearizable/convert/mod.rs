@@ -1,7 +1,8 @@
-//! From the rows of a history to operations on objects.
+//! Converts the rows of a history to operations on objects.
 //!
-//! Line order is the real-time order. An operation whose outcome is unknown, or that never completed, has no return. A
-//! failed operation did not happen; what a failed compare-and-set observed depends on the recorder. Objects are told apart by key, since linearizability is local (Herlihy and Wing 1990).
+//! Line order is the real-time order. An operation whose outcome is unknown, or that never completed, has no return. A failed operation did
+//! not happen; what a failed compare-and-set observed depends on the recorder. Objects are separated by key, since linearizability is local
+//! (Herlihy and Wing 1990).
 
 pub(crate) mod codes;
 mod kafka;
@@ -73,8 +74,8 @@ pub(super) fn recognise(history: &History) -> Option<ModelName> {
     kafka_only.then_some(ModelName::Log)
 }
 
-/// Whether reads answer what writes wrote. Where they answer rows of a table, several registers at once, or something that no
-/// operation of the history wrote, these are objects of another kind.
+/// Whether reads return what writes wrote. Where they return rows of a table, several registers at once, or something that no operation of
+/// the history wrote, these are objects of another kind.
 fn holds_registers(history: &History) -> bool {
     let calls = calls(history);
     let is_collection = |value: &Value| value.is_array() || value.is_object();
@@ -102,7 +103,7 @@ pub(super) fn has_ok(history: &History) -> bool {
     (0..history.len()).any(|i| history.kind(i) == Kind::Ok && is_client(history, i))
 }
 
-/// Whether any operation was told what an object of this kind held, and any says a value.
+/// Whether any operation observed the state of an object of this kind, and any has a value.
 pub(crate) fn has_answer(history: &History, model: ModelName) -> bool {
     let tells = |f: &str| match model {
         ModelName::CasRegister => matches!(f, "read" | "cas"),
@@ -116,7 +117,7 @@ pub(crate) fn has_answer(history: &History, model: ModelName) -> bool {
     are_said && calls.iter().any(|call| call.is_ok() && tells(call.f))
 }
 
-/// Whether each read asks for the value that it is answered. It may look whether that is there, beside others.
+/// Whether each read is invoked with the value that it returns. It may be testing whether that value is present among others.
 pub(super) fn looks_up(history: &History) -> bool {
     let calls = calls(history);
     let mut reads = calls.iter().filter(|call| call.f == "read" && call.is_ok()).peekable();

@@ -36,18 +36,18 @@ const HELP_LIMIT: Duration = Duration::from_secs(20);
 pub enum Profile {
     /// One file for each node, `start --config FILE`.
     Files,
-    /// Variables and the subcommand `standalone`, as versions before 2 read them.
+    /// Environment variables and the subcommand `standalone`, as in versions before 2.
     Variables,
     /// As a layout file says.
     Given(Layout),
 }
 
-/// What a cluster of chronik-server is made of.
+/// The options of a chronik-server cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChronikOptions {
     /// The server's program.
     pub program: PathBuf,
-    /// The number of nodes; they get the ids 1 to this. A layout decides by itself.
+    /// The number of nodes, with ids from 1. A layout overrides it.
     pub nodes: usize,
     /// How they are configured.
     pub profile: Profile,
@@ -86,7 +86,7 @@ impl Chronik {
         env
     }
 
-    /// A node that is told everything by a file.
+    /// A node configured by a file.
     fn by_file(
         &self,
         place: Place<'_>,
@@ -114,7 +114,7 @@ impl Chronik {
         self.prepared(place, &declared, json!(file))
     }
 
-    /// A node that is told everything by variables, as versions before 2 read them.
+    /// A node configured by environment variables, as in versions before 2.
     fn by_variables(
         &self,
         place: Place<'_>,
@@ -156,7 +156,7 @@ impl Chronik {
         Ok(PreparedNode { node: declared.node, address, ports: declared.ports(), spec, config })
     }
 
-    /// The nodes' addresses on ports of this cluster's own.
+    /// The nodes' addresses, on ports reserved for this cluster.
     fn choose(&self, place: Place<'_>) -> Result<Vec<Peer>, DriverError> {
         let peer = |(node, at): (NodeId, Vec<SocketAddr>)| Peer {
             id: u64::from(node.0.unsigned_abs()),

@@ -8,15 +8,15 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// How long Maven may take: some 50 MB over whatever line there is.
+/// How long Maven may take: some 50 MB over any connection.
 const FETCH_LIMIT: Duration = Duration::from_secs(600);
 /// The binding that carries Kafka's SLF4J 1.7 logs to a console.
 const LOG4J_VERSION: &str = "2.25.5";
 /// How many of Maven's last lines an error carries.
 const TAIL_LINES: usize = 8;
 
-/// Where things that are fetched once are kept: `$PERJURY_CACHE`, else `$XDG_CACHE_HOME/perjury`, else
-/// `~/.cache/perjury`, else a folder in the temporary one.
+/// The download cache: `$PERJURY_CACHE`, else `$XDG_CACHE_HOME/perjury`, else `~/.cache/perjury`, else a folder in the
+/// temporary directory.
 #[must_use]
 pub fn cache_dir() -> PathBuf {
     let var = |name| std::env::var_os(name).filter(|v| !v.is_empty()).map(PathBuf::from);
@@ -58,7 +58,7 @@ pub fn java() -> io::Result<PathBuf> {
 /// Fetches the jars of a version if they are missing, reports progress to `say`, and returns their folder.
 ///
 /// # Errors
-/// When the version is none, Maven is not installed or fails, or the cache cannot be written.
+/// When the version is invalid, Maven is not installed or fails, or the cache cannot be written.
 pub async fn install(
     version: &str,
     cache: &Path,
@@ -79,7 +79,7 @@ pub async fn install(
         "fetching Apache Kafka {version} (about 45 jars, 45 MB) with Maven into {}, once",
         libs.display()
     ));
-    // Fetched beside the final place and moved there whole, so that a broken fetch leaves nothing behind.
+    // Fetched into a temporary folder and moved into place, so that a failed fetch leaves nothing behind.
     let draft = cache.join("kafka").join(format!(".{version}.{}", std::process::id()));
     let outcome = fetch(&maven, version, &draft).await;
     let moved = match outcome {
@@ -95,10 +95,10 @@ pub async fn install(
     moved.map(|()| libs)
 }
 
-/// Refuses what is no version: a part of a path is made of it.
+/// Rejects an invalid version, since it becomes part of a path.
 ///
 /// # Errors
-/// What a version looks like.
+/// A message that describes a valid version.
 pub fn check_version(version: &str) -> io::Result<()> {
     if is_version(version) {
         return Ok(());

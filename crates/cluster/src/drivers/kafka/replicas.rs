@@ -1,10 +1,9 @@
-//! What the log lines of Apache Kafka's brokers say of their replicas, at level INFO of `state.change.logger`, `UnifiedLog`
-//! and `LogManager`.
+//! Parses replica events from the INFO log lines of Apache Kafka's `state.change.logger`, `UnifiedLog` and `LogManager`.
 
 use crate::logs::LogFact;
 use perjury_history::ReplicaStep;
 
-/// What the line tells, if it is one about a replica.
+/// Parses a log line about a replica.
 pub(super) fn parse(line: &str) -> Option<LogFact> {
     if let Some(rest) = after(line, " starts at leader epoch ") {
         let (epoch, start) = (number(rest)?, number(after(rest, "from offset ")?)?);

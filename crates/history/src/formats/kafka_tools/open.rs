@@ -1,18 +1,17 @@
-//! What logs leave open, written into the header as [`OPEN`](crate::formats::OPEN): the verdict is unknown unless something
-//! definite is found.
+//! Questions that logs leave undecided. They go into the header as [`OPEN`](crate::formats::OPEN), and make the verdict unknown
+//! unless a definite violation is found.
 //!
-//! - No producer's log is there, or a consumer's log counts records without naming them.
-//! - Acknowledged records come before the first one that was read of their partition: the group had committed behind them,
-//!   or they are lost.
-//! - They come after the last one that was read: the consumers were ended too early, or the records are lost.
-//! - They stand where one reader ended and another one began: a third one was given them, or they are lost.
-//! - Their offsets were not told, and nobody was given them.
-//! - No member of a share group was given them: a lock may hold them back.
-//! - Copies may be another producer's which numbers its records the same way.
-//! - kcat found the end of a partition further back than before: what stood behind it is gone, or the topic was recreated.
-//! - A consumer went back where an offset was reset: the log was cut, or it asked a replica that was behind.
-//! - One of two readers of the same records went past one that the other was given: they are members of a group, or it was gone.
-//! - A reader does not print where its records stand, and they fit nowhere, or in several places.
+//! - There is no producer log, or a consumer's log counts records without listing them.
+//! - Acknowledged records precede the first record read from their partition: the group had committed past them, or they are lost.
+//! - They follow the last record read: the consumers were stopped too early, or the records are lost.
+//! - They lie between where one reader stopped and another started: a third reader received them, or they are lost.
+//! - Their offsets were not reported, and no consumer received them.
+//! - No member of a share group received them: a lock may hold them back.
+//! - Duplicates may come from another producer that numbers its records the same way.
+//! - kcat found an earlier end of a partition than before: the later records are gone, or the topic was recreated.
+//! - A consumer moved backwards after an offset reset: the log was truncated, or it asked a lagging replica.
+//! - One of two readers of the same records skipped one that the other received: they are members of a group, or the record was gone.
+//! - A reader does not print the positions of its records, and they fit nowhere, or in several places.
 
 use super::records::Place;
 use super::{Act, Logs, Row};
@@ -21,8 +20,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Leaves out what lists of logs have from the first offset on at which they differ: a replica that is not in sync has records that
-/// nobody was promised, and of several partitions none is named.
+/// Drops the records of log dumps from the first offset at which they differ: an out-of-sync replica has records for which nothing
+/// was promised, and dumps of several partitions may not identify them.
 pub(super) fn leave_out_differing(logs: &mut Logs, open: &mut Vec<Value>) {
     let Logs { rows, listing, .. } = logs;
     let mut seen: FxHashMap<Place, Scalar> = FxHashMap::default();
@@ -57,8 +56,8 @@ pub(super) fn note_shorter(logs: &Logs, open: &mut Vec<Value>) {
     }
 }
 
-/// Who does not continue where it was, in a partition where an offset was reset, counts as another reader from there on. The messages
-/// of a client may have a file of their own, so that nobody knows who was reset, nor when.
+/// A reader that does not continue at its position, in a partition where an offset was reset, counts as another reader from there on.
+/// A client's messages may be in a separate file, so it is unknown which client was reset, and when.
 pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
     let Logs { rows, reset, processes, .. } = logs;
     if reset.is_empty() {
@@ -146,7 +145,7 @@ impl Open {
     }
 }
 
-/// A record as it is told: "value 7 at offset 3 of orders-0".
+/// A record in messages: "value 7 at offset 3 of orders-0".
 fn named(key: &Scalar, offset: Option<i64>, value: &Scalar) -> String {
     let place = offset.map_or_else(String::new, |offset| format!(" at offset {offset}"));
     format!("value {value}{place} of {key}")
@@ -225,7 +224,7 @@ pub(super) fn leave_out_unreached(logs: &mut Logs, open: &mut Vec<Value>) {
     }
 }
 
-/// Takes out the places that one reader went past while it had the partition, or at which it found another record: what was
+/// Removes the offsets that one reader went past while it had the partition, or at which it found another record: what was
 /// acknowledged there is lost.
 fn take_out_passed(rows: &[Row], places: &mut BTreeMap<Scalar, BTreeSet<i64>>) {
     let mut stands: FxHashMap<u32, BTreeMap<&Scalar, i64>> = FxHashMap::default();

@@ -1,4 +1,4 @@
-//! Who printed a line: what collects the logs of several processes puts a name before each line, mostly with a time.
+//! Finds the client that printed a line. Log collectors put a name before each line, usually with a time.
 //!
 //! | collected by | before the line |
 //! |---|---|
@@ -8,25 +8,25 @@
 //! | journalctl, syslog | `Nov 14 22:13:20 host producer[1010]:` |
 //! | `grep`, `pdsh`, `parallel --tag` | `producer.log:`, `host:`, the argument |
 //!
-//! So the name is what is left without times, whatever stands around it. `tail -f` and `head` put headings between the lines, and
-//! Docker, the journal and others keep each line as a field of an object.
+//! The name is whatever remains of that prefix without the times. `tail -f` and `head` put headings between the lines; Docker,
+//! the journal and others store each line as a field of an object.
 
 use super::line::is_of_tool;
 use serde_json::{Map, Value};
 
-/// Names in times.
+/// Words that occur in timestamps.
 const CALENDAR: [&str; 24] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec", "Mon",
     "Tue", "Wed", "Thu", "Fri", "Sat", "Sun", "AM", "PM", "UTC", "GMT", "CET",
 ];
 
-/// From one of these on it is a message, at whose end the line of another program begins.
+/// One of these starts a log message, which another program's line may follow.
 const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 
 /// Fields that hold a line.
 const MESSAGES: [&str; 5] = ["log", "MESSAGE", "message", "line", "textPayload"];
 
-/// Fields that tell whose line it is.
+/// Fields that identify the source of a line.
 const SOURCES: [&str; 7] =
     ["container_name", "CONTAINER_NAME", "_SYSTEMD_UNIT", "_PID", "pod", "logStreamName", "host"];
 
@@ -41,7 +41,7 @@ pub(super) fn wrapped(object: &str) -> Option<(String, String)> {
     Some((source.map(|name| format!("{name} ")).collect(), line.as_str()?.to_owned()))
 }
 
-/// The name of the process, without which all lines are of one.
+/// The name of the process; without one, all lines belong to one process.
 pub(super) fn process(before: &str) -> String {
     let mut name = String::new();
     let parts = before.split([' ', '\t', ':', '|', ',']);

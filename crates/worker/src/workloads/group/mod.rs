@@ -1,17 +1,17 @@
 //! The workload `group`: a consumer group reads what others send, while members join, leave and hang.
 //!
-//! Some threads are members, the others send. A member subscribes, polls, and commits either after it was given records
-//! (then a crash makes the group read again) or before it hands them on (then a crash makes the group miss them); asks
-//! what is committed; leaves properly and comes back; or crashes: its client hangs for as long as the group waits for it,
-//! and the thread continues as another member. Some time after it left, a member's commit arrives once more, as from a
-//! client that was paused: nobody may take it. With the client property `group.protocol=consumer` the group is one of
-//! KIP-848, where client and broker have it; with `enable.auto.commit=true` members commit by themselves what they were given,
-//! and in no other way. With `group.instance.id=NAME` members are static (KIP-345), each by the name of its thread: one that
-//! leaves or crashes comes back in its own place.
+//! Some threads are members, the others send. A member subscribes, polls, and commits either after it has received records
+//! (then a crash makes the group read again) or before it forwards them (then a crash makes the group miss them); asks what is
+//! committed; leaves properly and comes back; or crashes: its client hangs for as long as the group waits for it, and the
+//! thread continues as another member. Some time after it left, a member's commit arrives once more, as from a client that was
+//! paused: the coordinator must reject it. With the client property `group.protocol=consumer` the group is one of KIP-848, if
+//! client and broker support it; with `enable.auto.commit=true` members automatically commit what they received, and in no
+//! other way. With `group.instance.id=NAME` members are static (KIP-345), each named after its thread: one that leaves or
+//! crashes comes back in its own place.
 //!
 //! Before anybody joins, the beginning of every partition is committed. A member that finds nothing committed asks the
-//! partition's leader for the beginning, and librdkafka can take a late answer to that for one to its next assignment: the
-//! member would go back by itself, which is not the cluster's doing.
+//! partition's leader for the beginning, and librdkafka can mistake a late response for one that belongs to its next
+//! assignment: the member would go back by itself, which is not the cluster's fault.
 
 mod acts;
 
@@ -140,7 +140,7 @@ async fn run_member(
     while turn.is_due(&shared, stream.gap()).await {
         session.late_commit().await?;
         match acts.next(shared.time.elapsed()) {
-            // Whoever commits by itself is not helped.
+            // A member that commits automatically gets no explicit commits.
             Act::PollCommitted | Act::Commit if by_itself => session.poll(false).await?,
             Act::CommitAndLeave if by_itself => session.leave().await?,
             Act::Poll => session.poll(false).await?,
@@ -283,7 +283,7 @@ impl GroupThread {
         events.iter().map(entry).collect()
     }
 
-    /// What the group told during a poll, as an operation of its own; the poll's `rebalance_log` says the same.
+    /// The rebalance events of a poll, as a separate operation; the poll's `rebalance_log` has the same.
     fn rebalanced(&mut self, events: &[GroupEvent]) -> Result<(), SessionError> {
         for partition in events.iter().flat_map(|event| &event.partitions) {
             self.last.remove(partition);
@@ -342,7 +342,7 @@ impl GroupThread {
         Ok(())
     }
 
-    /// Asks for the group's committed offsets of all partitions. Says whether there was an answer.
+    /// Asks for the group's committed offsets of all partitions. Returns whether there was an answer.
     async fn ask_committed(&mut self) -> Result<bool, SessionError> {
         let asked = self.draft(Kind::Invoke, "committed", Payload::None);
         self.record(asked.clone())?;
@@ -405,13 +405,13 @@ impl GroupThread {
         self.retire(SESSION_TIMEOUT).await
     }
 
-    /// The thread continues as a new member; the old one is silent for so long, and then leaves.
+    /// The thread continues as a new member; the old one is silent for `silent`, and then leaves.
     async fn retire(&mut self, silent: Duration) -> Result<(), SessionError> {
         self.renew(silent)?;
         self.subscribe().await
     }
 
-    /// The next process has a client that did nothing yet; the old one is silent for so long, and then ends.
+    /// The next process has a client that did nothing yet; the old one is silent for `silent`, and then ends.
     fn renew(&mut self, silent: Duration) -> Result<(), SessionError> {
         let fresh = Self::member(&self.shared, self.instance.as_deref())?;
         std::mem::replace(&mut self.member, fresh).abandon(silent);
@@ -435,7 +435,7 @@ impl GroupThread {
         match commit_as(&self.shared, &former, deadline).await {
             Ok(()) => self.record(asked.ended(Kind::Ok)),
             Err(error) => {
-                // A broker that refused did not take it; one that could not be asked was told nothing.
+                // A broker that refused did not accept it; an unreachable one never received it.
                 let unknown = matches!(
                     error,
                     ProbeError::Timeout { what: "its answer", .. }
