@@ -5,6 +5,13 @@
 
 use std::borrow::Cow;
 
+/// A key or a value as a file has it.
+#[derive(Clone)]
+pub(crate) enum Spelled<T> {
+    Int(i64),
+    Text(T),
+}
+
 /// One column of a row group or of a batch.
 #[derive(Debug, Default)]
 pub(crate) struct Column<T> {

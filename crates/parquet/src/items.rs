@@ -1,6 +1,6 @@
 //! The items of some rows, which become micro-operations.
 
-use crate::columns::try_map;
+use crate::columns::{Spelled, try_map};
 use crate::read::Group;
 use crate::schema::what;
 use parquet::data_type::ByteArray;
@@ -207,12 +207,6 @@ impl<'a> Fields<'a> {
 
 const UNKNOWN_RECORDS: Flaw =
     "it repeats records that no earlier item has, or more than its file size allows";
-
-/// A key or a value as a file has it.
-enum Spelled<T> {
-    Int(i64),
-    Text(T),
-}
 
 /// The numbers of the keys or values in a column of integers and one of texts, in the order of their items. `number` fails on text that
 /// is not UTF-8.

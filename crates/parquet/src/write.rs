@@ -1,8 +1,9 @@
 //! Writing a history in row groups.
 
-use crate::columns::Column;
+use crate::columns::{Column, Spelled};
 use crate::schema::{CLUSTER, HEADER, NEMESIS, PADDING, TORN, column, message, what};
 use crate::{AGAIN_PER_ITEM, lacking};
+use bytes::Bytes;
 use parquet::basic::{Compression, Encoding};
 use parquet::data_type::{ByteArray, ByteArrayType, DataType, Int32Type, Int64Type};
 use parquet::errors::{ParquetError, Result};
@@ -10,7 +11,7 @@ use parquet::file::metadata::KeyValue;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedFileWriter, SerializedRowGroupWriter};
 use parquet::schema::types::ColumnPath;
-use perjury_history::{Extra, History, MopRef, Payload, Process, RecordsRef, Scalar};
+use perjury_history::{Extra, History, KeyId, MopRef, Payload, Process, RecordsRef, Scalar};
 use serde_json::{Map, Value};
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -45,7 +46,7 @@ fn write_with(
     if history.torn {
         file.append_key_value_metadata(KeyValue::new(TORN.into(), history.torn_bytes.to_string()));
     }
-    let mut group = Group { written: vec![0; history.stretches_len()], ..Group::default() };
+    let mut group = Group::new(history);
     let mut levels = 0;
     for row in 0..history.len() {
         group.push(history, row)?;
@@ -105,9 +106,23 @@ struct Group {
     continued: Vec<(u32, usize)>,
     /// What the records cost that were not written again.
     again: u64,
+    /// The names of functions and of keys by their numbers, so that rows share them.
+    functions: Vec<ByteArray>,
+    keys: Vec<Spelled<ByteArray>>,
 }
 
 impl Group {
+    fn new(history: &History) -> Self {
+        let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
+        let keys = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)).clone());
+        Group {
+            written: vec![0; history.stretches_len()],
+            functions: functions.map(|f| f.as_str().into()).collect(),
+            keys: keys.map(spelled).collect(),
+            ..Group::default()
+        }
+    }
+
     fn rows(&self) -> usize {
         self.kind.values.len()
     }
@@ -123,8 +138,8 @@ impl Group {
             Process::Nemesis => NEMESIS,
             Process::Cluster => CLUSTER,
         }));
-        self.kind.required(history.kind(row).as_str().into());
-        self.f.required(history.f(row).as_str().into());
+        self.kind.required(Bytes::from_static(history.kind(row).as_str().as_bytes()).into());
+        self.f.required(self.functions[usize::from(history.f_id(row))].clone());
         let extra = history.extra(row).map(|e| json(&described(e))).transpose()?;
         self.extra.optional(extra.map(text));
         self.rep = 0;
@@ -132,14 +147,13 @@ impl Group {
             match mop {
                 MopRef::Send { key, value, done, offset } => {
                     let what = if done { what::SENT } else { what::SEND };
-                    let key = Some(history.key(key));
-                    self.item(what, key, offset, Some(history.value(value)), None);
+                    self.item(what, Some(key), offset, Some(history.value(value)), None);
                 }
                 MopRef::Poll(None) => self.item(what::POLL, None, None, None, None),
                 MopRef::Poll(Some(poll)) => {
                     self.item(what::POLLED, None, None, None, None);
                     for group in poll.groups() {
-                        let again = self.records(history, group);
+                        let again = self.records(group);
                         for (offset, value, meta) in group.rest(again).with_metas() {
                             let meta = meta.map(json).transpose()?;
                             let value = Some(history.value(value));
@@ -166,14 +180,14 @@ impl Group {
     }
 
     /// Begins the records of one key in a poll. Gives how many of them stand in earlier rows.
-    fn records(&mut self, history: &History, group: RecordsRef<'_>) -> usize {
+    fn records(&mut self, group: RecordsRef<'_>) -> usize {
         let mut again = 0;
         if let Some(place) = group.place() {
             let (written, at) = (self.written[place.stretch as usize], place.at as usize);
             again = written.saturating_sub(at).min(group.len());
             self.continued.push((place.stretch, at + group.len()));
         }
-        let key = Some(history.key(group.key));
+        let key = Some(group.key);
         let first = group.iter().next().and_then(|(offset, _)| offset).filter(|_| again > 0);
         match first {
             Some(first) => {
@@ -189,7 +203,7 @@ impl Group {
     fn item(
         &mut self,
         what: i32,
-        key: Option<&Scalar>,
+        key: Option<KeyId>,
         offset: Option<i64>,
         value: Option<Scalar>,
         meta: Option<String>,
@@ -200,16 +214,8 @@ impl Group {
         self.what.rep.push(rep);
         self.what.def.push(1);
         self.what.values.push(what);
-        let (key, key_text) = match key {
-            Some(Scalar::Int(i)) => (Some(*i), None),
-            Some(Scalar::Str(s)) => (None, Some(ByteArray::from(s.as_ref()))),
-            None => (None, None),
-        };
-        let (value, value_text) = match value {
-            Some(Scalar::Int(i)) => (Some(i), None),
-            Some(Scalar::Str(s)) => (None, Some(text(s.into_string()))),
-            None => (None, None),
-        };
+        let (key, key_text) = apart(key.map(|key| self.keys[key.index()].clone()));
+        let (value, value_text) = apart(value.map(spelled));
         self.key.item(rep, key);
         self.key_text.item(rep, key_text);
         self.offset.item(rep, offset);
@@ -239,6 +245,22 @@ impl Group {
             }
         }
         Ok(())
+    }
+}
+
+fn spelled(scalar: Scalar) -> Spelled<ByteArray> {
+    match scalar {
+        Scalar::Int(int) => Spelled::Int(int),
+        Scalar::Str(words) => Spelled::Text(text(words.into_string())),
+    }
+}
+
+/// What goes into the column of integers, and what into that of texts.
+fn apart(spelled: Option<Spelled<ByteArray>>) -> (Option<i64>, Option<ByteArray>) {
+    match spelled {
+        Some(Spelled::Int(int)) => (Some(int), None),
+        Some(Spelled::Text(text)) => (None, Some(text)),
+        None => (None, None),
     }
 }
 
