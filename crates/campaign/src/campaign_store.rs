@@ -43,21 +43,21 @@ pub enum CampaignStoreError {
     Full(String),
 }
 
-/// How far a campaign came.
+/// The state of a campaign.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum CampaignState {
-    /// No run was started yet.
+    /// No run has started yet.
     Queued,
-    /// Runs are being made.
+    /// Runs are being executed.
     Running,
     /// No further run is started until it is resumed.
     Paused,
-    /// It was given up; runs that were not started never will be.
+    /// It was cancelled. Its remaining runs will never start.
     Cancelled,
-    /// Every run was made.
+    /// All runs were executed.
     Done,
-    /// Every run was made, and at least one was interrupted.
+    /// All runs were executed, and at least one was interrupted.
     Interrupted,
 }
 
@@ -80,17 +80,17 @@ impl CampaignState {
     }
 }
 
-/// How far one run of a campaign came.
+/// The state of one run of a campaign.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RunState {
-    /// It waits.
+    /// It is waiting to start.
     Queued,
     /// Its directory was chosen, and it may have been started.
     Running,
-    /// It ended by itself.
+    /// It ended without interruption.
     Done,
-    /// It was cut short; what it left was checked.
+    /// It was interrupted. What it had recorded was checked.
     Interrupted,
     /// It was never started.
     Cancelled,
@@ -99,13 +99,13 @@ pub enum RunState {
 /// One run of a campaign.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignRun {
-    /// Its place, from 0.
+    /// Its position in the campaign, from 0.
     pub index: usize,
-    /// How far it came.
+    /// Its state.
     pub state: RunState,
-    /// Its directory, `<name>/<time>`, from the moment at which it was chosen.
+    /// Its directory, `<name>/<time>`, once that has been chosen.
     pub run: Option<String>,
-    /// What the checker says of it.
+    /// The checker's verdict.
     pub verdict: Option<String>,
     /// Its seed.
     pub seed: u64,
@@ -148,19 +148,19 @@ pub struct Campaign {
     pub runs: Vec<CampaignRun>,
 }
 
-/// How many runs of a campaign are in each state, and what came out.
+/// The number of a campaign's runs by state and by verdict.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "CampaignCounts")]
 pub struct Counts {
-    /// All.
+    /// All runs.
     pub total: usize,
     /// Waiting.
     pub queued: usize,
-    /// Under way.
+    /// In progress.
     pub running: usize,
-    /// Ended by themselves.
+    /// Ended without interruption.
     pub done: usize,
-    /// Cut short.
+    /// Interrupted.
     pub interrupted: usize,
     /// Never started.
     pub cancelled: usize,

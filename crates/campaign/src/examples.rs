@@ -3,14 +3,14 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// A plan file that comes along.
+/// A built-in example plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ExamplePlan {
     /// Its name, which is also the campaign's.
     pub name: &'static str,
     /// What it is for.
     pub summary: &'static str,
-    /// The file.
+    /// The content of the plan file.
     pub toml: &'static str,
 }
 

@@ -44,13 +44,13 @@ fn settings_fit(bytes: usize, runs: usize) -> Result<(), PlanError> {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Seeds {
-    /// These.
+    /// A list of seeds.
     List(Vec<u64>),
-    /// `count` from `from` on.
+    /// `count` consecutive seeds, starting at `from`.
     Range {
-        /// The first.
+        /// The first seed.
         from: u64,
-        /// How many.
+        /// The number of seeds.
         count: u64,
     },
 }
@@ -74,7 +74,7 @@ impl Seeds {
     }
 }
 
-/// What is varied. An axis that is left out varies nothing.
+/// The settings that vary between runs. An omitted axis does not vary.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Matrix {
@@ -95,31 +95,31 @@ pub struct Matrix {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignPlan {
-    /// The campaign's name: letters, digits, dots, underscores and dashes. Runs are called after it.
+    /// The campaign's name: letters, digits, dots, underscores and dashes. Runs are named after it.
     pub name: String,
-    /// What it is for, for people.
+    /// A description of its purpose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// The seeds; every cell of the matrix is run with each.
     #[serde(default)]
     pub seeds: Seeds,
-    /// How often the same cell is run with the same seed: what differs between them is chance.
+    /// How often each cell is run with each seed. Repeats differ only by chance.
     #[serde(default = "one")]
     pub repeats: u32,
-    /// Whether a run that was interrupted by a crash or a restart of the service is made again.
+    /// Whether to repeat a run that was interrupted by a crash or a restart of the server.
     #[serde(default)]
     pub rerun_interrupted: bool,
-    /// Which of its runs the server keeps. Overrides the server's own retention rules. A run goes when every rule that is
-    /// given lets it go; one that broke a promise, that is pinned or that nobody judged never goes. With an empty table all stay.
+    /// Which of its runs the server keeps. Overrides the server's own retention rules. A run is deleted only if no rule keeps it.
+    /// Runs with violations, pinned runs and unchecked runs are never deleted. An empty table keeps all runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<Retention>,
     /// The settings of every run.
     #[serde(default)]
     pub run: Settings,
-    /// What is varied.
+    /// The settings that vary between runs.
     #[serde(default)]
     pub matrix: Matrix,
-    /// A run, `<name>/<time>`, whose plan is run again exactly. With it only `name` and `repeats` count.
+    /// A run, `<name>/<time>`, whose plan is repeated exactly. If it is set, only `name` and `repeats` apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<String>,
 }

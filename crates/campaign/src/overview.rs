@@ -37,7 +37,7 @@ pub struct Overview {
     pub columns: Vec<Column>,
     /// The rows.
     pub settings: Vec<Setting>,
-    /// With what it is compared; absent when it is the first of its name.
+    /// The earlier campaign that it is compared with; absent when it is the first of its name.
     pub before: Option<Before>,
     /// How long the unfinished runs will take, estimated from the others; absent when there are none.
     pub remaining_ms: Option<u64>,
@@ -53,17 +53,17 @@ pub struct Column {
     pub repeat: usize,
 }
 
-/// Runs that differ in nothing but seed and repeat.
+/// Runs that differ only in seed and repeat.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[schemars(rename = "CampaignSetting")]
 pub struct Setting {
     /// Cluster, workload, and what distinguishes it from the others.
     pub name: String,
-    /// How likely a run breaks a promise.
+    /// The probability that a run has a violation.
     pub estimate: Estimate,
     /// A run for each column, where there is one.
     pub cells: Vec<Option<Cell>>,
-    /// What is different from the campaign before; absent where that had no such setting, or judged none of its runs.
+    /// The changes since the previous campaign; absent if that lacked this setting or had no verdict for any of its runs.
     pub change: Option<SettingChange>,
 }
 
@@ -71,7 +71,7 @@ pub struct Setting {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "CampaignCell")]
 pub struct Cell {
-    /// Its place among the campaign's runs.
+    /// Its position among the campaign's runs.
     pub run: usize,
     /// Its worst violation.
     pub finding: Option<String>,
@@ -89,18 +89,18 @@ pub struct Before {
     pub dropped: Vec<String>,
 }
 
-/// What is different from the same setting of the campaign before.
+/// The changes from the same setting in the previous campaign.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct SettingChange {
-    /// How likely a run broke a promise there.
+    /// The probability of a violation in the previous campaign.
     pub before: Estimate,
-    /// Runs that break a promise and kept all with the same seed before.
+    /// Runs that have a violation now and had none with the same seed before.
     pub worse: usize,
-    /// Runs that keep all promises and broke one with the same seed before.
+    /// Runs that have no violation now and had one with the same seed before.
     pub better: usize,
     /// Violations that were not found before.
     pub new: Vec<String>,
-    /// Violations that were found before and not again. Empty until all runs of the setting are over.
+    /// Violations that were found before but not this time. Empty until all runs of the setting have ended.
     pub gone: Vec<String>,
 }
 

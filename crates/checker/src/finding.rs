@@ -4,31 +4,31 @@ use crate::report::Judgement;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// All that one cause explains, with the chain of events from the promise to its breach.
+/// The anomalies that one cause explains, with the chain of events that led to them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// The same for every run in which the same thing went wrong: the cause's name, or the anomaly's where no cause is proved.
+    /// Identifies the same problem across runs: the cause's name, or the anomaly's if no cause is proved.
     pub signature: String,
     /// The worst anomaly that it explains.
     pub anomaly: String,
-    /// What the contract says of that anomaly.
+    /// How the contract classifies that anomaly.
     pub judgement: Judgement,
-    /// How many cases of it the contract prohibits; all of them where it prohibits none.
+    /// How many of its cases the contract prohibits, or the number of all cases if it prohibits none.
     pub count: u64,
     /// Further anomalies that it explains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explains: Vec<String>,
-    /// The cause's name; absent where nothing proves one.
+    /// The cause's name; absent if no cause is proved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// The cause in one sentence, or that none is proved.
+    /// One sentence that states the cause, or that no cause is proved.
     pub why: String,
-    /// What would prove a cause, or the rest of the chain.
+    /// The evidence that is missing to prove a cause or the rest of the chain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
-    /// What happened to one record, in the order of time.
+    /// What happened to one record, in chronological order.
     pub chain: Vec<Link>,
-    /// The nodes meanwhile, ascending.
+    /// The state of each node during the chain, in ascending order of nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<Lane>,
 }
@@ -76,7 +76,7 @@ pub struct Link {
     /// The event of the history that shows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub op: Option<u64>,
-    /// What the node wrote into its log.
+    /// The line that the node logged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
 }
@@ -86,13 +86,13 @@ pub struct Link {
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "ChainStep")]
 pub enum Step {
-    /// A client was told that its record is written, or that its transaction ended.
+    /// A client received an acknowledgement for its record or for the end of its transaction.
     Acknowledged,
-    /// A client was given records, or another answer.
+    /// A client received records or another response.
     Read,
-    /// A fault struck the node.
+    /// A fault hit the node.
     Fault,
-    /// The node was in sync no more.
+    /// The node fell out of sync.
     OutOfSync,
     /// The node's process was started again.
     Restarted,
@@ -104,27 +104,27 @@ pub enum Step {
     ProducerEpoch,
 }
 
-/// One node over the time of a chain.
+/// One node during a chain of events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "NodeLane")]
 pub struct Lane {
     /// The node.
     pub node: i32,
-    /// When it led the topic-partition and when it was down; it followed or did nothing else.
+    /// When it led the topic-partition and when it was down. At other times it was a follower or had no role.
     pub spans: Vec<Span>,
 }
 
-/// A time in which a node led, or was down.
+/// A period in which a node was leader or was down.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "NodeSpan")]
 pub struct Span {
-    /// From when, in nanoseconds since the start of the run.
+    /// The start, in nanoseconds since the start of the run.
     pub from: i64,
-    /// Until when.
+    /// The end.
     pub to: i64,
     /// The leader epoch in which it led; absent while it was down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i32>,
-    /// Whether its process did not run.
+    /// Whether its process was not running.
     pub down: bool,
 }

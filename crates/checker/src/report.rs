@@ -98,7 +98,7 @@ pub struct ReasonDetail {
 pub struct Sentence {
     /// The sentence.
     pub text: String,
-    /// Indices of the events that it speaks of.
+    /// Indices of the events that it refers to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ops: Vec<u64>,
 }
@@ -106,7 +106,7 @@ pub struct Sentence {
 /// One case of an anomaly, with the sentence that proves it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Example {
-    /// The proof: one sentence, and for what is not linearizable a second one on the longest linearizable prefix.
+    /// The proof in one sentence. A linearizability violation has a second one about the longest linearizable prefix.
     pub sentence: String,
     /// The topic-partition, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -122,7 +122,7 @@ pub struct Example {
     /// The number of the fault near which it happened.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<u64>,
-    /// What only this anomaly has, for instance `delta`, `offsets`, `steps`.
+    /// Fields specific to this anomaly, such as `delta`, `offsets` or `steps`.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
@@ -130,12 +130,12 @@ pub struct Example {
 /// All cases of one anomaly.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Anomaly {
-    /// How many cases there are, exactly.
+    /// The exact number of cases.
     pub count: u64,
     /// How many of them the contract prohibits.
     #[serde(default)]
     pub violations: u64,
-    /// What the contract says of it.
+    /// How the contract classifies it.
     pub judgement: Judgement,
     /// The rule, with its source.
     #[serde(default)]
@@ -165,14 +165,14 @@ impl Anomaly {
     }
 }
 
-/// How many operations of one function ended in which way.
+/// The number of operations of one function, by outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Outcomes {
-    /// It happened.
+    /// Operations that took effect.
     pub ok: u64,
-    /// It did not.
+    /// Operations that did not take effect.
     pub fail: u64,
-    /// Unknown, operations that never completed included.
+    /// Operations with an unknown outcome, including those that never completed.
     pub info: u64,
 }
 
@@ -189,7 +189,7 @@ pub struct KeyCounts {
     pub unseen: u64,
     /// Values counted as `lost-write` or `lost-tail`.
     pub lost: u64,
-    /// The highest offset seen by anybody.
+    /// The highest observed offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_offset: Option<i64>,
 }
@@ -203,7 +203,7 @@ pub struct UnseenPoint {
     pub unseen: u64,
 }
 
-/// What was counted.
+/// Counts of operations, records and errors.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Counts {
     /// Operations that only send.
@@ -228,45 +228,45 @@ pub struct Counts {
     pub keys_total: u64,
     /// Error codes of failed and unknown client operations.
     pub errors: BTreeMap<String, u64>,
-    /// Error codes of unknown client operations alone.
+    /// Error codes of only the client operations with an unknown outcome.
     pub info_causes: BTreeMap<String, u64>,
     /// Unread acknowledged values over time, at most 256 points.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unseen_series: Vec<UnseenPoint>,
 }
 
-/// How well the run tested anything.
+/// How thoroughly the run tested the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Coverage {
     /// The faults that the run asked for.
     pub faults_asked: Vec<String>,
     /// Faults that were injected, or attempted.
     pub faults_injected: u64,
-    /// Faults that an independent observation proves took effect.
+    /// Faults whose effect an independent observation confirms.
     pub faults_witnessed: u64,
     /// Witnessed kills of a node that led a topic-partition.
     pub leader_kills: u64,
-    /// Ok operations with a send that completed inside a fault's band.
+    /// Ok operations with a send that completed during a fault.
     pub ok_sends_during_faults: u64,
-    /// Ok operations that polled records and completed inside a fault's band.
+    /// Ok operations that polled records and completed during a fault.
     pub ok_polls_during_faults: u64,
     /// `completed`, `incomplete` or `absent`.
     pub final_read: String,
 }
 
-/// What clients felt of one fault.
+/// How one fault affected clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FaultReport {
     /// The fault's number.
     pub fault: u64,
-    /// What was done: `kill`, `pause`, ….
+    /// The kind of fault: `kill`, `pause`, ….
     pub f: String,
-    /// Whom it was aimed at: `leader`, `follower`, `all`, `random`.
+    /// Its target: `leader`, `follower`, `all`, `random`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// The nodes it hit.
     pub nodes: Vec<i32>,
-    /// The topic-partition whose leader or follower was meant.
+    /// The topic-partition whose leader or follower was the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// When it began, in nanoseconds since the start of the run.
@@ -275,7 +275,7 @@ pub struct FaultReport {
     pub end: Option<i64>,
     /// Whether an independent observation proves that it took effect.
     pub witnessed: bool,
-    /// Why that is believed, or not.
+    /// Why it counts as witnessed or not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// How long the longest election that it caused took, in milliseconds.
@@ -289,13 +289,13 @@ pub struct FaultReport {
     pub longest_gap_ms: Option<u64>,
 }
 
-/// What clients felt.
+/// The availability of the cluster as clients saw it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Availability {
     /// How long the cluster took to form, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub formation_ms: Option<u64>,
-    /// The faults in order of their beginning.
+    /// The faults, ordered by start time.
     pub faults: Vec<FaultReport>,
     /// The longest time between two ok sends, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -312,9 +312,9 @@ pub struct Availability {
 pub struct RuleReport {
     /// The anomaly.
     pub anomaly: String,
-    /// What the contract says of it.
+    /// How the contract classifies it.
     pub judgement: Judgement,
-    /// Why, with the source.
+    /// The reason, with its source.
     pub rule: String,
 }
 
@@ -323,12 +323,12 @@ pub struct RuleReport {
 pub struct ContractReport {
     /// `kafka`, `jepsen`, or `consistency` for histories that are not Kafka's.
     pub name: String,
-    /// The configuration from which it follows.
+    /// The configuration that it is derived from.
     pub config: perjury_history::Configuration,
     /// The consistency models that were asked for; empty for histories of Kafka.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<String>,
-    /// What else was chosen for the check, as options of `perjury check`: with them it gives the same report again.
+    /// The other options of the check, as arguments of `perjury check`. They reproduce this report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
     /// The consistency models that the history refutes, whether they were asked for or not.
@@ -341,7 +341,7 @@ pub struct ContractReport {
     pub rules: Vec<RuleReport>,
 }
 
-/// What the run's size proves.
+/// The statistical confidence that the run's size gives.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Confidence {
     /// Distinct acknowledged values.
@@ -350,10 +350,10 @@ pub struct Confidence {
     pub leader_kills: u64,
     /// Acknowledged values that were lost.
     pub lost: u64,
-    /// Witnessed faults to which acknowledged writes belong: each write to the first that ended after it.
+    /// Witnessed faults with acknowledged writes. Each write belongs to the first fault that ended after it.
     #[serde(default)]
     pub faults: u64,
-    /// How many of them lost any.
+    /// How many of these faults lost writes.
     #[serde(default)]
     pub faults_that_lost: u64,
     /// The interval of the chance that an acknowledged write is lost, 0 to 1, at 95 % with faults as trials.
@@ -369,7 +369,7 @@ pub struct Confidence {
     pub statement: String,
 }
 
-/// What calibration runs with known bugs say of a run's plan. A checker of histories knows nothing of it: a caller with a calibration
+/// What a calibration with known bugs shows about a run's plan. The checker does not compute it: a caller that has a calibration
 /// adds it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Calibrated {
@@ -386,7 +386,7 @@ pub struct Calibrated {
     pub statement: String,
 }
 
-/// The longest time for which the newest record that a consumer had polled of a key was at least not the newest
+/// A lower bound on the longest time for which a consumer's newest polled record of a key was out of date
 /// (Jepsen `worst-realtime-lag`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RealtimeLag {
@@ -405,7 +405,7 @@ pub struct RealtimeLag {
 pub struct Goal {
     /// What it is about: `formation`, `election`, `loss`, `consumed`, ….
     pub name: String,
-    /// What was aimed at; empty for a figure without a goal.
+    /// The target; empty for a figure without a goal.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub aim: String,
     /// What was measured, with its unit.
@@ -415,7 +415,7 @@ pub struct Goal {
     pub met: Option<bool>,
 }
 
-/// The result of checking one history. Reports of earlier versions are read, too: what they lack is empty.
+/// The result of checking one history. Reports of earlier versions can be read too; their missing fields are empty.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Report {
     /// Always [`SCHEMA`].
@@ -425,7 +425,7 @@ pub struct Report {
     /// Codes of what is missing for a verdict; empty when nothing is.
     #[serde(default)]
     pub reasons: Vec<String>,
-    /// The same with sentences.
+    /// The same reasons, each with a message.
     #[serde(default)]
     pub reason_details: Vec<ReasonDetail>,
     /// Further remarks for the reader.
@@ -446,38 +446,38 @@ pub struct Report {
     /// The verdict in three to eight sentences.
     #[serde(default)]
     pub story: Vec<Sentence>,
-    /// What was found, by name; nothing with count 0.
+    /// The anomalies that were found, by name. No entry has a count of 0.
     #[serde(default)]
     pub anomalies: BTreeMap<String, Anomaly>,
-    /// The violations by their causes, the worst first.
+    /// The violations grouped by cause, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
     /// The verdict of each analysis that ran.
     #[serde(default)]
     pub analyses: BTreeMap<String, Verdict>,
-    /// What was counted.
+    /// Counts of operations, records and errors.
     #[serde(default)]
     pub counts: Counts,
-    /// How well the run tested anything.
+    /// How thoroughly the run tested the cluster.
     #[serde(default)]
     pub coverage: Coverage,
-    /// What clients felt.
+    /// The availability of the cluster as clients saw it.
     #[serde(default)]
     pub availability: Availability,
-    /// What was promised.
+    /// The contract that was applied.
     #[serde(default)]
     pub contract: ContractReport,
-    /// What the run's size proves; absent when nothing was acknowledged.
+    /// The statistical confidence that the run's size gives; absent when nothing was acknowledged.
     pub confidence: Option<Confidence>,
-    /// What calibration runs say of the plan; absent where there is no calibration.
+    /// What the calibration shows about the plan; absent if there is no calibration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calibration: Option<Calibrated>,
     /// The longest lag of a consumer; absent if unknown.
     pub worst_realtime_lag: Option<RealtimeLag>,
-    /// The goals of the named plan that was run, with what was measured. They do not count for the verdict.
+    /// The goals of the named plan that was run, with their measurements. They do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub goals: Vec<Goal>,
-    /// The names of the anomalies that were found, violations first, the worst first among those of one judgement.
+    /// The names of the anomalies that were found: violations first, and worst first within each judgement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub worst_first: Vec<String>,
 }

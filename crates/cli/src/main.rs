@@ -39,7 +39,7 @@ struct Args {
     /// Show no progress on stderr.
     #[arg(short, long, global = true, display_order = 1000)]
     quiet: bool,
-    /// End when standard input does: whoever started this holds its other end.
+    /// Exit when standard input is closed. The parent process holds its other end.
     #[arg(long, hide = true)]
     until_eof: bool,
     #[command(subcommand)]
@@ -84,16 +84,16 @@ enum Command {
     Reindex(commands::store::Reindex),
     /// Create, list and revoke access tokens for the server.
     Token(commands::token::Args),
-    /// Measure how many known bugs the tests find, and how often they accuse a correct cluster.
+    /// Measure how many known bugs the tests find, and how often they report a violation on a correct cluster.
     Calibrate(commands::calibrate::Args),
     /// Simulate a history, with defects of your choice.
     Generate(commands::generate::Args),
     /// Start a node of the embedded cluster, or list its bugs.
     Testbed(commands::testbed::Args),
-    /// Ends the processes of a cluster when the perjury that started them dies.
+    /// Kill the processes of a cluster when the perjury process that started them dies.
     #[command(hide = true)]
     Guard,
-    /// Deals a history out by topic-partition, for the tasks of a check on Spark.
+    /// Split a history by topic-partition, for the tasks of a check on Spark.
     #[command(hide = true)]
     Shard(spark::ShardArgs),
 }

@@ -7,7 +7,7 @@ use bytesize::ByteSize;
 /// The program itself takes about as much.
 const LEAST: ByteSize = ByteSize::mib(8);
 
-/// How much memory the work may take.
+/// The memory limit.
 #[derive(clap::Args)]
 pub(crate) struct MemoryArgs {
     /// Memory to use, such as 2GiB. The rest is kept on disk, below TMPDIR or /var/tmp [default: all in memory].

@@ -13,7 +13,7 @@ pub enum Acks {
     /// `acks=0`: the producer does not wait.
     #[serde(rename = "0")]
     None,
-    /// `acks=1`: the leader alone.
+    /// `acks=1`: only the leader.
     #[serde(rename = "1")]
     Leader,
     /// `acks=all`: every in-sync replica.
@@ -43,7 +43,7 @@ impl std::str::FromStr for Acks {
     }
 }
 
-/// What a consumer is shown of transactions (Kafka's `isolation.level`).
+/// Which transactional records a consumer sees (Kafka's `isolation.level`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum IsolationLevel {
     /// Everything up to the high watermark.
@@ -76,13 +76,13 @@ impl std::str::FromStr for IsolationLevel {
     }
 }
 
-/// How consumers come by their topic-partitions.
+/// How consumers get their topic-partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum SubVia {
     /// The client names its partitions.
     Assign,
-    /// A consumer group hands them out.
+    /// A consumer group assigns them.
     Subscribe,
 }
 
@@ -97,7 +97,7 @@ impl std::str::FromStr for SubVia {
     }
 }
 
-/// What clients and cluster were configured to promise. A field is absent when it is not known; the contract then
+/// The client and cluster settings that determine the guarantees. A field is absent when it is unknown; the contract then
 /// answers *unspecified* where it matters.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Configuration {
@@ -113,7 +113,7 @@ pub struct Configuration {
     /// The consumers' `isolation.level`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub isolation_level: Option<IsolationLevel>,
-    /// How consumers come by their partitions; empty when not known.
+    /// How consumers get their partitions; empty if unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sub_via: Vec<SubVia>,
     /// The topics' replication factor.
@@ -128,7 +128,7 @@ pub struct Configuration {
     /// Whether the brokers fsync before they acknowledge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fsync_before_ack: Option<bool>,
-    /// Whether the topics are compacted: of each record key only the last value has to stay.
+    /// Whether the topics are compacted, so that only the last value of each record key must be kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compacted: Option<bool>,
     /// Whether retention deletes old records of the topics (`cleanup.policy` has `delete`).
@@ -140,22 +140,22 @@ pub struct Configuration {
     /// How long a producer may keep retrying one record, in milliseconds (`delivery.timeout.ms`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivery_timeout_ms: Option<u64>,
-    /// How often a producer may send one record again (`retries`).
+    /// How often a producer may retry one record (`retries`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retries: Option<u64>,
     /// After how many milliseconds an open transaction is aborted (`transaction.timeout.ms`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction_timeout_ms: Option<u64>,
-    /// Whether members of groups commit by themselves what they were given (`enable.auto.commit`).
+    /// Whether group members automatically commit the offsets of records that they received (`enable.auto.commit`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_commit: Option<bool>,
-    /// Whether consumers without a position begin at the beginning of a log (`auto.offset.reset=earliest`).
+    /// Whether consumers without a position start at the beginning of a log (`auto.offset.reset=earliest`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_beginning: Option<bool>,
     /// After how many milliseconds records may be deleted (`retention.ms`); -1 for never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_ms: Option<i64>,
-    /// Beyond how many bytes of a log its oldest records may be deleted (`retention.bytes`); -1 for never.
+    /// The log size in bytes above which the oldest records may be deleted (`retention.bytes`); -1 for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_bytes: Option<i64>,
     /// For how many milliseconds the offsets of a group without members are kept (`offsets.retention.minutes`).
@@ -167,13 +167,13 @@ pub struct Configuration {
     /// After how many milliseconds a coordinator forgets an unused transactional id (`transactional.id.expiration.ms`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactional_id_expiration_ms: Option<u64>,
-    /// Whether brokers may send consumers to followers (`replica.selector.class`).
+    /// Whether brokers may redirect consumers to followers (`replica.selector.class`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follower_reads: Option<bool>,
     /// Whether leaders replace the producers' timestamps by their own (`message.timestamp.type=LogAppendTime`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_append_time: Option<bool>,
-    /// Where values come from, by the name of their field: an option, a file, a topic's own setting, a default.
+    /// The source of each value, by field name: an option, a file, a topic's own setting or a default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<String, String>,
 }

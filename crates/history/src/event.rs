@@ -263,12 +263,12 @@ pub enum Mop {
     Poll(Option<Vec<PolledKey>>),
 }
 
-/// Why an operation failed or is unknown.
+/// Why an operation failed or has an unknown outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpError {
     /// A short stable code, for instance librdkafka's `_MSG_TIMED_OUT` or Kafka's `NOT_ENOUGH_REPLICAS`.
     pub code: String,
-    /// A sentence for people. Empty when the code says it all.
+    /// A human-readable message. Empty when the code is enough.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }

@@ -36,11 +36,11 @@ pub enum Network {
     Both,
 }
 
-/// The settings of a run. What is not given has the default that its description names.
+/// The settings of a run. An omitted setting has the default that its description names.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema, clap::Args)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// What this entry of a matrix is called in names of runs; follows from its content when absent.
+    /// The name of this matrix entry in run names; derived from its content when absent.
     #[arg(skip)]
     pub label: Option<String>,
 

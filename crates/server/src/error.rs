@@ -15,38 +15,38 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::any::Any;
 
-/// Why something is refused.
+/// Why a request was rejected.
 #[derive(Debug, Serialize, JsonSchema)]
 struct Refusal {
-    /// For programs.
+    /// A machine-readable code.
     code: &'static str,
-    /// A sentence for people.
+    /// A human-readable message.
     message: String,
     /// What to do.
     hint: String,
 }
 
-/// The answer to what is refused.
+/// The response to a rejected request.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct ErrorAnswer {
     error: Refusal,
 }
 
-/// How far something is that is made before the question can be answered.
+/// The progress of work that must finish before the request can be answered.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Preparing")]
 struct PreparingProgress {
-    /// A sentence for people.
+    /// A human-readable message.
     message: String,
     /// What to do.
     hint: String,
     /// How many bytes of the history were read.
     done_bytes: u64,
-    /// How many there are.
+    /// The total number of bytes.
     bytes: u64,
 }
 
-/// Not yet: the same question is answered later.
+/// The result is not ready yet. Repeat the request later.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct PreparingAnswer {
     preparing: PreparingProgress,

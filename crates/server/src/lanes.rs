@@ -11,19 +11,19 @@ const FAULTS_KEPT: usize = 120;
 /// Changes within this many milliseconds are drawn as one: after a fault dozens of partitions move at once.
 const TOGETHER_MS: i64 = 150;
 
-/// Whether a node serves.
+/// Whether a node is available.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum NodeState {
-    /// It answers.
+    /// It responds.
     Up,
-    /// Its process lives and does not answer.
+    /// Its process is alive but does not respond.
     Silent,
     /// Its process has ended.
     Down,
 }
 
-/// A time in which nothing of a node changed: until the next one begins.
+/// A period in which a node's state did not change. It lasts until the next one begins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "LiveSpan")]
 pub(crate) struct Span {
@@ -47,7 +47,7 @@ pub(crate) struct FaultSpan {
     fault: String,
     nodes: Vec<i32>,
     from_ms: i64,
-    /// Absent while it lasts.
+    /// Absent while the fault is active.
     to_ms: Option<i64>,
 }
 

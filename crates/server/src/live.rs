@@ -37,30 +37,30 @@ pub(crate) struct Progress {
     run: String,
     phase: String,
     elapsed_ms: i64,
-    /// Operations that clients invoked, and how those ended that did.
+    /// The operations that clients invoked, and the outcomes of those that completed.
     operations: u64,
     ok: u64,
     fail: u64,
     info: u64,
     ops_per_s: f64,
     faults: u64,
-    /// The leader of each topic-partition, as far as it was seen.
+    /// The last observed leader of each topic-partition.
     leaders: BTreeMap<String, Option<i32>>,
-    /// Never *valid*: only what no later event can undo is told early.
+    /// Never *valid*: only violations that no later event can undo are reported early.
     verdict: Verdict,
-    /// The first of them.
+    /// The first violations.
     violations: Vec<EarlyViolation>,
     violations_total: u64,
     /// When the first became definite.
     first_violation_ms: Option<i64>,
     /// Each node over time.
     nodes: Vec<Lane>,
-    /// The last faults.
+    /// The most recent faults.
     fault_spans: Vec<FaultSpan>,
     acknowledged: u64,
-    /// Acknowledged records that reads went past and nobody has read: what is left of them at the end is lost.
+    /// Acknowledged records that reads skipped and nobody has read. Those still unread at the end are lost.
     passed_over: u64,
-    /// What happened round the clients, in sentences, the newest last.
+    /// Events other than client operations, as sentences, newest last.
     lines: VecDeque<String>,
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-/// What is kept. A run goes only when every rule that is given lets it go.
+/// Retention rules. A run is deleted only if no rule keeps it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "KeepRules")]
 #[serde(deny_unknown_fields)]

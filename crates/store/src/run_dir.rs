@@ -33,7 +33,7 @@ pub struct RunDir {
     path: PathBuf,
 }
 
-/// A file of a run that may be taken away.
+/// A file of a run that can be downloaded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FileEntry {
     /// Its path inside the run directory, with slashes.

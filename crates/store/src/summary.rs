@@ -20,11 +20,11 @@ pub enum RunStatus {
     Complete,
     /// Its writer is alive.
     Running,
-    /// Its writer was stopped or died; a report may have been made of what is left.
+    /// Its writer was stopped or died. It may have a report on the partial history.
     Interrupted,
     /// It has a history and no report.
     Unchecked,
-    /// What is there cannot be read; `problem` says what and what to do.
+    /// It cannot be read; `problem` says why and what to do.
     Unreadable,
 }
 
@@ -82,19 +82,19 @@ impl AnomalyView {
     }
 }
 
-/// What one cause did to a run.
+/// The effect of one cause on a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RunFinding {
-    /// The same for every run in which the same thing went wrong: the cause's name, or the anomaly's where none is proved.
+    /// Identifies the same problem across runs: the cause's name, or the anomaly's if no cause is proved.
     pub signature: String,
     /// The worst anomaly that it explains.
     pub anomaly: String,
     /// `violation`, `allowed` or `unspecified`.
     pub judgement: String,
-    /// How many cases of that anomaly.
+    /// The number of cases of that anomaly.
     pub count: u64,
-    /// The cause in one sentence, or that none is proved.
+    /// One sentence that states the cause, or that no cause is proved.
     pub why: String,
 }
 
@@ -127,9 +127,9 @@ pub struct RunSummary {
     pub anomalies: BTreeMap<String, u64>,
     /// How many cases of anomalies are violations of the contract.
     pub violations: u64,
-    /// What was found, by its causes, the worst first.
+    /// The findings, grouped by cause, worst first.
     pub findings: Vec<RunFinding>,
-    /// One line for people.
+    /// A one-line summary.
     pub headline: Option<String>,
     /// The workload's name.
     pub workload: Option<String>,
@@ -143,7 +143,7 @@ pub struct RunSummary {
     pub bugs: Vec<String>,
     /// Wall-clock start, RFC 3339.
     pub started: Option<String>,
-    /// Wall-clock end, RFC 3339, when the writer noted it.
+    /// Wall-clock end, RFC 3339, if the writer recorded it.
     pub finished: Option<String>,
     /// What is wrong with the directory and what to do about it.
     pub problem: Option<String>,

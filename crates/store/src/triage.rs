@@ -12,18 +12,18 @@ use std::path::PathBuf;
 /// No address of a ticket is longer.
 const TICKET_CHARS_MAX: usize = 2000;
 
-/// What became of a finding.
+/// The triage status of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "FindingStatus")]
 pub enum Status {
-    /// Nobody has decided anything.
+    /// It has not been triaged yet.
     Open,
     /// There is a ticket.
     Reported,
-    /// It was said to be fixed, and no run has shown it since.
+    /// It was marked as fixed, and no run has shown it since.
     Fixed,
-    /// It was said to be fixed, and a later run shows it.
+    /// It was marked as fixed, but a later run shows it.
     Reopened,
 }
 

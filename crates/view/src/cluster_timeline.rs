@@ -20,7 +20,7 @@ pub struct Band {
     target: Option<String>,
     nodes: Option<Vec<i32>>,
     key: Option<String>,
-    /// When it was asked for, ns.
+    /// When it was requested, ns.
     pub start: i64,
     /// When it was in place, ns.
     injected: Option<i64>,
@@ -42,7 +42,7 @@ pub struct Leader {
     epoch: Option<i32>,
 }
 
-/// A named moment: a phase of the run, or a node that came or went.
+/// A named moment: a phase of the run, or a node that came up or went down.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Mark {
     t: i64,

@@ -34,7 +34,7 @@ pub struct Row {
     offset: i64,
     writes: Vec<Seen>,
     reads: Vec<Seen>,
-    /// How many readings were left out.
+    /// How many reads were omitted.
     hidden_reads: usize,
 }
 
@@ -46,10 +46,10 @@ pub struct LogView {
     to: i64,
     /// The highest offset that any client saw.
     highest: Option<i64>,
-    /// Those who read anything of this key, in order.
+    /// The clients that read from this key, in order.
     observers: Vec<Process>,
     rows: Vec<Row>,
-    /// Whether it has no rows since they would take more than [`WINDOW_BYTES_MAX`].
+    /// Whether the rows were omitted because they would take more than [`WINDOW_BYTES_MAX`].
     #[serde(skip)]
     pub is_too_large: bool,
 }

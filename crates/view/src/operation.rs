@@ -61,7 +61,7 @@ pub fn rows(history: &History) -> impl Iterator<Item = (Op, Option<Process>)> + 
 pub struct OperationView {
     invoke: Option<Event>,
     complete: Option<Event>,
-    /// How many polled records were left out to keep the answer short.
+    /// How many polled records were omitted to keep the response short.
     #[serde(skip_serializing_if = "is_zero")]
     hidden_records: usize,
 }

@@ -36,18 +36,18 @@ pub struct Rate {
     info: u64,
 }
 
-/// How many operations that ended well began within one step of the rate and took about as long.
+/// The number of ok operations that began within one step of the rate and had a similar latency.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Heat {
     f: String,
     /// The start of the step, ns.
     t: i64,
-    /// The least that they took, µs; all took less than twice as much.
+    /// The lower bound of their latency, µs. All took less than twice as long.
     us: u64,
     n: u64,
 }
 
-/// The answer of the timeline route.
+/// The response of the timeline route.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Timeline {
     /// The time of the last event, ns.
@@ -63,7 +63,7 @@ pub struct Timeline {
     leaders: Vec<Leader>,
     marks: Vec<Mark>,
     rate: Vec<Rate>,
-    /// The latencies of all operations, also where only a sample of them is among the points.
+    /// The latencies of all operations, even if the points are only a sample.
     heat: Vec<Heat>,
     /// The length of a step of the rate, ns.
     rate_step: i64,

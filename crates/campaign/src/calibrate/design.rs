@@ -14,11 +14,11 @@ const TRIALS_MAX: usize = 20_000;
 /// How long the final reads of a run may take, and the cluster to come back.
 const PATIENCE: Span = Span::of_millis(20_000);
 
-/// Which cells of a bug are tried.
+/// Which combinations of workload and fault are tested for each bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Scope {
-    /// The one that says most.
+    /// Only the most informative one.
     Quick,
     /// Each workload with each fault that can show it.
     Full,

@@ -13,14 +13,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The schema of `calibration.json`.
 pub const SCHEMA: &str = "perjury.calibration/1";
 
-/// How many of these runs accused the cluster.
+/// How many of these runs reported a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Recall {
     /// Runs whose verdict is *invalid*.
     pub found: u64,
-    /// All runs, those with the verdict *unknown* and those without one among them.
+    /// All runs, including those with the verdict *unknown* or without a verdict.
     pub runs: u64,
-    /// The probability to be accused, from 0 to 1, at 95 % (Wilson's score interval).
+    /// The 95 % confidence interval (Wilson score) of the probability that a run reports a violation, from 0 to 1.
     pub interval: [f64; 2],
 }
 
@@ -32,7 +32,7 @@ impl Recall {
     }
 }
 
-/// What reports say of why a known bug broke a promise, by number of runs that found it.
+/// The causes that reports name for a known bug, counted over the runs that found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Causes {
     /// The bug's own mechanism is proved, and no other.
@@ -75,24 +75,24 @@ pub struct CellResult {
     pub workload: String,
     /// The fault.
     pub fault: String,
-    /// Whom it was aimed at.
+    /// The target of the fault.
     pub target: String,
     /// Whether the bug needs no fault.
     pub at_rest: bool,
-    /// How long clients worked in each run, in milliseconds.
+    /// How long clients ran in each run, in milliseconds.
     pub time_limit_ms: u64,
     /// How many faults a run had.
     pub faults_per_run: u64,
     /// How often it was found.
     pub recall: Recall,
-    /// In how many of those runs an anomaly that is expected of the bug was among the violations.
+    /// How many of those runs had one of the bug's expected anomalies among their violations.
     pub as_expected: u64,
-    /// What those runs say of its cause.
+    /// The causes that those runs name.
     #[serde(default)]
     pub causes: Causes,
     /// The seeds with which it was not found.
     pub missed: Vec<u64>,
-    /// The median time until the violation showed, over the runs that found it, in milliseconds since clients began.
+    /// The median time from the start of the clients to the violation, over the runs that found it, in milliseconds.
     pub median_ms: Option<u64>,
     /// The median number of operations until then.
     pub median_operations: Option<u64>,
@@ -114,7 +114,7 @@ pub struct BugResult {
     pub imitates: String,
     /// The anomalies under which it should appear, at least one of them.
     pub expected: Vec<String>,
-    /// In how many of the runs that found it one of them was among the violations.
+    /// How many of the runs that found it had one of these among their violations.
     pub as_expected: u64,
     /// The recall in its best cell.
     pub recall: Recall,
@@ -124,13 +124,13 @@ pub struct BugResult {
     pub best: usize,
 }
 
-/// A bug that was not tried.
+/// A bug that was not tested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotRun {
     /// The bug.
     #[schemars(with = "String")]
     pub bug: Bug,
-    /// Why.
+    /// The reason.
     pub why: String,
 }
 
@@ -141,22 +141,22 @@ pub struct CleanResult {
     pub workload: String,
     /// The fault.
     pub fault: String,
-    /// Whom it was aimed at.
+    /// The target of the fault.
     pub target: String,
-    /// How often it was accused.
+    /// How often a run reported a violation.
     pub accused: Recall,
-    /// How many runs could not be judged.
+    /// How many runs could not be checked conclusively.
     pub unknown: u64,
 }
 
-/// A run that accused the correct testbed.
+/// A run that reported a violation on the correct testbed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FalsePositive {
     /// Which run it was.
     pub key: String,
-    /// Of what.
+    /// The anomalies that it reported.
     pub anomalies: Vec<String>,
-    /// Its directory below the calibration's.
+    /// Its directory, inside the calibration's directory.
     pub run: Option<String>,
 }
 
@@ -172,36 +172,36 @@ pub struct Calibration {
     pub made: DateTime<Utc>,
     /// The version of the program.
     pub perjury: String,
-    /// Which cells were tried.
+    /// Which cells were tested.
     pub scope: Scope,
     /// The first seed.
     pub seed: u64,
-    /// How many seeds each cell was tried with.
+    /// How many seeds each cell was tested with.
     pub seeds: u64,
-    /// Whether every run was made.
+    /// Whether all runs were executed.
     pub complete: bool,
-    /// How many runs were made.
+    /// How many runs were executed.
     pub runs: u64,
-    /// How long it took, in milliseconds, all its sittings together.
+    /// The total duration in milliseconds, including every time that it was resumed.
     pub took_ms: u64,
-    /// How many runs were made at a time.
+    /// How many runs were executed at a time.
     pub parallel: u64,
-    /// How long the runs were, in percent of what a machine needs that has nothing else to do.
+    /// The length of the runs, in percent of what an idle machine needs.
     #[serde(alias = "pace")]
     pub time_scale: u32,
     /// The bugs.
     pub bugs: Vec<BugResult>,
     /// Every bug under each workload and fault.
     pub cells: Vec<CellResult>,
-    /// What was not tried.
+    /// The bugs that were not tested.
     pub not_run: Vec<NotRun>,
     /// False positives over all clean runs.
     pub accused: Recall,
-    /// Clean runs that could not be judged.
+    /// Clean runs that could not be checked conclusively.
     pub clean_unknown: u64,
     /// Clean runs by workload and fault.
     pub clean: Vec<CleanResult>,
-    /// The runs that accused the correct testbed.
+    /// The runs that reported a violation on the correct testbed.
     pub false_positives: Vec<FalsePositive>,
     /// Runs without a verdict, with what went wrong.
     pub failed: BTreeMap<String, String>,

@@ -68,10 +68,10 @@ pub(crate) struct Args {
     output: Form,
 }
 
-/// The forms of a calibration.
+/// The output formats of a calibration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Form {
-    /// For people.
+    /// Plain text.
     Text,
     /// A JSON object with the schema `perjury.calibration/1`.
     Json,

@@ -70,7 +70,7 @@ pub(crate) struct Args {
     /// Number of Spark tasks that share the topic-partitions [default: one per 64 MiB of files, at most one per core].
     #[arg(long, requires = "spark", conflicts_with = "explain")]
     shards: Option<NonZeroUsize>,
-    /// The history is a shard: speak to the others through stdout and stdin.
+    /// Treat the history as one shard, and communicate with the other shards over stdout and stdin.
     #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
     exchange: bool,
 }

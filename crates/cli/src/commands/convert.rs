@@ -30,7 +30,7 @@ pub(crate) struct Args {
     segments: Option<NonZeroUsize>,
 }
 
-/// The forms in which histories are written.
+/// The formats in which histories can be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Form {
     /// Perjury's own JSONL. Lossless.

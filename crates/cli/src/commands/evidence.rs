@@ -25,7 +25,7 @@ pub(crate) struct Args {
     out: Option<PathBuf>,
 }
 
-/// What evidence is made of, and how.
+/// The source of the evidence and its options.
 #[derive(clap::Args)]
 pub(crate) struct EvidenceArgs {
     /// The run: a directory such as store/latest, NAME/TIME in the store, or a history file.

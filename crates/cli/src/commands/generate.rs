@@ -52,7 +52,7 @@ pub(crate) struct Args {
     list_defects: bool,
 }
 
-/// What differs from the shape. Rates are probabilities for each operation.
+/// Overrides of the shape's defaults. Rates are probabilities per operation.
 #[derive(clap::Args)]
 struct Load {
     /// Number of concurrent clients.

@@ -52,7 +52,7 @@ pub(crate) struct Args {
     /// The directory that was made for this run, NAME/TIME in the store.
     #[arg(long, hide = true, requires = "plan")]
     into: Option<RunId>,
-    /// End early when standard input is closed: whoever started this run is gone.
+    /// Stop early when standard input is closed, which means that the parent process has exited.
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
     /// Print the resolved plan and exit.

@@ -33,7 +33,7 @@ pub(crate) struct Args {
     check_config: CheckConfigArgs,
 }
 
-/// The forms of the output.
+/// The output formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Form {
     /// A description of the small history and, without --out, the history itself.

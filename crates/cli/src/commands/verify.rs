@@ -22,10 +22,10 @@ pub(crate) struct Args {
     output: Output,
 }
 
-/// The forms of a result.
+/// The output formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Output {
-    /// For people.
+    /// Plain text.
     Text,
     /// A JSON object.
     Json,

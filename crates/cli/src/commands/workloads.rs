@@ -6,10 +6,10 @@ use perjury_worker::workloads::Workload;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
-/// The form of the list.
+/// The output formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Form {
-    /// For people.
+    /// Plain text.
     Text,
     /// A JSON array.
     Json,

@@ -22,7 +22,7 @@ struct CalibrationLine {
     /// The version of the program.
     perjury: String,
     scope: Scope,
-    /// Whether every run was made.
+    /// Whether all runs were executed.
     complete: bool,
     runs: u64,
     took_ms: u64,

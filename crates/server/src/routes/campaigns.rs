@@ -20,13 +20,13 @@ use utoipa::IntoParams;
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: usize = 1000;
 
-/// Which part of the list.
+/// Pagination of the list.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ListQuery {
-    /// How many campaigns to pass over.
+    /// How many campaigns to skip.
     offset: Option<usize>,
-    /// How many at most, up to 1,000.
+    /// The maximum number of campaigns, up to 1,000.
     limit: Option<usize>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct CampaignSummary {
     /// When it was submitted, RFC 3339.
     created: String,
     counts: Counts,
-    /// How likely a run of it breaks a promise; absent where its settings are unlike.
+    /// The probability that one of its runs has a violation; absent if its settings differ.
     estimate: Option<Estimate>,
 }
 
@@ -56,7 +56,7 @@ impl CampaignSummary {
     }
 }
 
-/// A part of the list of campaigns.
+/// One page of the list of campaigns.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct CampaignList {
     items: Vec<CampaignSummary>,
@@ -73,7 +73,7 @@ pub(crate) struct CampaignDetail {
     summary: CampaignSummary,
     toml: String,
     overview: Overview,
-    /// In the order in which they are made.
+    /// In execution order.
     runs: Vec<CampaignRun>,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct Created {
     id: String,
 }
 
-/// A run that is made again.
+/// A replay of a run.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct ReplayStarted {
     /// The campaign that holds the new run.
@@ -104,7 +104,7 @@ pub(crate) async fn list(
     Ok(Json(CampaignList { items, total: all.len(), offset, limit }))
 }
 
-/// Hands a campaign in. It waits for its turn.
+/// Submits a campaign to the queue.
 #[utoipa::path(post, path = "/campaigns", tag = "campaigns", request_body = PlanText,
     responses((status = 201, description = "its id", body = Created), (status = 422, description = "the plan is not valid"), (status = 409, description = "the queue is full")))]
 pub(crate) async fn create(
@@ -160,7 +160,7 @@ fn facts(run: &RunSummary) -> RunFacts {
     }
 }
 
-/// Starts no further run until it is resumed; the run in progress ends by itself.
+/// Pauses a campaign: no further run starts until it is resumed. The run in progress finishes.
 #[utoipa::path(post, path = "/campaigns/{id}/pause", tag = "campaigns", params(("id", description = "the campaign")),
     responses((status = 200, description = "the campaign", body = CampaignSummary)))]
 pub(crate) async fn pause(
@@ -170,7 +170,7 @@ pub(crate) async fn pause(
     steer(&state, id, RequestedState::Pause).await
 }
 
-/// Goes on with a paused campaign.
+/// Resumes a paused campaign.
 #[utoipa::path(post, path = "/campaigns/{id}/resume", tag = "campaigns", params(("id", description = "the campaign")),
     responses((status = 200, description = "the campaign", body = CampaignSummary)))]
 pub(crate) async fn resume(
@@ -180,7 +180,7 @@ pub(crate) async fn resume(
     steer(&state, id, RequestedState::Run).await
 }
 
-/// Gives a campaign up: the run in progress is cut short and checked, the others are never started.
+/// Cancels a campaign. The run in progress is stopped early and checked; the others never start.
 #[utoipa::path(post, path = "/campaigns/{id}/cancel", tag = "campaigns", params(("id", description = "the campaign")),
     responses((status = 200, description = "the campaign", body = CampaignSummary)))]
 pub(crate) async fn cancel(
@@ -201,7 +201,7 @@ async fn steer(
     Ok(Json(CampaignSummary::of(&campaign)))
 }
 
-/// Runs the plan of a run again, exactly.
+/// Repeats a run with exactly the same plan.
 #[utoipa::path(post, path = "/runs/{name}/{time}/replay", tag = "campaigns", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 202, description = "the campaign that holds the new run", body = ReplayStarted), (status = 422, description = "the run has no readable plan.json")))]
 pub(crate) async fn replay(

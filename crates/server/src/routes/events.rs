@@ -93,7 +93,7 @@ struct OneRun {
     _place: Permit,
 }
 
-/// Progress of one run until it is over, then its state.
+/// Streams the progress of one run until it ends, then its state.
 #[utoipa::path(get, path = "/runs/{name}/{time}/events", tag = "campaigns", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "events progress and state", content_type = "text/event-stream")))]
 pub(crate) async fn of_run(
@@ -155,7 +155,7 @@ struct AllRuns {
     _place: Permit,
 }
 
-/// What goes on in the whole store.
+/// Streams the events of the whole store.
 #[utoipa::path(get, path = "/events", tag = "campaigns",
     responses((status = 200, description = "events progress, state and campaign", content_type = "text/event-stream")))]
 pub(crate) async fn of_all(

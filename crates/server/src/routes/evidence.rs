@@ -25,7 +25,7 @@ use utoipa::IntoParams;
 pub(crate) struct EvidenceQuery {
     /// The anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.
     anomaly: Option<String>,
-    /// What is redacted: values, hosts, keys, separated by commas.
+    /// What to redact, separated by commas: values, hosts, keys.
     redact: Option<String>,
 }
 
@@ -103,11 +103,11 @@ fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response {
     response
 }
 
-/// For which tracker.
+/// The tracker that the ticket is for.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TicketQuery {
-    /// `github`, which is the default and right for GitLab and Gitea, too, or `jira`.
+    /// `github` (the default, also for GitLab and Gitea) or `jira`.
     flavor: Option<String>,
 }
 
@@ -118,7 +118,7 @@ pub(crate) struct Ticket {
     title: String,
     /// At most 60 lines in the tracker's markup, with the title as their heading.
     text: String,
-    /// The name under which the evidence is downloaded: the text says that it is attached.
+    /// The file name of the downloaded evidence, which the text mentions as an attachment.
     attachment: String,
 }
 

@@ -14,21 +14,21 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use utoipa::{IntoParams, ToSchema};
 
-/// Which findings.
+/// A filter for findings.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct FindingsQuery {
-    /// Those of this run alone, `<name>/<time>`.
+    /// Only the findings of this run, `<name>/<time>`.
     run: Option<String>,
 }
 
-/// Findings, the one that was seen last first.
+/// Findings, most recently seen first.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct FindingList {
     findings: Vec<KnownFinding>,
 }
 
-/// Broken promises over all runs: one for each cluster and signature.
+/// The violations of all runs: one finding for each cluster and signature.
 #[utoipa::path(get, path = "/findings", tag = "findings", params(FindingsQuery),
     responses((status = 200, description = "the findings", body = FindingList)))]
 pub(crate) async fn list(
@@ -46,7 +46,7 @@ pub(crate) async fn list(
     Ok(Json(FindingList { findings: found.await?? }))
 }
 
-/// What broke in one run, and why.
+/// The findings of one run, with their causes.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RunFindings {
     /// The worst first.
@@ -54,7 +54,7 @@ pub(crate) struct RunFindings {
     findings: Vec<Finding>,
 }
 
-/// What the history of a run shows so far: for a run that is in progress and has no report yet. It is judged for each request.
+/// The findings so far of a run that is in progress and has no report yet. Each request checks the history again.
 #[utoipa::path(get, path = "/runs/{name}/{time}/findings", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "the findings", body = RunFindings), (status = 422, description = "there is no history yet")))]
 pub(crate) async fn of_run(
@@ -66,7 +66,7 @@ pub(crate) async fn of_run(
     Ok(Json(RunFindings { findings: report.findings }))
 }
 
-/// What became of a finding.
+/// The triage status of a finding.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Decision {
@@ -81,7 +81,7 @@ pub(crate) struct Decision {
     ticket: Option<String>,
 }
 
-/// Says what became of a finding. One that is fixed opens again when a later run shows it.
+/// Sets the triage status of a finding. A fixed finding is reopened when a later run shows it.
 #[utoipa::path(put, path = "/findings", tag = "findings", request_body = Decision,
     responses((status = 200, description = "all findings, with this one as it is now", body = FindingList), (status = 404, description = "no run shows such a finding")))]
 pub(crate) async fn decide(

@@ -23,7 +23,7 @@ struct Shown {
     jsonl: String,
 }
 
-/// One anomaly, in sentences.
+/// The explanation of one anomaly.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 #[schemars(rename = "GlossaryEntry")]
 pub(crate) struct Explained {
@@ -35,7 +35,7 @@ pub(crate) struct Explained {
     group: &'static str,
     /// What it is.
     what: &'static str,
-    /// What it does to an application.
+    /// How it affects an application.
     why: &'static str,
     /// How it is found.
     how: &'static str,

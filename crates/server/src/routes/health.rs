@@ -29,14 +29,14 @@ impl Health {
     }
 }
 
-/// It lives.
+/// Liveness check: the server is running.
 #[utoipa::path(get, path = "/healthz", tag = "service",
     responses((status = 200, description = "it lives", body = Health)))]
 pub(crate) async fn healthz() -> Json<Health> {
     Json(Health::new(None))
 }
 
-/// The store can be read. Says too whether the pages are built in.
+/// Readiness check: the store can be read. Also reports whether the pages are built in.
 #[utoipa::path(get, path = "/readyz", tag = "service",
     responses((status = 200, description = "the store can be read", body = Health), (status = 503, description = "it cannot", body = Health)))]
 pub(crate) async fn readyz(State(state): State<AppState>) -> (StatusCode, Json<Health>) {

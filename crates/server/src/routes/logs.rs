@@ -14,7 +14,7 @@ use std::sync::Arc;
 const LIMIT_DEFAULT: usize = 500;
 const LIMIT_MAX: usize = 10_000;
 
-/// Which lines.
+/// A filter for log lines.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct LogsQuery {
@@ -34,13 +34,13 @@ pub(crate) struct LogsAnswer {
     more: bool,
 }
 
-/// A line that a node printed, with its place on the axis of the history.
+/// A line that a node printed, with its time on the history's clock.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "NodeLine")]
 struct Line {
     #[serde(flatten)]
     line: LogLine,
-    /// Nanoseconds since the start of the run, on the history's axis as far as two clocks of one machine agree.
+    /// Nanoseconds since the start of the run. It matches the history's times as closely as two clocks of one machine agree.
     t: Option<i64>,
 }
 

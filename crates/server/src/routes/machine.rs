@@ -18,12 +18,12 @@ use tokio::io::AsyncWriteExt;
 /// Looking takes seconds; trying out what can be done to nodes takes longest.
 const LOOKING_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// A cluster that this machine describes.
+/// A cluster that is configured on this machine.
 #[derive(Debug, Serialize, JsonSchema)]
 struct OfferedCluster {
-    /// As plans name it.
+    /// Its name in plans.
     name: String,
-    /// Its kind, such as attach for one that runs already.
+    /// Its kind, such as attach for a cluster that is already running.
     kind: String,
 }
 
@@ -35,32 +35,32 @@ struct OfferedWorkload {
     what: &'static str,
 }
 
-/// What a plan may name here.
+/// The choices that this machine offers to plans.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "PlanChoices")]
 pub(crate) struct Choices {
     clusters: Vec<OfferedCluster>,
     /// The file in which this machine's administrator describes clusters.
     clusters_file: String,
-    /// Why that file cannot be read as it is now. What it said before still counts.
+    /// Why that file cannot be read now. Its previous content still applies.
     problem: Option<String>,
-    /// The version of Apache Kafka that is taken unless a plan names one.
+    /// The default version of Apache Kafka.
     kafka_version: &'static str,
     workloads: Vec<OfferedWorkload>,
 }
 
-/// How bad something is.
+/// The severity of a problem.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "DoctorSeverity")]
 enum Severity {
-    /// No run can be made.
+    /// No run is possible.
     Error,
-    /// It may matter.
+    /// It may affect a run.
     Warning,
 }
 
-/// Something that is wrong with the machine or the cluster.
+/// A problem with the machine or the cluster.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DoctorFinding")]
 struct Finding {
@@ -74,7 +74,7 @@ struct Finding {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DoctorFault")]
 struct Fault {
-    /// As plans name it.
+    /// Its name in plans.
     fault: String,
     /// What it needs: process, files, network, frames, disk or clock.
     needs: String,
@@ -83,7 +83,7 @@ struct Fault {
     why: Option<String>,
 }
 
-/// What `perjury doctor` says of the cluster of a plan.
+/// The result of `perjury doctor` for the cluster of a plan.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Doctor {
     healthy: bool,
@@ -91,7 +91,7 @@ pub(crate) struct Doctor {
     faults: Vec<Fault>,
 }
 
-/// What a plan may name on this machine.
+/// The clusters, versions and workloads that a plan can use on this machine.
 #[utoipa::path(get, path = "/plans/choices", tag = "campaigns",
     responses((status = 200, description = "clusters, versions and workloads", body = Choices)))]
 pub(crate) async fn choices(State(state): State<AppState>) -> Result<Json<Choices>, ApiError> {
@@ -110,8 +110,7 @@ pub(crate) async fn choices(State(state): State<AppState>) -> Result<Json<Choice
     }))
 }
 
-/// Looks at the cluster of the first run of a plan: what would keep the run from being made, and which faults can be
-/// injected there. Nothing is started.
+/// Examines the cluster of a plan's first run: what would prevent the run, and which faults can be injected. Starts nothing.
 #[utoipa::path(post, path = "/plans/doctor", tag = "campaigns", request_body = PlanText,
     responses((status = 200, description = "what is wrong, and what is possible", body = Doctor), (status = 422, description = "the plan is not valid")))]
 pub(crate) async fn doctor(

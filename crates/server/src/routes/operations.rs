@@ -26,11 +26,11 @@ const RECORDS_BY_INDEX: usize = 5000;
 /// How many offsets of a log are sent at once.
 const LOG_ROWS_MAX: i64 = 2000;
 
-/// Which operations.
+/// A filter for operations.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct OperationsQuery {
-    /// Indices of events, separated by commas. With it everything else is ignored.
+    /// Indices of events, separated by commas. If it is given, all other parameters are ignored.
     index: Option<String>,
     /// A client's number, `nemesis`, `cluster`, or `all`; clients if absent.
     process: Option<String>,
@@ -42,7 +42,7 @@ pub(crate) struct OperationsQuery {
     offset: Option<i64>,
     value: Option<String>,
     error: Option<String>,
-    /// Begun within this window, ns since the start of the run.
+    /// Only operations that began within this window, in ns since the start of the run.
     since: Option<i64>,
     until: Option<i64>,
     /// The index at which the page begins.
@@ -56,7 +56,7 @@ pub(crate) struct OperationsQuery {
 pub(crate) struct OperationsAnswer {
     #[schemars(with = "Vec<OperationView>")]
     operations: Vec<Shown>,
-    /// How many match in all.
+    /// The total number of matches.
     total: usize,
     /// How many of them come before the first one here.
     before: usize,
@@ -233,7 +233,7 @@ fn ended(kind: Option<&str>) -> Result<Option<Ended>, ApiError> {
     }))
 }
 
-/// Which window of a key's log.
+/// A window of a key's log.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct LogQuery {

@@ -28,7 +28,7 @@ pub(crate) struct PlanText {
     pub(crate) name: Option<String>,
 }
 
-/// Plans that come along.
+/// The built-in example plans.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct ExamplePlans(&'static [ExamplePlan]);
 
@@ -36,7 +36,7 @@ pub(crate) struct ExamplePlans(&'static [ExamplePlan]);
 #[derive(Debug, Serialize, JsonSchema)]
 struct PlannedRun {
     name: String,
-    /// Its cell of the matrix, for people.
+    /// A description of its cell of the matrix.
     summary: String,
     seed: u64,
 }
@@ -49,9 +49,9 @@ pub(crate) struct Checked {
     errors: Vec<PlanError>,
     /// At most a thousand.
     runs: Vec<PlannedRun>,
-    /// How many runs there are, also when not all are named.
+    /// The total number of runs, including those that are not listed.
     total: usize,
-    /// How long all of them take, one after the other, when nothing is amiss.
+    /// The expected duration of all runs, one after the other, if nothing goes wrong.
     expected_ms: u64,
 }
 
@@ -62,14 +62,14 @@ pub(crate) async fn schema() -> Json<Value> {
     Json(plan_schema())
 }
 
-/// Plans that come along, each ready to be started.
+/// The built-in example plans, each ready to start.
 #[utoipa::path(get, path = "/plans/named", tag = "campaigns",
     responses((status = 200, description = "all of them", body = ExamplePlans)))]
 pub(crate) async fn named() -> Json<ExamplePlans> {
     Json(ExamplePlans(&EXAMPLE_PLANS))
 }
 
-/// Whether a plan makes sense, and the runs that it resolves to.
+/// Validates a plan and lists the runs that it resolves to.
 #[utoipa::path(post, path = "/plans/validate", tag = "campaigns", request_body = PlanText,
     responses((status = 200, description = "whether it does, what is wrong, and its runs", body = Checked)))]
 pub(crate) async fn validate(

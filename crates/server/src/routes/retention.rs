@@ -23,15 +23,15 @@ const EVERY: Duration = Duration::from_secs(3600);
 /// How many runs an answer names.
 const NAMED_MAX: usize = 1000;
 
-/// The last round.
+/// The last retention pass.
 #[derive(Debug, Clone, Default, Serialize, JsonSchema)]
 #[schemars(rename = "RetentionRound")]
 pub(crate) struct Round {
     /// When, RFC 3339.
     at: String,
-    /// How many runs went.
+    /// How many runs were deleted.
     gone: usize,
-    /// Which, the oldest first, at most a thousand.
+    /// Those runs, oldest first, at most a thousand.
     runs: Vec<String>,
 }
 
@@ -48,21 +48,21 @@ impl RetentionState {
     }
 }
 
-/// What would go, and by which rules.
+/// The runs that would be deleted, and the rules that apply.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Retention")]
 pub(crate) struct RetentionPreview {
-    /// The rules of the service.
+    /// The server's rules.
     rules: Retention,
     /// The rules of plans, by their names.
     plans: BTreeMap<String, Retention>,
     /// Whether there is any rule.
     active: bool,
-    /// How many runs would go at the next round.
+    /// How many runs the next pass would delete.
     total: usize,
-    /// Which, the oldest first, at most a thousand.
+    /// Those runs, oldest first, at most a thousand.
     would_go: Vec<String>,
-    /// How often there is a round, in seconds.
+    /// The interval between passes, in seconds.
     every_s: u64,
     last: Option<Round>,
 }
@@ -71,7 +71,7 @@ fn named(runs: &[RunId]) -> Vec<String> {
     runs.iter().take(NAMED_MAX).map(RunId::to_string).collect()
 }
 
-/// What the rules of retention would delete now. Nothing is deleted.
+/// Lists what the retention rules would delete now. Deletes nothing.
 #[utoipa::path(get, path = "/retention", tag = "runs",
     responses((status = 200, description = "the rules, and the runs that they would delete", body = RetentionPreview)))]
 pub(crate) async fn outlook(
@@ -94,7 +94,7 @@ pub(crate) async fn outlook(
     Ok(Json(outlook.await??))
 }
 
-/// Deletes now what the next round would delete.
+/// Applies the retention rules now instead of at the next pass.
 #[utoipa::path(post, path = "/retention", tag = "runs",
     responses((status = 200, description = "the deleted runs", body = Round)))]
 pub(crate) async fn round(State(state): State<AppState>) -> Result<Json<Round>, ApiError> {
@@ -131,14 +131,14 @@ pub(crate) async fn keep(state: AppState, stop: CancellationToken) {
     }
 }
 
-/// Keeps the run whatever the rules of retention say.
+/// Pins the run, so that retention never deletes it.
 #[utoipa::path(put, path = "/runs/{name}/{time}/pin", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 204, description = "it stays")))]
 pub(crate) async fn pin(InRun(run): InRun) -> Result<StatusCode, ApiError> {
     set_pin(run, true).await
 }
 
-/// Leaves the run to the rules of retention again.
+/// Unpins the run, so that the retention rules apply to it again.
 #[utoipa::path(delete, path = "/runs/{name}/{time}/pin", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 204, description = "the rules hold for it again")))]
 pub(crate) async fn unpin(InRun(run): InRun) -> Result<StatusCode, ApiError> {

@@ -19,23 +19,23 @@ use std::sync::Arc;
 const POINTS_DEFAULT: usize = 5000;
 const POINTS_MAX: usize = 20_000;
 
-/// All that a report page needs but the history.
+/// Everything that a report page needs except the history.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunDetail")]
 pub(crate) struct Detail {
     summary: RunSummary,
-    /// Absent when there is none, or one of another version.
+    /// Absent when there is no report, or it is from another version.
     report: Option<Report>,
-    /// `plan.json` as it is.
+    /// `plan.json`, unchanged.
     plan: Option<Map<String, Value>>,
-    /// The first line of the history as it is.
+    /// The first line of the history, unchanged.
     header: Option<Map<String, Value>>,
     files: Vec<FileEntry>,
     /// The nodes that left logs.
     nodes: Vec<String>,
-    /// Whether it stays whatever the rules of retention say.
+    /// Whether it is exempt from retention.
     pinned: bool,
-    /// Where the run directory is on the server's machine, for commands to copy.
+    /// The path of the run directory on the server, for use in commands.
     path: String,
 }
 
@@ -79,7 +79,7 @@ fn another_version(run: &RunDir, why: &serde_json::Error) -> String {
     )
 }
 
-/// Judges the history of a run that has no report, or one of another version. The report is in the run from then on.
+/// Checks the history of a run that has no report, or a report from another version. Saves the new report in the run.
 #[utoipa::path(post, path = "/runs/{name}/{time}/report", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "the verdict", body = JudgedRun), (status = 409, description = "it is in progress and writes its own report"), (status = 422, description = "it has no history that can be read")))]
 pub(crate) async fn judge(
@@ -99,7 +99,7 @@ pub(crate) async fn judge(
     Ok(Json(JudgedRun { id, verdict: done.verdict }))
 }
 
-/// Which window of time.
+/// A time window.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TimelineQuery {
@@ -109,7 +109,7 @@ pub(crate) struct TimelineQuery {
     to: Option<i64>,
 }
 
-/// What happened when: worked out, or as it was kept for the first screen of a long history.
+/// The timeline of a run: computed on request, or cached for the first screen of a long history.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct TimelineAnswer(#[schemars(with = "Timeline")] Value);
 

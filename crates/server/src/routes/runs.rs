@@ -23,7 +23,7 @@ const LIMIT_MAX: usize = 1000;
 /// The most differing settings that are listed for two plans.
 const SETTINGS_MAX: usize = 500;
 
-/// What part of the list.
+/// Filters, order and pagination of the list.
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ListQuery {
@@ -43,23 +43,23 @@ pub(crate) struct ListQuery {
     nemesis: Option<String>,
     /// An anomaly that was found.
     anomaly: Option<String>,
-    /// The signature of a broken promise, as `/findings` names it.
+    /// The signature of a finding, as `/findings` names it.
     finding: Option<String>,
-    /// Started not before: a date, or date and time (RFC 3339).
+    /// The earliest start: a date, or date and time (RFC 3339).
     since: Option<String>,
-    /// Started not after: a date, which counts whole, or date and time.
+    /// The latest start: a date, which includes the whole day, or date and time.
     until: Option<String>,
-    /// started, name, verdict, operations, violations, cluster or workload; a minus before it for falling order.
+    /// started, name, verdict, operations, violations, cluster or workload; prefix a minus for descending order.
     sort: Option<String>,
-    /// How many runs to pass over.
+    /// How many runs to skip.
     offset: Option<usize>,
-    /// How many runs at most, up to 1,000.
+    /// The maximum number of runs, up to 1,000.
     limit: Option<usize>,
-    /// `name` to have the runs that match counted by name, too.
+    /// `name` to also count the matching runs by name.
     group: Option<String>,
 }
 
-/// A part of the list.
+/// One page of the list.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunList")]
 pub(crate) struct ListAnswer {
@@ -141,7 +141,7 @@ fn moment(text: Option<String>, name: &str, last: bool) -> Result<Option<i64>, A
     Ok(Some(if last { ms + 86_400_000 - 1 } else { ms }))
 }
 
-/// Whose trend.
+/// Selects the runs of a trend.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TrendQuery {
@@ -168,7 +168,7 @@ struct Version {
     interval: Interval,
 }
 
-/// How often the runs of one name broke a promise.
+/// How often the runs of one name had a violation.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Trend")]
 pub(crate) struct TrendAnswer {
@@ -211,8 +211,8 @@ impl From<Trend> for TrendAnswer {
     }
 }
 
-/// The runs of one name over time: the probability of a violation with its interval at 95 % (Wilson), flakes apart. Runs that
-/// were deleted still count where a campaign or the rules of retention left a record of them.
+/// The runs of one name over time: the probability of a violation with its 95 % interval (Wilson), and flakes separately.
+/// Deleted runs still count if a campaign or retention left a record of them.
 #[utoipa::path(get, path = "/trends", tag = "runs", params(TrendQuery),
     responses((status = 200, description = "the trend", body = TrendAnswer)))]
 pub(crate) async fn trend(
@@ -226,7 +226,7 @@ pub(crate) async fn trend(
     Ok(Json(trend.await??.into()))
 }
 
-/// Which two runs.
+/// The two runs to compare.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct CompareQuery {
@@ -377,11 +377,11 @@ fn flatten(path: &str, value: &Value, into: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// Whether a violation may go, too.
+/// Whether to delete the run even if it has a violation.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct RemoveQuery {
-    /// `yes` to delete a run that broke a promise or that nobody judged.
+    /// `yes` to delete a run that has a violation or was never checked.
     violation: Option<String>,
 }
 

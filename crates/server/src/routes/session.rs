@@ -20,21 +20,21 @@ const SESSION_SECONDS: i64 = 12 * 3600;
 /// No link lasts longer, in hours.
 const SHARE_HOURS_MAX: u32 = 24 * 90;
 
-/// Who asks, and what he may do.
+/// The caller's identity and permissions.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Session {
-    /// Whether a session says who asks.
+    /// Whether a session identifies the caller.
     authenticated: bool,
     role: Option<Role>,
-    /// The server was started with `--no-token`: whoever is on its machine may do everything.
+    /// The server was started with `--no-token`: every user of its machine may do everything.
     open: bool,
-    /// What requests that change something carry as `X-CSRF-Token`.
+    /// The value that state-changing requests must send as `X-CSRF-Token`.
     csrf: Option<String>,
-    /// The one run that a share link shows; nothing else may be asked.
+    /// The only run that a share link gives access to.
     only: Option<String>,
 }
 
-/// Who asks.
+/// The current session.
 #[utoipa::path(get, path = "/session", tag = "access",
     responses((status = 200, description = "the session", body = Session)))]
 pub(crate) async fn session(
@@ -96,7 +96,7 @@ fn begin(state: &AppState, token: &TokenInfo) -> String {
     state.sessions.begin(token.id(), Utc::now().timestamp() + seconds(token))
 }
 
-/// A token in the address.
+/// A token in the URL.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct LoginQuery {
@@ -104,7 +104,7 @@ pub(crate) struct LoginQuery {
     token: Option<String>,
 }
 
-/// The page to sign in at. With a token in its address, as `perjury serve` prints it, it signs in at once.
+/// The sign-in page. With a token in the URL, as `perjury serve` prints it, it signs in at once.
 #[utoipa::path(get, path = "/login", tag = "access", params(LoginQuery),
     responses((status = 200, description = "the page"), (status = 303, description = "to the list of runs; sets the cookie"), (status = 403, description = "the token is not valid; the page says so")))]
 pub(crate) async fn enter(
@@ -130,7 +130,7 @@ fn page_of(token: &TokenInfo) -> String {
     token.run.as_ref().map_or("/".into(), |run| format!("/runs/{run}"))
 }
 
-/// Signs out: the session is worth nothing any more.
+/// Signs out and invalidates the session.
 #[utoipa::path(delete, path = "/session", tag = "access",
     responses((status = 204, description = "the session has ended, and the cookie is gone")))]
 pub(crate) async fn logout(
@@ -151,7 +151,7 @@ fn with_cookie(state: &AppState, mut response: Response, session: &str, seconds:
     response
 }
 
-/// How long a link lasts.
+/// How long a link is valid.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Share {
@@ -162,19 +162,19 @@ pub(crate) struct Share {
 /// A link that shows one run.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct SharedLink {
-    /// Its path on this server. It is told this once.
+    /// Its path on this server. It is returned only once.
     url: String,
-    /// Until when it works, RFC 3339.
+    /// When it expires, RFC 3339.
     expires: String,
 }
 
-/// A link that was made, without what opens it.
+/// An existing link, without its secret.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct KnownLink {
     name: String,
     /// When it was made, RFC 3339.
     created: String,
-    /// Until when it works, RFC 3339.
+    /// When it expires, RFC 3339.
     expires: Option<String>,
 }
 
@@ -202,7 +202,7 @@ impl From<TokenError> for ApiError {
     }
 }
 
-/// The links that show this run, as long as they work.
+/// The share links of this run that are still valid.
 #[utoipa::path(get, path = "/runs/{name}/{time}/share", tag = "access", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "all of them", body = KnownLinks)))]
 pub(crate) async fn links(
@@ -219,8 +219,8 @@ pub(crate) async fn links(
     Ok(Json(KnownLinks { links: links.collect() }))
 }
 
-/// Makes a link that shows this one run to whoever has it: until it expires or is revoked, and no longer than the token
-/// with which it is made is worth something.
+/// Creates a link that shows this run to anybody who has it. It works until it expires or is revoked, and only while the token
+/// that created it is valid.
 #[utoipa::path(post, path = "/runs/{name}/{time}/share", tag = "access", request_body = Share, params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "the link", body = SharedLink)))]
 pub(crate) async fn share(
@@ -240,7 +240,7 @@ pub(crate) async fn share(
     Ok(Json(SharedLink { url: format!("/share/{}", link.secret), expires: format_time(expires) }))
 }
 
-/// Revokes a link that shows this run; whoever opened it sees nothing any more.
+/// Revokes a share link of this run. Anybody who opened it loses access.
 #[utoipa::path(delete, path = "/runs/{name}/{time}/share/{link}", tag = "access", params(("name", description = "the run's name"), ("time", description = "the run's time"), ("link", description = "the link's name")),
     responses((status = 204, description = "it is revoked"), (status = 404, description = "there is none")))]
 pub(crate) async fn unshare(
@@ -257,7 +257,7 @@ pub(crate) async fn unshare(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Opens a link: a session that sees its run and nothing else.
+/// Opens a share link: starts a session that can see only its run.
 #[utoipa::path(get, path = "/share/{link}", tag = "access", params(("link", description = "the link's text")),
     responses((status = 303, description = "to the run's page; sets the cookie"), (status = 403, description = "the link has expired or is not valid")))]
 pub(crate) async fn open_share(

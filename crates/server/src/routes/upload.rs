@@ -32,7 +32,7 @@ pub(crate) const UPLOAD_BYTES_MAX: usize = 256 << 20;
 const REPORT_BYTES_MAX: u64 = 4 << 20;
 const SUMMARY_BYTES_MAX: usize = 64 << 10;
 
-/// What the history is called, and what is known of it beyond what it says.
+/// The name of the history, and facts that the history itself does not state.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct UploadQuery {
@@ -61,7 +61,7 @@ fn broken(error: io::Error) -> ApiError {
     ApiError::internal(format!("cannot keep the upload: {error}"))
 }
 
-/// Takes a history in any known format, or a bundle that holds one, and checks it. It becomes a run.
+/// Uploads a history in any known format, or a bundle that holds one, checks it and stores it as a run.
 #[utoipa::path(post, path = "/histories", tag = "runs", params(UploadQuery), request_body(content = Vec<u8>, description = "the file, at most 256 MB", content_type = "application/octet-stream"),
     responses((status = 201, description = "the new run", body = JudgedRun), (status = 413, description = "too large, or it takes too much memory or time to check"), (status = 422, description = "no history")))]
 pub(crate) async fn upload(

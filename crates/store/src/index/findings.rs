@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A broken promise that one or more runs show.
+/// A violation that one or more runs show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct KnownFinding {
     /// The cluster's driver, such as `kafka`; empty where the runs do not say.
@@ -26,11 +26,11 @@ pub struct KnownFinding {
     pub last: SeenRun,
     /// How many runs show it.
     pub runs: u64,
-    /// How many runs of these names on this cluster were judged.
+    /// How many runs of these names on this cluster have a verdict.
     pub of: u64,
-    /// The same for each version of the cluster, also where no run shows it.
+    /// The same counts for each version of the cluster, including versions on which no run shows it.
     pub versions: Vec<VersionSeen>,
-    /// What became of it.
+    /// Its triage status.
     pub status: Status,
     /// The address of its ticket.
     pub ticket: Option<String>,
@@ -52,7 +52,7 @@ pub struct VersionSeen {
     pub version: String,
     /// How many runs show it.
     pub runs: u64,
-    /// How many runs of these names were judged.
+    /// How many runs of these names have a verdict.
     pub of: u64,
 }
 

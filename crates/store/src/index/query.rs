@@ -87,7 +87,7 @@ pub struct RunQuery {
 pub struct VerdictCounts {
     /// A promise was broken.
     pub invalid: usize,
-    /// Nothing can be said.
+    /// The check was inconclusive.
     pub unknown: usize,
     /// Every promise was kept.
     pub valid: usize,
@@ -113,16 +113,16 @@ pub struct Group {
     pub latest: RunSummary,
 }
 
-/// A part of the list.
+/// One page of the list.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct RunPage {
-    /// The runs of this part.
+    /// The runs on this page.
     pub runs: Vec<RunSummary>,
     /// How many runs match.
     pub total: usize,
-    /// How many runs there are, whatever was asked.
+    /// The total number of runs, ignoring all filters.
     pub stored: usize,
-    /// Of those that match everything but the wanted verdicts.
+    /// The verdicts of the runs that match all filters except the verdict filter.
     pub verdicts: VerdictCounts,
 }
 

@@ -30,14 +30,14 @@ pub fn wilson(k: u64, n: u64) -> Interval {
     [low, high]
 }
 
-/// How many of the judged runs broke a promise, and how likely that makes it.
+/// How many of the runs with a verdict had a violation, and the estimated probability of one.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, JsonSchema)]
 pub struct Estimate {
     /// Runs with the verdict *invalid*.
     pub violations: u64,
     /// Runs with the verdict *invalid* or *valid*.
     pub judged: u64,
-    /// The probability of a violation at 95 %.
+    /// The 95 % confidence interval of the probability of a violation.
     pub interval: Interval,
 }
 
