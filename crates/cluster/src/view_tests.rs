@@ -122,7 +122,7 @@ fn an_election_is_measured_from_the_signal_to_the_first_live_sight() {
     let mut view = settled();
     view.node_goes_down(NodeId(1));
     assert_eq!(view.pending.len(), 1);
-    // A late answer of the dead node, and one that is behind, elect nobody.
+    // A late response from the dead node, or a stale one, does not count as an election.
     assert_eq!(view.observe(9 * MS, NodeId(1), &metadata(2, Some(6), &[2], 1)), []);
     assert_eq!(view.set_fault_time(NodeId(1), Some(10 * MS)), []);
     let behind = view.observe(20 * MS, NodeId(3), &metadata(1, Some(5), &[1, 2, 3], 1));
@@ -224,6 +224,6 @@ fn a_topic_with_another_id_was_made_again_once_most_nodes_say_so() {
     let recreated = Observation::TopicRecreated { topic, id };
     assert_eq!(view.observe(3 * MS, NodeId(2), &with("b")), [recreated]);
     assert_eq!(view.observe(4 * MS, NodeId(3), &with("b")), []);
-    // A node that was away tells the old id for a moment.
+    // A node that was down briefly reports the old id.
     assert_eq!(view.observe(5 * MS, NodeId(3), &with("a")), []);
 }

@@ -180,7 +180,7 @@ fn what_is_made_to_fill_disks_is_refused() {
 
 #[test]
 fn layers_and_members_share_one_limit() {
-    // Neither layer shrinks it by more than a history shrinks, and no member alone is large.
+    // Neither layer compresses it more than a history compresses, and no single member is large.
     let block: Vec<u8> =
         (0..500u32).flat_map(|n| n.wrapping_mul(0x9E37_79B9).to_le_bytes()).collect();
     let twice = gzip(&gzip(&block.repeat(3000)));

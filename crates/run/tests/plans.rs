@@ -1,7 +1,7 @@
 //! The plan that each of some sixty command lines resolves to, and that a plan file with the same settings gives the same.
 //!
-//! `plans.jsonl` holds the words, and where their plan differs from that of the first line (a JSON merge patch, RFC 7396).
-//! After a change that is meant, `PERJURY_PINS=write cargo test --package perjury-run --test plans` writes it anew.
+//! `plans.jsonl` holds the arguments, and where their plan differs from that of the first line (a JSON merge patch, RFC 7396). After an
+//! intended change, `PERJURY_PINS=write cargo test --package perjury-run --test plans` regenerates it.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use clap::Parser;
@@ -36,7 +36,7 @@ fn pins() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests").join("plans.jsonl")
 }
 
-/// Every line of the file: the words, and the whole plan.
+/// Every line of the file: the arguments, and the whole plan.
 fn pinned() -> Vec<(Vec<String>, Value)> {
     let text = std::fs::read_to_string(pins()).unwrap();
     let mut first = json!({});
@@ -72,7 +72,7 @@ fn patch(target: &mut Value, change: &Value) {
     }
 }
 
-/// The merge patch that makes `to` of `from`.
+/// The merge patch that turns `from` into `to`.
 fn difference(from: &Value, to: &Value) -> Value {
     let (Value::Object(old), Value::Object(new)) = (from, to) else { return to.clone() };
     let gone =
@@ -134,7 +134,7 @@ fn the_command_that_a_report_shows_makes_the_same_run() {
             assert!(plan.scenario.is_some(), "no command for {words:?}");
             continue;
         };
-        // No pinned word needs more than single quotes.
+        // No pinned argument needs more than single quotes.
         let mut again = Vec::new();
         for (n, part) in command.split('\'').enumerate() {
             if n % 2 == 1 {

@@ -1,6 +1,6 @@
-//! Runs of days: their plans, what a recorder leaves that is killed at random moments, and what pages show.
+//! Runs that last days: their plans, what a recorder leaves when it is killed at random moments, and what pages show.
 //!
-//! The recorder is this test binary, started again as a child. It tells each event that was recorded on its standard output.
+//! The recorder is this test binary, started again as a child. It prints each recorded event on its standard output.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use perjury_history::{
@@ -137,7 +137,7 @@ fn read(text: &[u8]) -> History {
     jsonl::read(text, "part", &ReadOptions::default()).unwrap()
 }
 
-/// One segment stands in columns, one still in lines.
+/// One segment is stored as columns, one still as lines.
 #[test]
 fn windows_of_a_history_in_segments_are_those_of_the_whole() {
     let (history, _) = perjury_sim::generate(&perjury_sim::Options::sized(3000, SEED));

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import type { Answers, ErrorAnswer, JsonObject, Preparing, PreparingAnswer } from "./types";
 
-/** An answer of the API that is not what was asked for; `hint` says what to change. */
+/** An error response of the API; `hint` says what to change. */
 export class ApiError extends Error {
   constructor(
     readonly status: number,
@@ -16,8 +16,8 @@ export class ApiError extends Error {
 export type Params = Record<string, string | number | null | undefined>;
 
 /**
- * Parses JSON and keeps integers beyond 2^53, such as seeds, as text where the browser tells their source.
- * The reviver costs time, so it runs only where such an integer may be.
+ * Parses JSON and keeps integers beyond 2^53, such as seeds, as text if the browser exposes their source. The reviver
+ * costs time, so it runs only where such an integer may be.
  */
 export function parseJson(text: string): unknown {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
@@ -39,14 +39,14 @@ type Route = keyof Answers;
 
 /** What a request sends; a body that is an object goes as JSON. */
 interface Ask {
-  /** What stands for the parameters of the path, in order. */
+  /** The values of the path parameters, in order. */
   of?: string[];
   params?: Params;
   body?: unknown;
   signal?: AbortSignal | undefined;
 }
 
-/** The token against forged requests, from `GET /session`; every request that changes something carries it. */
+/** The CSRF token, from `GET /session`; every request that changes something carries it. */
 let csrf = "";
 
 export function setCsrf(token: string): void {
@@ -78,21 +78,21 @@ async function send(route: string, { of = [], params = {}, body, signal }: Ask):
   }
 }
 
-/** The error that an answer tells; `body` is null where it is no JSON. */
+/** The error in a response; `body` is null if it is not JSON. */
 function refusal(status: number, body: unknown): ApiError {
   const error: Partial<ErrorAnswer["error"]> = (body as ErrorAnswer | null)?.error ?? {};
   const { code = "error", message = `The server answered ${status}.`, hint = "" } = error;
   return new ApiError(status, code, message, hint);
 }
 
-/** What the server makes before it answers; null while nothing is waited for. */
+/** What the server is preparing before it can respond; null while nothing is pending. */
 export const preparing = signal<Preparing | null>(null);
 
-/** How long to wait before the same is asked again, ms, and how often: for half a day, then something is wrong. */
+/** The delay between retries, ms, and their maximum number: after half a day something is wrong. */
 const ASK_AGAIN = 1000;
 const ASKS_MAX = 43_200;
 
-/** Resolves after a while, or at once when it is no longer wanted. */
+/** Resolves after a delay, or at once when it is aborted. */
 const pause = (ms: number, signal: AbortSignal | undefined) =>
   new Promise<void>((done) => {
     const timer = setTimeout(done, ms);
@@ -102,7 +102,7 @@ const pause = (ms: number, signal: AbortSignal | undefined) =>
     });
   });
 
-/** As `send`, and while the answer to a question is *not yet*, again. What changes something is sent once. */
+/** Like `send`, but retries while the response is *not yet*. A request that changes something is sent only once. */
 async function answered(route: Route, how: Ask): Promise<Response> {
   let response = await send(route, how);
   let waited = false;
@@ -119,7 +119,7 @@ async function answered(route: Route, how: Ask): Promise<Response> {
   }
 }
 
-/** What an answer says; an error is thrown. */
+/** The content of a response; throws on an error. */
 async function told(response: Response): Promise<unknown> {
   const text = await response.text();
   if (response.ok && text === "") return undefined;
@@ -142,7 +142,7 @@ async function ask<R extends Route>(route: R, how: Ask = {}): Promise<Answers[R]
   return (await told(await answered(route, how))) as Answers[R];
 }
 
-/** A file that the server makes when it is asked for, under the name that it gives it. */
+/** A file that the server generates on request, with the name that the server gives it. */
 async function file(route: string, how: Ask): Promise<File> {
   const response = await send(route, how);
   if (!response.ok) await told(response);
@@ -172,9 +172,9 @@ export interface RunSource {
   log(id: string, params: Params, signal?: AbortSignal): Promise<Answers[`${Run}/log`]>;
   nodeLog(id: string, params: Params, signal?: AbortSignal): Promise<Answers[`${Run}/logs`]>;
   glossary(signal?: AbortSignal): Promise<Answers["GET /api/v1/glossary"]>;
-  /** What a one-file report says of itself: hashes, and a signature if it was signed. */
+  /** A one-file report's own metadata: hashes, and a signature if it was signed. */
   seal?: { manifest?: Record<string, unknown> | undefined; signature?: Record<string, unknown> | undefined };
-  /** Which operations there are, where it is not a matter of course that all are. */
+  /** Which operations are included, if not necessarily all. */
   held?: "whole" | "window" | "shrunk";
   /** The report as a ticket of an issue tracker. */
   ticket(id: string, flavor: Flavor): Promise<Answers[`${Run}/ticket`]>;
@@ -193,7 +193,7 @@ const server: RunSource = {
   ticket: (id, flavor) => ask("GET /api/v1/runs/{name}/{time}/ticket", { of: at(id), params: { flavor } }),
 };
 
-/** A server gives no more points of a timeline than these; where there are more operations, it draws a sample. */
+/** The most points that a server returns for a timeline; with more operations, it samples them. */
 export const POINTS_MAX = 20_000;
 
 /** The routes of one run. */
@@ -208,7 +208,7 @@ export function standAlone(source: RunSource): void {
   alone = true;
 }
 
-/** What changes something, and what reaches beyond one run. */
+/** Routes that change something, or that cover more than one run. */
 export const service = {
   trend: (name: string, signal?: AbortSignal) => ask("GET /api/v1/trends", { params: { name }, signal }),
   findings: (run: string | null, signal?: AbortSignal) => ask("GET /api/v1/findings", { params: { run }, signal }),

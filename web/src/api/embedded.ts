@@ -1,4 +1,4 @@
-// A run whose data stands inside the page: what a server would answer, worked out from it.
+// A run whose data is embedded in the page: the server's responses are computed from it.
 
 import { heatOf } from "../lib/charts/heat";
 import { pointOf } from "../lib/charts/layout";
@@ -30,7 +30,7 @@ export interface EvidenceData {
   detail: RunDetail;
   /** As `…/timeline` answers, at most 4,000 points; null where the history was unreadable. */
   timeline: Timeline | null;
-  /** Operations in the order of their invocations: all of them, those round the anomalies, or the shrunk ones. */
+  /** Operations in the order of their invocations: all of them, those around the anomalies, or the shrunk ones. */
   operations: { history: "whole" | "window" | "shrunk"; items: Operation[] };
   /** Answers of `…/log` (they have rows) and of `…/logs` (they have lines) for what the anomalies touch. */
   logs: (LogView | (NodeLog & { node?: string }))[];
@@ -184,7 +184,7 @@ function kept(logs: EvidenceData["logs"], key: string, from: number, to: number)
   return null;
 }
 
-/** The same worked out from the operations that are here. */
+/** The same, computed from the embedded operations. */
 function logOf(items: Operation[], key: string, from: number, to: number): LogView {
   const rows = new Map<number, LogRow>();
   const observers = new Set<number | string>();

@@ -43,7 +43,7 @@ export function Anomalies({ report }: { report: Report }) {
   );
 }
 
-/** Anomalies that take one line until they are asked for. */
+/** Anomalies that take one line until they are expanded. */
 function Aside({ title, anomalies, printed = false }: { title: string; anomalies: Found[]; printed?: boolean }) {
   const [shown, setShown] = useState(false);
   if (anomalies.length === 0) return null;
@@ -62,7 +62,7 @@ function Aside({ title, anomalies, printed = false }: { title: string; anomalies
   );
 }
 
-/** How many folds of a kind are listed before the rest is asked for. */
+/** How many folds of a kind are listed until the user asks for the rest. */
 const FIRST = 2;
 
 function Group({ anomaly }: { anomaly: Found }) {
@@ -71,7 +71,7 @@ function Group({ anomaly }: { anomaly: Found }) {
   const opened = chosen?.name === anomaly.name ? chosen.example : null;
   const { timeline } = useRun();
   const { window } = place.value;
-  // Cases next to a fault outside the window of the charts step aside, unless one of them is open.
+  // Cases next to a fault outside the window of the charts are hidden, unless one of them is open.
   const inSight = (i: number) => {
     const band = timeline?.bands.find((b) => b.fault === anomaly.examples[i]?.fault);
     return i === opened || band === undefined || within(window, band.start, band.end);
@@ -123,7 +123,7 @@ function Group({ anomaly }: { anomaly: Found }) {
   );
 }
 
-/** Which rule it was judged by, and what the glossary says of it, unfolded when asked for. */
+/** The rule that applies to it, and its glossary entry, expanded on request. */
 function Meaning({ anomaly: { name, analysis, rule } }: { anomaly: Found }) {
   const [shown, setShown] = useState(false);
   const { data } = useFetch(shown ? "glossary" : null, (s) => api.glossary(s));
@@ -146,7 +146,7 @@ interface FoldedProps {
   open: number | null;
 }
 
-/** Cases of one cause: the first of them, the others when asked for. */
+/** Cases of one cause: the first of them, and the others on request. */
 function Folded({ name, fold, examples, open: chosen }: FoldedProps) {
   const [wide, setWide] = useState(false);
   const [head, ...rest] = fold.members;
@@ -177,11 +177,11 @@ function ExampleItem({ name, at, example }: { name: string; at: number; example:
   const isOpen = chosen?.name === name && chosen.example === at;
   const drawn = useRun().timeline !== null;
   useEffect(() => {
-    // Once more when the charts above have taken their room: a link leads to the case, not to where it was.
+    // Scroll again once the charts above are laid out, so that a link leads to the case and not to its old position.
     if (isOpen) item.current?.scrollIntoView({ block: "nearest" });
   }, [isOpen, drawn]);
   useEffect(() => {
-    // Whoever steps through the cases with the keyboard goes on from the open one.
+    // Keyboard navigation continues from the open case.
     if (isOpen && place.value.op === null) button.current?.focus({ preventScroll: true });
   }, [isOpen]);
   const id = `anomaly-${name}-${at}`;
@@ -266,7 +266,7 @@ function showWindow(window: { from: number; to: number } | null): void {
 /** What the drawing of the case shows already. */
 const DRAWN = new Set(["steps", "prefix", "prefix_end", "prefix_length", "attempts"]);
 
-/** A field of a case for people: durations with their unit, moments on the clock of the run, lists as words. */
+/** A human-readable field of a case: durations with their unit, times on the run's clock, lists as words. */
 function told(name: string, value: Json): [string, string] {
   if (typeof value === "number" && name.endsWith("_ns")) return [name.slice(0, -3), nanos(value)];
   if (typeof value === "number" && name.endsWith("_ms")) return [name.slice(0, -3), millis(value)];

@@ -10,7 +10,7 @@ import { useWidth } from "../lib/use-width";
 import { fold, go, now, open, place, printing, unfolded } from "../lib/state";
 
 const SHAPES: Record<string, { d: string; label: string }> = {
-  // Each verdict has a shape of its own, so that it reads without colour.
+  // Each verdict has its own shape, so that it is recognisable without colour.
   valid: { d: "M8 1.2a6.8 6.8 0 1 0 0 13.6A6.8 6.8 0 0 0 8 1.2ZM4.6 8.2l2.4 2.4 4.4-5", label: "valid" },
   invalid: { d: "M1.5 1.5h13v13h-13ZM5 5l6 6M11 5l-6 6", label: "invalid" },
   unknown: {
@@ -129,7 +129,7 @@ export function OpLinks({ ops: all, max = 12 }: { ops: number[]; max?: number })
   );
 }
 
-/** Copies a text, and says so where it was pressed. */
+/** Copies a text, and confirms it on the button. */
 export function CopyButton({ text, children }: { text: () => string | Promise<string>; children: ComponentChildren }) {
   const [done, setDone] = useState<"" | "working" | "copied" | "failed" | "missing">("");
   useEffect(() => {
@@ -213,7 +213,7 @@ export function Problem({ error, retry }: { error: ApiError; retry?: () => void 
 interface MissingProps {
   error: ApiError;
   retry: () => void;
-  /** Where to go on, and what is listed there. */
+  /** Links to other pages, and what each lists. */
   href: string;
   list: string;
 }
@@ -241,7 +241,7 @@ export function Loading({ what }: { what: string }) {
   );
 }
 
-/** What may be wider than the page. It takes the focus where it has to be scrolled, so that keys can do it. */
+/** Content that may be wider than the page. It is focusable when it overflows, so that the keyboard can scroll it. */
 export function Scroll({ children }: { children: ComponentChildren }) {
   const [box, width] = useWidth<HTMLDivElement>();
   const [wide, setWide] = useState(false);
@@ -259,7 +259,7 @@ interface SectionProps {
   children: ComponentChildren;
 }
 
-/** A part of a page under its name, with what steers it beside that. */
+/** A section of a page, with its title and its controls next to that. */
 export function Section({ id, title, tools, children }: SectionProps & { tools?: ComponentChildren }) {
   return (
     <section class="section" id={id} aria-labelledby={`${id}-title`}>
@@ -272,7 +272,7 @@ export function Section({ id, title, tools, children }: SectionProps & { tools?:
   );
 }
 
-/** A part that few readers need: only its name is there until it is opened. On paper it is open if `printed`. */
+/** A section that few readers need: only its title shows until it is opened. It prints open if `printed`. */
 export function Folded({ id, title, printed = false, children }: SectionProps & { printed?: boolean }) {
   const isOpen = unfolded.value.has(id) || (printed && printing.value);
   const toggled = (e: { currentTarget: HTMLDetailsElement }) => printing.value || fold(id, e.currentTarget.open);

@@ -7,7 +7,7 @@ import { asked, path } from "../lib/state";
 export function Boundary({ children }: { children: ComponentChildren }) {
   const [error, reset] = useErrorBoundary();
   const address = path.value + asked.value;
-  // A step back leads to a page that may be well.
+  // Going back may lead to a page that works.
   useEffect(reset, [address]);
   if (error === undefined) return <>{children}</>;
   const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);

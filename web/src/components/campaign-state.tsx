@@ -1,4 +1,4 @@
-// How far a campaign is, as a word, as a bar and as numbers.
+// A campaign's progress, as a word, as a bar and as numbers.
 
 import type { CampaignDetail, CampaignSummary } from "../api/types";
 import { parts } from "../lib/campaign";

@@ -1,4 +1,4 @@
-// Under which conditions: the contract, the configuration, the plan, the versions, the nodes.
+// The conditions of a run: the contract, the configuration, the plan, the versions, the nodes.
 
 import { useState } from "preact/hooks";
 import type { Json, JsonObject, RealtimeLag } from "../api/types";

@@ -13,7 +13,7 @@ const RELS: Record<string, string> = {
 };
 
 const [WIDTH, HEIGHT, RADIUS] = [460, 165, 27];
-/** The room round the middles of the operations, for their circles and for what bends past them. */
+/** The margin around the centres of the operations, for their circles and the arcs that pass them. */
 const [ASIDE, ABOVE] = [62, 40];
 
 export function Cycle({ steps }: { steps: Step[] }) {

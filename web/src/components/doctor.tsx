@@ -52,7 +52,7 @@ const NEEDS: Record<string, string> = {
 interface FaultProps {
   doctor: Doctor | null;
   chosen: string[];
-  /** Whether the plan says them in a way that the form leaves alone. */
+  /** Whether the plan specifies them in a way that the form does not edit. */
   elsewhere: boolean;
   set: (faults: string[]) => void;
 }
@@ -93,7 +93,7 @@ export function DoctorFaults({ doctor, chosen, elsewhere, set }: FaultProps) {
                   <input
                     type="checkbox"
                     checked={chosen.includes(f.fault)}
-                    // One that is chosen and not possible can be taken back.
+                    // A selected fault that is not possible can still be deselected.
                     disabled={!f.possible && !chosen.includes(f.fault)}
                     onChange={() => toggle(f.fault)}
                   />

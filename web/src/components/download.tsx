@@ -1,4 +1,4 @@
-// A file that the server makes first: meanwhile a sign of work and a way to stop it, and what went wrong.
+// A file that the server generates first. Shows progress, a way to cancel, and any error.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -37,7 +37,7 @@ export function Download({ what, params = {}, primary = false, children }: Props
   );
 }
 
-/** How long it has taken so far; who listens instead of looking is not told every second. */
+/** The elapsed time; screen readers do not announce it every second. */
 function Seconds() {
   const [seconds, setSeconds] = useState(0);
   useEffect(() => {

@@ -21,7 +21,7 @@ export function Drawer() {
     api.operations(id, { index }, s),
   );
   const panel = useRef<HTMLElement>(null);
-  // What had the focus before the drawer opened gets it back.
+  // Restores the focus to the element that had it before the drawer opened.
   const opener = useRef<Element | null>(null);
   useLayoutEffect(() => {
     if (index !== null) {
@@ -69,7 +69,7 @@ function Detail({ op }: { op: Operation }) {
   );
 }
 
-/** A line that reads the place of the operation's first record again. */
+/** A command that reads the operation's first record again. */
 function kcatOf(op: Operation, detail: RunDetail, report: Report | null): string | null {
   const event = last(op);
   const sent = sends(event)[0];
@@ -104,7 +104,7 @@ function Neighbours({ op }: { op: Operation }) {
   );
 }
 
-/** Faults, leader changes and node log lines round the operation. */
+/** Faults, leader changes and node log lines around the operation. */
 function Around({ from, to, at }: { from: number; to: number; at: number }) {
   const { timeline, detail } = useRun();
   const bands = timeline?.bands.filter((b) => b.start <= to && b.end >= from) ?? [];

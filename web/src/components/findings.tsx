@@ -1,4 +1,4 @@
-// Findings across runs: whether one is new, how often it was seen, and what became of it.
+// Findings across runs: whether one is new, how often it was seen, and its triage status.
 
 import { useState } from "preact/hooks";
 import { alone, service } from "../api/client";
@@ -28,7 +28,7 @@ export function FindingStatus({ status }: { status: KnownFinding["status"] }) {
 export const runsOf = (known: KnownFinding): string =>
   `/?${new URLSearchParams({ finding: known.signature, cluster: known.cluster }).toString()}`;
 
-/** A run's broken promises as other runs know them. */
+/** A run's violations, with what other runs show of them. */
 export function KnownFindings({ run }: { run: RunSummary }) {
   const asks = !alone && session.value !== null && !session.value.only;
   const { data, reload } = useFetch(asks ? `findings ${run.id}` : null, (s) => service.findings(run.id, s));
@@ -70,7 +70,7 @@ export function Ticket({ url }: { url: string | null }) {
   );
 }
 
-/** Says what became of a finding. */
+/** Sets the triage status of a finding. */
 export function Decide({ known, done }: { known: KnownFinding; done: () => void }) {
   const [open, setOpen] = useState(false);
   const decided = known.status === "reopened" ? "open" : known.status;
@@ -82,7 +82,7 @@ export function Decide({ known, done }: { known: KnownFinding; done: () => void 
     done();
   });
   const begin = () => {
-    // Most who say something have just written a ticket.
+    // Most users who set a status have just filed a ticket.
     setStatus(decided === "open" ? "reported" : decided);
     setTicket(known.ticket ?? "");
     setOpen(!open);

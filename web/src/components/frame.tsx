@@ -1,4 +1,4 @@
-// What stands round every page: the name, the way back, the theme, the help.
+// The frame around every page: the name, the back link, the theme, the help.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -140,7 +140,7 @@ export function Frame({
   onKey?: (key: string) => void;
 }) {
   const [help, setHelp] = useState(false);
-  // With the commit of the page, not after its paint: a key that is pressed as soon as the page shows must count.
+  // Runs at commit, not after paint: a key that is pressed as soon as the page shows must count.
   useLayoutEffect(() => {
     const press = (e: KeyboardEvent) => {
       if (e.metaKey || e.ctrlKey || e.altKey || inField(e)) return;

@@ -1,4 +1,4 @@
-// Figures that a plan was held against: what was asked for, what came out.
+// The goals of a plan: each target and its measured value.
 
 import type { Goal } from "../api/types";
 import { Scroll, Shape } from "./basics";

@@ -1,4 +1,5 @@
-// The nodes of a run under way over time: a lane each, as high as the partitions that it leads, with faults as they strike.
+// The nodes of a run in progress over time, with faults. Each has a lane whose height shows how many partitions it
+// leads.
 
 import type { LiveLane, Progress } from "../api/types";
 import { pieces, standing, tickLabel, ticks } from "../lib/lanes";

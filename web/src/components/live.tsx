@@ -1,4 +1,4 @@
-// A run while it is under way: what it does, how fast, who leads, what was found so far.
+// A run in progress: what it does, how fast, which nodes lead, what was found so far.
 
 import { useEffect, useState } from "preact/hooks";
 import { eventsUrl, runPath, service } from "../api/client";
@@ -17,8 +17,8 @@ const KEPT = 120;
 const LINES = 12;
 
 /**
- * Follows a run; `ended` is called when something changed that the page should look at. `link`: the run is one of a
- * campaign, named with a link, and followed among all events, since it may not have begun.
+ * Follows a run; `ended` is called when the page should reload its data. `link`: the run belongs to a campaign, is
+ * shown with a link, and is followed in the stream of all events, since it may not have started.
  */
 export function Live({ id, link = false, ended }: { id: string; link?: boolean; ended?: () => void }) {
   const [now, setNow] = useState<Progress | null>(null);
@@ -67,7 +67,7 @@ export function Live({ id, link = false, ended }: { id: string; link?: boolean; 
   );
 }
 
-/** What is proved so far, drawn; judged anew when another promise is broken. */
+/** Draws what is proved so far; checks again when another violation appears. */
 function FirstFinding({ id, kinds, links }: { id: string; kinds: number; links: boolean }) {
   const soFar = useFetch(`${id} ${kinds}`, (s) => service.findingsSoFar(id, s));
   const first = soFar.data?.findings.find((f) => f.judgement === "violation" && f.chain.length > 0);

@@ -1,4 +1,4 @@
-// The whole log of a topic-partition, offset by observer, however long: only what is in sight is fetched and drawn.
+// The whole log of a topic-partition, offset by observer, of any length: only the visible part is fetched and drawn.
 
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { api, type ApiError } from "../api/client";
@@ -19,7 +19,7 @@ const PAGE = 200;
 /** How many pages are kept. */
 const KEPT = 40;
 
-/** A place of a log that an anomaly speaks of. */
+/** A log position that an anomaly refers to. */
 interface Spot {
   key: string;
   offset: number;
@@ -113,7 +113,7 @@ interface Loaded {
   error: ApiError | null;
 }
 
-/** Fetches pages of the log as they come into sight, and keeps the latest of them. */
+/** Fetches pages of the log as they become visible, and keeps the latest of them. */
 function usePages(id: string, key: string, wanted: number[]): Loaded {
   const [state, setState] = useState<Loaded>({ pages: new Map(), error: null });
   const under = useRef(new Set<number>());
@@ -164,7 +164,7 @@ function Scroller({ logKey, target, spots }: { logKey: string; target: number; s
     setFirst(next);
     if (box.current) box.current.scrollTop = scrollAt(next, total, SHOWN);
   };
-  // With the commit: after the paint it would undo what was pressed or scrolled meanwhile.
+  // Runs at commit: after paint it would undo key presses or scrolling in between.
   useLayoutEffect(() => moveTo(Math.max(0, target - SHOWN / 2)), [target, total]);
   const byOffset = useMemo(() => new Map(known.flatMap((p) => p.rows.map((r) => [r.offset, r] as const))), [pages]);
   const loaded = (offset: number) => pages.has(Math.floor(offset / PAGE));
@@ -175,7 +175,7 @@ function Scroller({ logKey, target, spots }: { logKey: string; target: number; s
   const twice = useMemo(() => repeated([...byOffset.values()]), [byOffset]);
   const scrolled = () => {
     const at = box.current?.scrollTop ?? 0;
-    // What was set from here comes back as an event, and says nothing new.
+    // A position that was set here comes back as an event, which can be ignored.
     if (Math.abs(at - scrollAt(first, total, SHOWN)) > 1.5) setFirst(rowAt(at, total, SHOWN));
   };
   const wheel = (e: WheelEvent) => {
@@ -244,7 +244,7 @@ function Scroller({ logKey, target, spots }: { logKey: string; target: number; s
   );
 }
 
-/** The whole length of the log as a line: where the anomalies are, and which part is in sight. */
+/** The whole length of the log as a line: where the anomalies are, and which part is visible. */
 function Overview({
   total,
   top,

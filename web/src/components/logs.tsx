@@ -13,9 +13,9 @@ interface Props {
   from: number | null;
   to: number | null;
   limit?: number;
-  /** The moment of a cursor: the last line before it is marked, and in sight. */
+  /** The time of a cursor: the last line before it is marked and visible. */
   at?: number;
-  /** Events that prove a cause; the lines that told them are marked. */
+  /** Events that prove a cause; the lines that report them are marked. */
   decisive?: ChainLink[];
 }
 
@@ -80,7 +80,7 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
   );
 }
 
-/** How near to the cursor a decisive line is taken before all others, ns. */
+/** Within this distance of the cursor, a decisive line is preferred to all others, ns. */
 const NEAR = 5e7;
 
 /** The line at a moment: a decisive one nearby, else the last one before it. */
@@ -89,6 +89,6 @@ function lineAt(lines: NodeLine[], at: number, decisive: ChainLink[]): number {
   return near >= 0 ? near : lines.findLastIndex((line) => line.t !== null && line.t <= at);
 }
 
-/** Whether this is the line in which a node told one of these events. */
+/** Whether this is the line in which a node reported one of these events. */
 const tells = (line: NodeLine, events: ChainLink[]): boolean =>
   events.some((e) => e.line !== undefined && uncoloured(line.text).includes(uncoloured(e.line)));

@@ -1,4 +1,4 @@
-// Offset by observer: who wrote what at each offset round an anomaly, and who read it.
+// Offset by observer: who wrote what at each offset around an anomaly, and who read it.
 
 import { api } from "../api/client";
 import type { LogRow, LogSeen } from "../api/types";

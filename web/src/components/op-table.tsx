@@ -26,7 +26,7 @@ export function Operations() {
   const { id } = useRun();
   const { search, window } = place.value;
   const [text, setText] = useState(search);
-  // Where each page so far begins: pages are found by index, so going back means remembering.
+  // The start of each page so far: pages are found by index, so going back needs the earlier starts.
   const [starts, setStarts] = useState<number[]>([0]);
   useEffect(() => setText(search), [search]);
   useEffect(() => {

@@ -7,7 +7,7 @@ import { ended, extras, first, last, polled, sends, show, summary, tookMs } from
 import { OpLink, Outcome } from "./basics";
 import { useRun } from "./run-context";
 
-/** The place of a log that an anomaly speaks of, marked wherever it appears. */
+/** The log position that an anomaly refers to, marked wherever it appears. */
 export interface Focus {
   key: string | null;
   offset: number | null;
@@ -185,7 +185,7 @@ function Extras({ op }: { op: Operation }) {
   );
 }
 
-/** A row for tables; the whole of it opens the operation. */
+/** A table row; a click anywhere on it opens the operation. */
 export function operationKey(op: Operation): number {
   return first(op).index;
 }

@@ -1,5 +1,5 @@
-// A cluster of one's own: a server takes addresses and secrets from its machine's file alone, so this writes what to put there,
-// and the command that needs no server.
+// The user's own cluster. A server takes addresses and secrets only from its machine's file, so this generates the
+// entry for that file, and a command that needs no server.
 
 import { useState } from "preact/hooks";
 import type { PlanChoices } from "../api/types";

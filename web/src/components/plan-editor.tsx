@@ -25,7 +25,7 @@ export function Editor({ toml, change, problems, field }: Props) {
     field.current?.setSelectionRange(begin, end === -1 ? toml.length : end);
   };
   const indent = (e: KeyboardEvent & { currentTarget: HTMLTextAreaElement }) => {
-    // Tab leaves the field, as everywhere; Ctrl-] puts in two blanks.
+    // Tab leaves the field, as everywhere; Ctrl-] inserts two spaces.
     if (e.key !== "]" || !e.ctrlKey) return;
     e.preventDefault();
     e.currentTarget.setRangeText("  ", e.currentTarget.selectionStart, e.currentTarget.selectionEnd, "end");

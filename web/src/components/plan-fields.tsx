@@ -43,7 +43,7 @@ export function Fields({ schema, insert }: { schema: JsonObject; insert: (line: 
   );
 }
 
-/** What holds when the key is left out. A table's keys have their own. */
+/** The default when the key is omitted. A table's keys have their own defaults. */
 function fallback({ fallback: value }: Field): string {
   const none = value === undefined || value === null || (typeof value === "object" && !Array.isArray(value));
   return none ? "" : JSON.stringify(value);

@@ -1,4 +1,5 @@
-// The choices of a plan as a form. The text is the truth: each choice is written into it, and the form shows what it says.
+// The choices of a plan as a form. The text is the source of truth: each choice is written into it, and the form
+// reflects it.
 
 import type { ComponentChildren } from "preact";
 import { service } from "../api/client";
@@ -10,7 +11,7 @@ import { Problem } from "./basics";
 import { DoctorFaults, DoctorFindings } from "./doctor";
 import { OwnClusterForm } from "./own-cluster";
 
-/** How often it is looked whether the administrator has described another cluster, ms. */
+/** How often to check whether the administrator has configured another cluster, ms. */
 const LOOK = 5000;
 
 interface Props {
@@ -18,7 +19,7 @@ interface Props {
   change: (toml: string) => void;
   /** Whether the server accepts the text as it is. */
   ready: boolean;
-  /** Whether a cluster is meant that no plan can name yet. */
+  /** Whether the user chose a cluster that no plan can name yet. */
   mine: boolean;
   setMine: (mine: boolean) => void;
 }

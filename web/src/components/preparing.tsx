@@ -1,4 +1,4 @@
-// What the server makes before it can answer: said once, wherever on the page the answer is missing.
+// What the server is preparing before it can respond. Shown once, whichever part of the page is waiting.
 
 import { preparing } from "../api/client";
 import { bytes, percent } from "../lib/format";

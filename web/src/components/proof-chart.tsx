@@ -249,7 +249,7 @@ function BarRow({ bar, y, of: { x, plot }, same }: { bar: Bar; y: number; of: Si
   );
 }
 
-/** The bar itself; how it ended reads from its shape. */
+/** The bar itself; its shape shows the outcome. */
 function Body({ bar, from, to, y }: { bar: Bar; from: number; to: number; y: number }) {
   const width = Math.max(5, to - from);
   if (bar.to === null) {

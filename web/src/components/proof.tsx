@@ -13,7 +13,7 @@ import { LongestPrefix } from "./prefix";
 import { ProofChart } from "./proof-chart";
 import { useRun } from "./run-context";
 
-/** More than this nobody reads as a picture. */
+/** A picture with more than this is unreadable. */
 const DRAWN_MAX = 12;
 /** More operations of a case are not fetched. */
 const OPS_MAX = 64;

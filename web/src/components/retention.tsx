@@ -1,4 +1,4 @@
-// What the service keeps, and what would go next: looked at before it happens.
+// What the service keeps, and a preview of what it would delete next.
 
 import { useState } from "preact/hooks";
 import { service } from "../api/client";

@@ -11,7 +11,7 @@ export interface RunInfo {
   started: string | null;
   /** The whole run; null until it is loaded, or when there is no readable history. */
   timeline: Timeline | null;
-  /** Asks for the report anew. */
+  /** Reloads the report. */
   reload: () => void;
 }
 

@@ -107,7 +107,7 @@ export function Filters({ list, query, change }: Props) {
   );
 }
 
-/** What the runs that are shown have, as suggestions. */
+/** The values of the listed runs, as suggestions. */
 function known(list: RunList, field: (typeof NAMED)[number]): string[] {
   const values = list.runs.flatMap((r) => {
     if (field === "anomaly") return Object.keys(r.anomalies);
@@ -124,7 +124,7 @@ interface TypedProps {
   commit: (text: string) => void;
 }
 
-/** A field that keeps what is being typed into it when the list around it is drawn anew. */
+/** A field that keeps its input when the list around it is rendered again. */
 function Typed({ value, commit, ...rest }: TypedProps) {
   const [draft, setDraft] = useState<string | null>(null);
   return (

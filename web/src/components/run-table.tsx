@@ -60,7 +60,7 @@ export function Runs({
   );
 }
 
-/** What broke a run's promises and how often: by the cause, where it is known. */
+/** A run's violations and their counts, by cause where it is known. */
 function broken({ violations, findings, anomalies }: RunSummary): [string, number][] {
   if (violations === 0) return [];
   const found = findings.filter((f) => f.judgement === "violation");

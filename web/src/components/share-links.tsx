@@ -1,4 +1,4 @@
-// The links that show one run to whoever has them.
+// The links that show one run to anybody who has them.
 
 import { useState } from "preact/hooks";
 import { service } from "../api/client";

@@ -13,7 +13,7 @@ const FOOT = 20;
 /** Paper is about as wide; a wider picture would be shrunk, and its words with it. */
 const NARROWEST = 720;
 
-/** `links`: this is the page of its run, where operations can be opened. */
+/** `links`: whether this is the page of its run, where operations can be opened. */
 export function SpaceTime({ finding, links = true }: { finding: Finding; links?: boolean }) {
   return (
     <figure class="space-time">
@@ -51,7 +51,7 @@ function Picture({ finding }: { finding: Finding }) {
   const [box, room] = useWidth<HTMLDivElement>();
   const width = printing.value ? NARROWEST : Math.max(NARROWEST, room);
   const diagram = layout(finding, width - GUTTER);
-  // The last thing that a client was told shows what broke.
+  // The last response that a client received shows the violation.
   const shown = finding.chain.findLast((link) => link.process !== undefined);
   return (
     <div ref={box} class="scroll" tabIndex={0} role="region" aria-label="Space-time diagram">

@@ -1,4 +1,4 @@
-// How sure the verdict is: what was looked for, what was given up, and by which program.
+// How certain the verdict is: what was checked, what was abandoned, and by which program.
 
 import type { Report } from "../api/types";
 import { integer, plural } from "../lib/format";

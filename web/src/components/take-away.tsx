@@ -1,4 +1,4 @@
-// What can be done with a run: carried into a ticket or to another machine, shared, made again, kept.
+// Actions on a run: export it to a ticket or another machine, share it, repeat it, keep it.
 
 import { useState } from "preact/hooks";
 import { alone, api, fileUrl, service } from "../api/client";
@@ -39,7 +39,7 @@ export function Actions() {
   );
 }
 
-/** Has the server judge a run that has no report, such as one that was copied into the store. */
+/** Asks the server to check a run that has no report, such as one that was copied into the store. */
 function Judge() {
   const { id, reload } = useRun();
   const judge = useAction(async () => {
@@ -118,7 +118,7 @@ export function TakeAway() {
   );
 }
 
-/** What a one-file report says of itself. */
+/** A one-file report's own metadata. */
 function Seal() {
   const { manifest, signature } = api.seal ?? {};
   const text = (of: Record<string, unknown> | undefined, name: string) => {
@@ -192,7 +192,7 @@ function Evidence() {
   );
 }
 
-/** Whether the run stays: pinned, or deleted. */
+/** Pins or deletes the run. */
 function Keep() {
   const { id, detail } = useRun();
   const [pinned, setPinned] = useState(detail.pinned);

@@ -36,12 +36,12 @@ import { useWidth } from "../lib/use-width";
 import { NodeLines } from "./logs";
 import { useRun } from "./run-context";
 
-/** How many operations are drawn as bars: those that are pointed out, then the longest. */
+/** How many operations are drawn as bars: the highlighted ones, then the longest. */
 const BARS_MAX = 200;
 /** How many clients have a row. */
 const CLIENTS_MAX = 8;
 
-/** The operations that the charts point out: those of violations, of the open case, and the one in the drawer. */
+/** The operations that the charts highlight: those of violations, of the open case, and the one in the drawer. */
 function pointed(report: Report | null): { violations: number[]; open: number[] } {
   const { anomaly, op } = place.value;
   const violations = (report === null ? [] : ranked(report)).filter((a) => a.judgement === "violation");
@@ -76,7 +76,7 @@ export function TimeAxis() {
     [shown, operations],
   );
   const current = run.report && currentCase(run.report, place.value.anomaly);
-  // What is legal and not open says less than the faults do.
+  // Allowed anomalies that are not open matter less than the faults.
   const matters = current?.anomaly.judgement === "violation" || place.value.anomaly !== null;
   const about = matters ? current?.example.key : undefined;
   const tracks = useMemo(() => {
@@ -169,7 +169,7 @@ export function Windows() {
   );
 }
 
-/** The height of a chart of what is rare, in CSS pixels. */
+/** The height of a chart of rare operations, in CSS pixels. */
 const LOW = 46;
 
 const NAMES: Record<string, string> = { send: "sends", poll: "polls", txn: "transactions", others: "other operations" };
@@ -178,9 +178,9 @@ interface ChartsProps {
   timeline: Timeline;
   tracks: Track[];
   marks: { violations: number[]; open: number[] };
-  /** Whether they will be drawn anew once more data is there. */
+  /** Whether they will be redrawn once more data arrives. */
   busy: boolean;
-  /** Whether each operation has its bar. Then charts that sum them up say nothing more. */
+  /** Whether each operation has its bar. Then summary charts add nothing. */
   whole: boolean;
 }
 
@@ -257,7 +257,7 @@ function Charts({ timeline, tracks, marks, busy, whole }: ChartsProps) {
 
 const COUNTED = { send: "sends", poll: "polls", txn: "txns" } as const;
 
-/** How many operations of a function ended how: all of them, also where only a sample is drawn. */
+/** The number of operations of a function by outcome. Counts all of them, even if only a sample is drawn. */
 function Totals({ f, points, timeline }: { f: string; points: Point[]; timeline: Timeline }) {
   const counts = useRun().report?.counts;
   const count = (type: string) => points.filter((p) => p.type === type).length;
@@ -302,7 +302,7 @@ function Tooltip({ hover, timeline, width }: { hover: Hover; timeline: Timeline;
 const SLICE = 2e9;
 const REST = 120;
 
-/** What the nodes printed round the cursor; until it is moved, it stands at an event of the proof, else at the first fault. */
+/** What the nodes printed around the cursor. The cursor starts at an event of the proof, or else at the first fault. */
 function LinesAtCursor({ t, point }: { t: number | null; point: (t: number) => void }) {
   const { detail, report, started, timeline } = useRun();
   const links = decisive(report);

@@ -1,4 +1,5 @@
-// How often runs of one name end in a violation: the runs in order, the share with its interval, versions apart.
+// How often runs of one name end in a violation: the runs in order, the share with its interval, and each version
+// separately.
 
 import { runPath, service } from "../api/client";
 import type { Estimate, Trend } from "../api/types";
@@ -86,7 +87,7 @@ export function TrendLine({ name }: { name: string }) {
   );
 }
 
-/** The whole of it, above the list of the runs of one name. */
+/** The full trend, above the list of the runs of one name. */
 export function TrendPanel({ name }: { name: string }) {
   const { data, error } = useFetch(name, (s) => service.trend(name, s), 15_000);
   if (error) return <Problem error={error} />;

@@ -127,7 +127,7 @@ function Picture({ report }: { report: Report }) {
   );
 }
 
-/** The findings whose cause nothing proves, and what would. */
+/** The findings without a proved cause, and the evidence that is missing. */
 function Unproved({ report }: { report: Report }) {
   const open = (report.findings ?? []).filter((f) => f.cause === undefined);
   const missing = new Set(open.flatMap((f) => f.missing ?? []));

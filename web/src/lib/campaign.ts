@@ -1,11 +1,11 @@
-// How far a campaign is.
+// A campaign's progress.
 
 import type { CampaignColumn, CampaignDetail, CampaignSummary } from "../api/types";
 
 const PARTS = ["invalid", "unknown", "valid", "running", "interrupted", "cancelled", "queued"] as const;
 type Part = (typeof PARTS)[number];
 
-/** How many runs stand where: finished ones by verdict, the others by state. */
+/** Counts of runs: finished ones by verdict, the others by state. */
 export function parts(campaign: CampaignSummary | Pick<CampaignDetail, "runs">): [Part, number][] {
   const counts = new Map<Part, number>();
   const add = (part: Part, n = 1) => counts.set(part, (counts.get(part) ?? 0) + n);
@@ -17,7 +17,7 @@ export function parts(campaign: CampaignSummary | Pick<CampaignDetail, "runs">):
   } else {
     const n = campaign.counts;
     for (const part of PARTS) add(part, n[part]);
-    // A run that was cut short may have a verdict too, and one that is done may have none: each counts once.
+    // An interrupted run may have a verdict too, and one that is done may have none: each counts once.
     const judged = n.invalid + n.unknown + n.valid;
     add("interrupted", -Math.min(n.interrupted, Math.max(0, judged - n.done)));
     add("unknown", Math.max(0, n.done - judged));
@@ -28,7 +28,7 @@ export function parts(campaign: CampaignSummary | Pick<CampaignDetail, "runs">):
   });
 }
 
-/** What all settings have in common, and what each is called beside it. */
+/** What all settings have in common, and the rest of each one's name. */
 export function settingNames(settings: string[]): { common: string; names: string[] } {
   const [first = ""] = settings;
   const cut = first.indexOf(" · ");

@@ -1,6 +1,6 @@
 /**
- * Copies a text; tells whether it worked. Browsers offer the clipboard only to secure origins, and a server on another
- * machine without TLS is none: the old way still works there.
+ * Copies a text; returns whether it worked. Browsers offer the clipboard API only to secure origins, which excludes a
+ * remote server without TLS. The old API still works there.
  */
 export async function copyText(text: string): Promise<boolean> {
   const clipboard: Clipboard | undefined = navigator.clipboard;

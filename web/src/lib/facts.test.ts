@@ -12,7 +12,7 @@ const coverage = {
   final_read: "completed",
 };
 
-/** A report of which only what the facts need is there. */
+/** A report with only the fields that the facts need. */
 const report = (more: Partial<Report>): Report =>
   ({
     operations: 900,

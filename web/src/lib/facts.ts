@@ -14,12 +14,12 @@ export function factsOf(report: Report): Fact[] {
   return [promise(report), fault(report), extent(report), proof(report)];
 }
 
-/** What the headline says behind its first part, by what it speaks of. */
+/** The parts of the headline after the first, by subject. */
 function clauses(report: Report): { violated: string | undefined; also: string; terms: string } {
   const [, ...rest] = headlineParts(report.headline);
   const violated = rest.find((c) => c.startsWith("violates "));
   const also = rest.find((c) => c.startsWith("also "));
-  // How many faults were witnessed stands beside the fault.
+  // The number of witnessed faults is shown next to the fault.
   const terms = rest.filter((c) => c !== violated && c !== also && !c.includes(" witnessed"));
   return { violated: violated?.replace("violates ", ""), also: also ?? "", terms: terms.join(" · ") };
 }
@@ -76,7 +76,7 @@ function extent(report: Report): Fact {
   return { name: "Extent", value: plural(report.operations, "operation"), note };
 }
 
-/** What decides an unknown run, by the code of the reason that stands first. */
+/** What decides an unknown run, by the code of its first reason. */
 const NEXT: Record<string, string> = {
   "no-fault-witnessed": "run it with faults that take effect",
   "faults-not-witnessed": "run it longer, so that every fault takes effect",

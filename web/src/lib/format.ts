@@ -1,4 +1,4 @@
-// Numbers, times and sizes as text. Units always stand with the number.
+// Numbers, times and sizes as text. A number always comes with its unit.
 
 const GROUPED = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 
@@ -18,7 +18,7 @@ export function millis(ms: number | null | undefined): string {
   return `${Math.round(ms * 1000)} µs`;
 }
 
-/** A duration that is a guess: whole seconds below a minute, then minutes, then hours. */
+/** An estimated duration: whole seconds below a minute, then minutes, then hours. */
 export function roughly(ms: number): string {
   const minutes = Math.round(ms / 60_000);
   if (ms < 55_000) return `${Math.max(5, 5 * Math.ceil(ms / 5000))} s`;
@@ -36,7 +36,7 @@ export const nanos = (ns: number): string => millis(ns / 1e6);
 /** A moment of the run, given in nanoseconds since its start: "13.031 s", "3:05.120". */
 export function clock(ns: number | null | undefined): string {
   if (ns === null || ns === undefined) return "–";
-  // Cut, not rounded: so sentences and tickets give it.
+  // Truncated, not rounded, as in sentences and tickets.
   const s = Math.trunc(ns / 1e6) / 1000;
   if (s < 60) return `${s.toFixed(3)} s`;
   const minutes = Math.floor(s / 60);
@@ -77,7 +77,7 @@ export function stamp(iso: string | null): string {
   return Number.isNaN(at) ? iso : `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
-/** A message as a sentence begins; a first word that is a name stays as it is. */
+/** Capitalises a message, unless its first word is a name. */
 export const sentence = (text: string): string => text.replace(/^[a-z](?=[a-z]* )/, (c) => c.toUpperCase());
 
 export function bytes(n: number): string {

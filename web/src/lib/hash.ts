@@ -45,7 +45,7 @@ export function runOf(pathname: string): string | null {
   return name === null || time === null ? null : `${name}/${time}`;
 }
 
-/** A part of a path, decoded; null when it would lead elsewhere once it stands in another path. */
+/** A part of a path, decoded; null if it would allow path traversal inside another path. */
 export function partOf(text: string | undefined): string | null {
   try {
     const part = decodeURIComponent(text ?? "");

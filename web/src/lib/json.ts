@@ -1,4 +1,4 @@
-// Reading JSON of which nothing is promised: what is missing or of another kind reads as empty.
+// Reading JSON without a schema: a value that is missing or of another type reads as empty.
 
 import type { Json, JsonObject } from "../api/types";
 
@@ -10,7 +10,7 @@ export const list = (v: Json | undefined): Json[] => (Array.isArray(v) ? v : [])
 export const text = (v: Json | undefined): string =>
   typeof v === "string" ? v : typeof v === "number" ? String(v) : "";
 
-/** A value for people: a list of words is read as one, everything else as JSON. */
+/** A human-readable value: a list of words is shown as one, everything else as JSON. */
 export function plain(v: Json): string {
   if (typeof v === "string") return v;
   const words = list(v).filter((w) => typeof w === "string" || typeof w === "number");

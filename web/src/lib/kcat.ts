@@ -1,4 +1,4 @@
-// Commands that show a place of a log with a well-known tool.
+// Commands that show a log position with a well-known tool.
 
 import type { Json } from "../api/types";
 
@@ -27,11 +27,11 @@ export function kcat(key: string, offset: number, servers: string | null, isolat
   return `kcat -b ${servers === null ? '"$BOOTSTRAP"' : quoted(servers)} -C -t ${quoted(cut[1] ?? "")} -p ${cut[2]} -o ${offset} -c 1 -e${level} -f '%p %o %k %s\\n'`;
 }
 
-/** The command that makes the same run again, as the run itself wrote it down; older runs did not. */
+/** The command that repeats the run, as the run itself recorded it; older runs did not. */
 export function rerun(header: { [key: string]: Json } | null): string | null {
   const plan = header?.["plan"];
   const command = plan && typeof plan === "object" && !Array.isArray(plan) ? plan["command"] : null;
-  // A stranger may have written it: a shell must make nothing of it but one run.
+  // It is untrusted: a shell must execute exactly one run and nothing else.
   const oneRun = /^perjury run (?:[\w .:,/=@%+-]|'[^'\p{Cc}]*')*$/u;
   return typeof command === "string" && oneRun.test(command) ? command : null;
 }

@@ -1,4 +1,4 @@
-// Nodes over the time of a run under way: from what the server tells to what is drawn.
+// Nodes during a run in progress: converts the server's data into what is drawn.
 
 import type { LiveLane, Progress } from "../api/types";
 import { plural } from "./format";
@@ -16,7 +16,7 @@ export const pieces = ({ spans }: LiveLane, now: number): Piece[] =>
 
 const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600];
 
-/** Times for the axis, in ms: whole steps that people count in, at most `most` of them. */
+/** Times for the axis, in ms: round steps, at most `most` of them. */
 export function ticks(from: number, to: number, most: number): number[] {
   const step = 1000 * (STEPS.find((s) => (to - from) / (1000 * s) <= most) ?? 86_400);
   const first = Math.ceil(from / step) * step;
@@ -28,13 +28,13 @@ export const tickLabel = (ms: number): string => {
   return s < 60 ? `${s} s` : `${Math.floor(s / 60)}:${String(s % 60).padStart(2, "0")}`;
 };
 
-/** The faults that strike now. */
+/** The faults that are active now. */
 export const strikingNow = (p: Progress): string[] =>
   p.fault_spans.filter((f) => f.to_ms === null).map((f) => `${f.fault} of ${nodes(f.nodes)}`);
 
 const nodes = (all: number[]): string => (all.length === 1 ? `node ${all[0]}` : `nodes ${all.join(", ")}`);
 
-/** How each node stands, as a sentence. */
+/** The state of each node, as a sentence. */
 export function standing(p: Progress): string {
   const each = p.nodes.map((lane) => {
     const last = lane.spans.at(-1);
@@ -46,7 +46,7 @@ export function standing(p: Progress): string {
   return `${each.join("; ")}${struck.length > 0 ? `. Now: ${struck.join(", ")}` : ""}`;
 }
 
-/** What the tab says of a run that broke a promise. */
+/** The tab's title for a run with a violation. */
 export const foundTitle = (p: Progress | null): string | null => {
   const first = p?.violations[0];
   return p === null || first === undefined ? null : `✕ ${first.anomaly} · ${p.run.split("/")[0]} · Perjury`;

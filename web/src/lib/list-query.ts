@@ -1,4 +1,4 @@
-// What is asked of the list of runs: part of the address, so that a search can be linked.
+// The query of the list of runs. It is part of the URL, so that a search can be linked.
 
 /** The filters, in the order of the page. All are texts; empty ones do not restrict. */
 export const FIELDS = [
@@ -45,7 +45,7 @@ export function writeQuery(query: ListQuery): string {
   return text === "" ? "" : `?${text}`;
 }
 
-/** What the API is asked. A day stands for its whole: from its first moment, up to its last. */
+/** The query for the API. A date covers the whole day. */
 export function listParams(query: ListQuery): Record<string, string | number> {
   const fields = Object.fromEntries(FIELDS.map((f) => [f, query[f].trim()]));
   const day = (text: string, time: string) => (/^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T${time}Z` : text);
@@ -64,6 +64,6 @@ export const hidden = (query: ListQuery): number =>
     (f) => query[f] !== "",
   ).length;
 
-/** The choice with this run in it or out of it; the older of two makes room for a third. */
+/** Toggles this run in the selection; a third run replaces the older of two. */
 export const picked = (pick: string[], id: string): string[] =>
   pick.includes(id) ? pick.filter((p) => p !== id) : [...pick, id].slice(-2);

@@ -3,7 +3,7 @@
 /** Text without terminal colours; everything else stays as it was printed. */
 export const uncoloured = (text: string): string => text.replace(/\u001b\[[0-9;?]*[ -/]*[@-~]/g, "");
 
-/** A line without the moment that it begins with, for places that tell the moment themselves. */
+/** A line without its leading timestamp, for places that show the time themselves. */
 export const undated = (text: string): string =>
   text.replace(/^\[?\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?\]?\s+/, "");
 

@@ -1,11 +1,11 @@
-// Reading a window of a key's log: which observers, which offsets, what is to be said of each.
+// Reading a window of a key's log: its observers, its offsets, and the state of each.
 
 import type { LogRow, LogView } from "../api/types";
 import { show } from "./operation";
 
 const COLUMNS_MAX = 10;
 
-/** The observers that tell most: those who took part in the final reads first. */
+/** The most informative observers: those that took part in the final reads come first. */
 export function columns(view: Pick<LogView, "rows" | "observers">): (number | string)[] {
   const final = new Set(view.rows.flatMap((r) => r.reads.filter((s) => s.final).map((s) => s.process)));
   const ranked = [...view.observers].sort((a, b) => Number(final.has(b)) - Number(final.has(a)));
@@ -13,10 +13,10 @@ export function columns(view: Pick<LogView, "rows" | "observers">): (number | st
   return view.observers.filter((o) => kept.has(o));
 }
 
-/** An offset of which nobody said anything. */
+/** An offset that nobody observed. */
 export const nothing = (offset: number): LogRow => ({ offset, writes: [], reads: [], hidden_reads: 0 });
 
-/** All offsets of the window, also those of which nobody said anything, up to the highest that anyone saw. */
+/** All offsets of the window, including unobserved ones, up to the highest that anyone saw. */
 export function rows(view: LogView): LogRow[] {
   const byOffset = new Map(view.rows.map((r) => [r.offset, r]));
   const last = Math.min(view.to, view.highest ?? view.to);
@@ -29,7 +29,7 @@ export type RowState = "lost" | "conflict" | "duplicate" | "hole" | "read";
 
 const valuesOf = (row: LogRow): Set<string> => new Set([...row.writes, ...row.reads].map((s) => show(s.value)));
 
-/** Values that stand at more than one of these offsets. */
+/** Values that appear at more than one of these offsets. */
 export function repeated(all: LogRow[]): Set<string> {
   const seen = new Set<string>();
   const twice = new Set<string>();
@@ -40,8 +40,8 @@ export function repeated(all: LogRow[]): Set<string> {
 }
 
 /**
- * What is to be said of an offset: several values, one that stands elsewhere too, acknowledged and unread, nothing at
- * all, or as it should be.
+ * The state of an offset: several values, a value that also appears elsewhere, acknowledged and unread, nothing at all,
+ * or correct.
  */
 export function stateOf(row: LogRow, twice: Set<string> = new Set()): RowState {
   const values = valuesOf(row);

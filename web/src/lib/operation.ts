@@ -101,7 +101,7 @@ export function extras(op: Operation): [string, Json][] {
   return [...fields];
 }
 
-/** The rows as they stand in the history, one a line. */
+/** The rows as they appear in the history, one per line. */
 export const jsonl = (ops: Operation[]): string =>
   ops
     .flatMap((op) => [op.invoke, op.complete])

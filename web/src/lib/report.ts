@@ -1,4 +1,4 @@
-// What pages read out of a report beside its fields.
+// What pages derive from a report besides its fields.
 
 import type { Anomaly, Example, Finding, Judgement, Json, Report } from "../api/types";
 
@@ -24,7 +24,7 @@ const EXAMPLE_FIELDS = new Set(["sentence", "key", "offset", "value", "ops", "fa
 export const fieldsOf = (example: Example): [string, Json][] =>
   Object.entries(example).filter((field): field is [string, Json] => !EXAMPLE_FIELDS.has(field[0]) && field[1] != null);
 
-/** The headline without the verdict that stands beside it, cut at its middle dots; the first part as a sentence begins. */
+/** The headline without the verdict, split at its middle dots, with the first part capitalised. */
 export function headlineParts(headline: string): string[] {
   const parts = headline
     .split(" · ")
@@ -36,7 +36,7 @@ export function headlineParts(headline: string): string[] {
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */
 export interface Fold {
-  /** Positions of the cases among the examples; the first stands for all. */
+  /** Positions of the cases among the examples; the first represents all. */
   members: number[];
   label: string;
 }
@@ -44,7 +44,7 @@ export interface Fold {
 export function foldsOf(examples: Example[]): Fold[] {
   const folds = new Map<string, Fold>();
   examples.forEach((e, i) => {
-    // A case that names neither place nor fault has nothing to be folded by.
+    // A case that names neither a position nor a fault cannot be grouped.
     const alike = e.key === undefined && e.fault === undefined ? `alone ${i}` : `${e.key} ${e.fault}`;
     const where = e.key === undefined ? "" : `on ${e.key}`;
     const when = e.fault === undefined ? "" : `next to fault ${e.fault}`;

@@ -25,7 +25,7 @@ export function routeOf(pathname: string): Route {
   for (const page of ["compare", "campaigns", "findings", "calibration", "glossary", "login"] as const) {
     if (path === `/${page}`) return { page };
   }
-  // A share link that is good never gets here: it leads to its run.
+  // A valid share link never gets here: it leads to its run.
   if (path.startsWith("/share/")) return { page: "share" };
   const campaign = partOf(/^\/campaigns\/([^/]+)$/.exec(path)?.[1]);
   return campaign === null ? { page: "none" } : { page: "campaign", id: campaign };

@@ -1,6 +1,6 @@
 // Hands files to the browser as downloads; a picture of the page as an SVG file that looks the same anywhere.
 
-/** What style sheets decide about shapes and text. */
+/** The style properties that affect shapes and text. */
 const STYLES = [
   "fill",
   "stroke",
@@ -14,7 +14,7 @@ const STYLES = [
   "text-anchor",
 ];
 
-/** The picture as a file of its own: what the page's style sheets give stands in its elements. */
+/** The picture as a standalone file, with the page's styles inlined in its elements. */
 export function standalone(svg: SVGSVGElement): string {
   const copy = svg.cloneNode(true) as SVGSVGElement;
   const copies = copy.querySelectorAll<SVGElement>("*");

@@ -26,7 +26,7 @@ const FIELDS: Record<string, string> = {
 const OUTCOMES = new Set(["ok", "fail", "info", "open"]);
 const WHO = new Set(["nemesis", "cluster", "all"]);
 
-/** The words of the text; a part in double quotes may hold blanks. */
+/** The words of the text; a part in double quotes may contain spaces. */
 function words(text: string): string[] {
   return [...text.matchAll(/(?:[^\s"]|"[^"]*"?)+/g)].map((m) => m[0].replaceAll('"', ""));
 }
@@ -51,7 +51,7 @@ export function parseSearch(text: string): OperationSearch {
     if (pair === null) {
       search.problems.push(`“${word}” names no field: use process: f: type: key: offset: value: error: op:`);
     } else if (pair[1] === "") {
-      // A field under way: nothing is asked yet.
+      // The field is still being typed: do not search yet.
     } else if (pair[0] === "type" && !OUTCOMES.has(pair[1])) {
       search.problems.push(`type must be ok, fail, info or open, not “${pair[1]}”`);
     } else if (pair[0] === "offset" && !/^-?\d+$/.test(pair[1])) {

@@ -5,7 +5,7 @@ import { alone, ApiError, service, setCsrf } from "../api/client";
 import { RETRY } from "./use-fetch";
 import type { Role, Session } from "../api/types";
 
-/** Null until the server said it, and in a one-file report. */
+/** Null until the server has responded, and in a one-file report. */
 export const session = signal<Session | null>(null);
 
 /** Why the session is not known. */

@@ -23,7 +23,7 @@ function storedTheme(): Theme {
 
 export const theme = signal<Theme>(storedTheme());
 
-/** Counts up whenever colours change, so that canvases are drawn again. */
+/** Increments whenever colours change, so that canvases are redrawn. */
 export const colours = signal(0);
 
 function paint(next: Theme): void {
@@ -43,7 +43,7 @@ export function setTheme(next: Theme): void {
   }
 }
 
-/** Takes over what the address says. */
+/** Reads the state from the URL. */
 function arrive(): void {
   if (path.value !== location.pathname) unfolded.value = new Set();
   path.value = location.pathname;
@@ -58,7 +58,7 @@ export function go(url: string): void {
   scrollTo(0, 0);
 }
 
-/** Opens or closes something on this page. Every operation and anomaly that was opened is a step back. */
+/** Opens or closes something on this page. Opening an operation or anomaly adds an entry to the browser's history. */
 export function open(change: Partial<Place>, step: "push" | "replace" = "push"): void {
   const next = { ...place.value, ...change };
   if (JSON.stringify(next) === JSON.stringify(place.value)) return;
@@ -79,12 +79,12 @@ export function fold(id: string, isOpen: boolean): void {
   unfolded.value = next;
 }
 
-/** Whether the page is on its way to paper, where nobody can open what is folded. */
+/** Whether the page is being printed, where folded sections cannot be opened. */
 export const printing = signal(false);
 addEventListener("beforeprint", () => onPaper(true));
 addEventListener("afterprint", () => onPaper(false));
 
-/** Paper is light, and no style sheet reaches into a canvas. */
+/** Printing uses the light theme, and style sheets do not affect a canvas. */
 function onPaper(is: boolean): void {
   printing.value = is;
   paint(is ? "light" : theme.value);
@@ -93,7 +93,7 @@ function onPaper(is: boolean): void {
 /** Opens a section and goes to it, or to what `inside` selects within it. */
 export function reveal(id: string, inside?: string): void {
   fold(id, true);
-  // A frame later, what was folded is there.
+  // The unfolded content exists one frame later.
   requestAnimationFrame(() => {
     const section = document.getElementById(id);
     const field = inside === undefined ? null : section?.querySelector<HTMLElement>(inside);

@@ -48,11 +48,11 @@ const URL_MAX = 8000;
 /** The text below its heading, which the form has a field for. */
 const below = (text: string): string => text.slice(text.indexOf("\n") + 1).trimStart();
 
-/** Without the diagram: the events stand in a table, too. */
+/** Without the diagram: a table also lists the events. */
 const undrawn = (text: string): string => text.replace(/```mermaid\n[^`]*```\n+/, "");
 
 /**
- * The address of a form with the ticket in it; null where the project's address is none. A text that is too long loses its
+ * The URL of a form with the ticket in it; null if the project's URL is invalid. A text that is too long loses its
  * diagram first, then its end.
  */
 export function formUrl(tracker: Tracker, project: string, ticket: { title: string; text: string }): string | null {

@@ -2,13 +2,13 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 
-/** How the connection stands. */
+/** The state of the connection. */
 export type Line = "connecting" | "open" | "lost";
 
 /** After how long a refused connection is tried again, ms. */
 const RETRY = 3000;
 
-/** Listens to `url` while it is not null. A message that is no JSON is left out. */
+/** Listens to `url` while it is not null. Messages that are not JSON are ignored. */
 export function useEvents(url: string | null, on: Record<string, (data: unknown) => void>): Line {
   const [line, setLine] = useState<Line>("connecting");
   const handlers = useRef(on);
@@ -24,7 +24,7 @@ export function useEvents(url: string | null, on: Record<string, (data: unknown)
       source.onopen = () => setLine("open");
       source.onerror = () => {
         setLine("lost");
-        // A refusal ends an event source for good; whatever refused may be there later.
+        // A refusal closes an event source permanently, but the server may accept later.
         if (source?.readyState === EventSource.CLOSED) again = window.setTimeout(look, RETRY);
       };
       for (const name of names.split(",")) {
@@ -39,7 +39,7 @@ export function useEvents(url: string | null, on: Record<string, (data: unknown)
         });
       }
     };
-    // Browsers allow few connections to a server: pages that nobody looks at hold none.
+    // Browsers allow few connections to a server, so hidden pages hold none.
     const look = () => {
       clearTimeout(again);
       source?.close();

@@ -13,8 +13,8 @@ export interface Fetched<T> {
 export const RETRY = 3000;
 
 /**
- * Fetches when `key` changes, and again every `everyMs` while that is not null and the page is visible. An answer that
- * was overtaken is dropped. While the server is away, it is asked again and again.
+ * Fetches when `key` changes, and again every `everyMs` while that is not null and the page is visible. Outdated
+ * responses are dropped. It keeps retrying while the server is unreachable.
  */
 export function useFetch<T>(
   key: string | null,
@@ -54,20 +54,20 @@ export function useFetch<T>(
     const timer = setInterval(() => document.hidden || setTurn((t) => t + 1), everyMs);
     return () => clearInterval(timer);
   }, [everyMs]);
-  // What was just asked for is on its way, although the effect that asks has not run yet.
+  // A new request counts as loading, although the effect that sends it has not run yet.
   return { ...state, loading: state.loading || shown.current !== key, reload: () => setTurn((t) => t + 1) };
 }
 
 export interface Action {
   busy: boolean;
   error: ApiError | null;
-  /** Does it once; a second press while it is under way is ignored. */
+  /** Runs the action once; a second press while it is in progress is ignored. */
   run: () => void;
-  /** Gives it up, if it heeds the signal. */
+  /** Cancels it, if it honours the signal. */
   cancel: () => void;
 }
 
-/** Something that the server is to do, started by a press. */
+/** An action on the server, started by a press. */
 export function useAction(act: (signal: AbortSignal) => Promise<unknown>): Action {
   const [state, setState] = useState<{ busy: boolean; error: ApiError | null }>({ busy: false, error: null });
   const abort = useRef(new AbortController());

@@ -5,10 +5,10 @@
 export const ROW = 26;
 export const HEIGHT_MAX = 4_000_000;
 
-/** The height of the element that scrolls, for so many rows of which `shown` fit into the box. */
+/** The height of the element that scrolls, for this many rows, of which `shown` fit into the box. */
 export const heightOf = (rows: number): number => Math.min(rows * ROW, HEIGHT_MAX);
 
-/** The first row, possibly a broken number, for a position of the scroll bar. */
+/** The first row, possibly fractional, for a position of the scroll bar. */
 export function rowAt(scrollTop: number, rows: number, shown: number): number {
   const room = heightOf(rows) - shown * ROW;
   if (room <= 0) return 0;

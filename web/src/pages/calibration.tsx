@@ -1,4 +1,4 @@
-// How many known bugs the runs find, and how often they accuse a correct cluster.
+// How many known bugs the runs find, and how often they report a violation on a correct cluster.
 
 import { useEffect, useState } from "preact/hooks";
 import { service } from "../api/client";

@@ -1,4 +1,4 @@
-// One campaign: how far it is, what is running now, what each run gave.
+// One campaign: its progress, what is running now, and the result of each run.
 
 import { useEffect } from "preact/hooks";
 import { eventsUrl, runPath, service } from "../api/client";
@@ -30,7 +30,7 @@ const OPEN = new Set(["queued", "running", "paused"]);
 export function CampaignPage({ id }: { id: string }) {
   const { data, error, loading, reload } = useFetch(id, (s) => service.campaign(id, s), 4000);
   const name = data?.name ?? id;
-  // While a run is under way its own panel listens, and one connection is enough.
+  // While a run is in progress its own panel listens, and one connection is enough.
   const listens = data !== null && OPEN.has(data.state) && underWay(data) === undefined;
   useEvents(listens ? eventsUrl(null) : null, { campaign: reload, state: reload });
   useEffect(() => {
@@ -102,7 +102,7 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
   );
 }
 
-/** What kept runs from being made or finished, each reason once. */
+/** What kept runs from starting or finishing, each reason once. */
 function Troubles({ runs }: { runs: CampaignRun[] }) {
   const reasons = new Map<string, number>();
   for (const { problem } of runs) if (problem !== undefined) reasons.set(problem, (reasons.get(problem) ?? 0) + 1);
@@ -122,7 +122,7 @@ const TROUBLES_MAX = 5;
 
 const WORDS = { pause: "Pause", resume: "Resume", cancel: "Cancel" } as const;
 
-/** What the state of a campaign allows to ask for. */
+/** The actions that the state of a campaign allows. */
 function asksOf(state: string): (keyof typeof WORDS)[] {
   if (state === "running" || state === "queued") return ["pause", "cancel"];
   if (state === "paused") return ["resume", "cancel"];

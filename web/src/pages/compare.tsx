@@ -141,7 +141,7 @@ function amount(value: number | null, unit: string | null): string {
   return unit === null || unit === "" ? text : `${text} ${unit}`;
 }
 
-/** "availability.longest_gap_ms" as "longest gap"; the unit stands with the number. */
+/** "availability.longest_gap_ms" as "longest gap"; the unit goes with the number. */
 const named = (path: string): string =>
   path
     .replace(/^(counts|availability|coverage|timings)\./, "")

@@ -1,4 +1,4 @@
-// What broke over all runs: one row for each cause and cluster.
+// The violations of all runs: one row for each cause and cluster.
 
 import { useEffect, useState } from "preact/hooks";
 import { runPath, service } from "../api/client";

@@ -1,4 +1,4 @@
-// Every anomaly: what it is, what it does to whoever meets it, where it comes from, what to do.
+// Every anomaly: what it is, what effects it has, what causes it, what to do.
 
 import { useEffect, useState } from "preact/hooks";
 import { api } from "../api/client";

@@ -66,7 +66,7 @@ export function ListPage() {
   );
 }
 
-/** What was chosen for a comparison, and the way there. */
+/** The runs selected for a comparison, and the link to it. */
 function Compare({ pick, clear }: { pick: string[]; clear: () => void }) {
   const [a, b] = pick;
   if (a === undefined) return null;

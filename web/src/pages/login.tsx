@@ -23,7 +23,7 @@ export function LoginPage() {
     document.title = "Sign in · Perjury";
   }, []);
   const open = session.value?.open === true;
-  // The server leads away from here with a token that is right.
+  // With a valid token, the server redirects away from here.
   const dead = new URLSearchParams(location.search).has("token");
   return (
     <Frame crumbs={<span aria-current="page">Sign in</span>}>

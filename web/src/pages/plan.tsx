@@ -53,7 +53,7 @@ export function PlanPage() {
   }, []);
   useEffect(() => keep(toml, name), [toml, name]);
   useEffect(() => {
-    // Nobody begins with an empty page: the first plan works as it is.
+    // The editor never starts empty: the first plan works as it is.
     if (toml === "" && plans[0]) take(plans[0]);
   }, [named.data]);
   const take = (plan: ExamplePlan) => {
@@ -132,7 +132,7 @@ export function PlanPage() {
   );
 }
 
-/** The form is a script of its own, as the checker is: both read TOML. */
+/** The form is a separate script, like the checker: both read TOML. */
 function useForm() {
   const [form, setForm] = useState<{ of: typeof PlanForm } | null>(null);
   useEffect(() => void import("../components/plan-form").then((m) => setForm({ of: m.PlanForm })), []);
@@ -183,7 +183,7 @@ function useCheck(toml: string, schema: JsonObject | null): Checked {
   const [settled, setSettled] = useState(toml);
   useEffect(() => {
     let live = true;
-    // The checker is a script of its own, fetched with this page alone.
+    // The checker is a separate script, loaded only with this page.
     void import("../lib/plan/check").then(({ syntax, shape }) => {
       if (!live) return;
       const broken = toml.trim() === "" ? null : syntax(toml);
@@ -195,7 +195,7 @@ function useCheck(toml: string, schema: JsonObject | null): Checked {
       clearTimeout(timer);
     };
   }, [toml, schema]);
-  // The server refuses the question without the session's token against forged requests.
+  // The server rejects the request without the session's CSRF token.
   const { data, error, loading } = useFetch(session.value === null || settled.trim() === "" ? null : settled, (s) =>
     service.validate(settled, s),
   );

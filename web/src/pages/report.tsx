@@ -24,7 +24,7 @@ import { step } from "../lib/report";
 import { fold, open, place, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 
-/** How often a run that is under way is looked at again, and its charts, which cost the server more, ms. */
+/** How often a run in progress is reloaded, and its charts, which cost the server more, ms. */
 const FOLLOW = 3000;
 const REDRAW = 10_000;
 
@@ -36,14 +36,14 @@ export function ReportPage({ id }: { id: string }) {
     const timer = setInterval(() => document.hidden || detail.reload(), FOLLOW);
     return () => clearInterval(timer);
   }, [running]);
-  // A one-file report has what it needs of the history in itself.
+  // A one-file report embeds what it needs of the history.
   const hasHistory = alone || (detail.data?.files.some((f) => f.path === "history.jsonl") ?? false);
   const operations = detail.data?.summary.operations ?? Infinity;
   const points = operations <= POINTS_MAX ? POINTS_MAX : null;
   const timeline = useFetch(hasHistory ? id : null, (s) => api.timeline(id, { points }, s), running ? REDRAW : null);
   const ran = useRef(false);
   useEffect(() => {
-    // The last events may have come after the last look.
+    // The last events may have arrived after the last reload.
     if (ran.current && !running) timeline.reload();
     ran.current = running;
   }, [running]);
@@ -147,10 +147,10 @@ export function ReportPage({ id }: { id: string }) {
 interface Part {
   id: string;
   title: string;
-  /** What steers it, beside its name. */
+  /** Its controls, next to its title. */
   tools?: ComponentChildren;
   folded?: boolean;
-  /** Whether it is unfolded on paper. */
+  /** Whether it is unfolded when printed. */
   printed?: boolean;
   body: ComponentChildren;
 }

@@ -1,4 +1,4 @@
-//! What is kept of runs.
+//! Retention of runs.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -71,7 +71,7 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
     );
 }
 
-/// What a rule deletes must not make violations look more likely: of a campaign's runs, and of runs of no campaign.
+/// Deleting runs must not make violations look more likely, whether the runs belong to a campaign or not.
 #[test]
 fn retention_does_not_raise_the_probability_of_a_violation() {
     let root = tempfile::tempdir().unwrap();
@@ -102,7 +102,7 @@ fn retention_does_not_raise_the_probability_of_a_violation() {
     }
 }
 
-/// A folder that somebody removed by hand: the campaign knows what came out of it.
+/// Somebody removed a folder by hand: the campaign still knows its result.
 #[test]
 fn a_campaign_remembers_runs_whose_directories_are_gone() {
     let root = tempfile::tempdir().unwrap();

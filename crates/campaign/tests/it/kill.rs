@@ -1,5 +1,4 @@
-//! The service is killed at random moments of a campaign: no run is lost, none counts twice, and the index says what the
-//! directories say.
+//! The service is killed at random moments of a campaign: no run is lost, none counts twice, and the index matches the directories.
 //!
 //! The service is this test binary, started again as a child that executes campaigns whose runs are simulated.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
@@ -26,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 const STORE: &str = "PERJURY_TEST_STORE";
 const KILLS: usize = 20;
 
-/// Writes a simulated history in parts, judges it and says that it is complete.
+/// Writes a simulated history in parts, checks it and marks it as complete.
 struct Simulated {
     pause: Duration,
 }
@@ -59,7 +58,7 @@ fn queue(root: &Path, pause_ms: u64) -> Queue {
     Queue::new(CampaignStore::open(store).unwrap(), Arc::new(executor), CheckConfig::default())
 }
 
-/// Hands a campaign of simulated runs in.
+/// Submits a campaign of simulated runs.
 fn submit(campaigns: &CampaignStore, toml: &str) -> Campaign {
     let plan = parse_plan(toml).unwrap();
     let runs = plan
@@ -131,7 +130,7 @@ async fn killed_at_twenty_random_moments_the_service_loses_no_run_and_counts_non
             .iter()
             .all(|r| r.run.is_some() && (r.verdict.is_some() || r.state == RunState::Interrupted))
     );
-    // Whatever a kill cut short is marked, and where there was a history, judged.
+    // Every run that a kill interrupted is marked, and checked if it has a history.
     for line in Index::open(Arc::clone(campaigns.store())).unwrap().all().unwrap() {
         let is_current = campaign.runs.iter().any(|r| r.run.as_ref() == Some(&line.id));
         if is_current && line.status.as_str() != "complete" {
@@ -164,7 +163,7 @@ async fn a_campaign_is_paused_resumed_and_cancelled() {
         }
         panic!("{:?}", campaigns.load(id).unwrap().counts());
     };
-    // The second goes on while the first is paused; a cancel cuts the run under way short.
+    // The second continues while the first is paused; a cancel interrupts the run in progress.
     reached(&second, &|c| c.counts().done >= 2).await;
     campaigns.request(&second, RequestedState::Cancel).unwrap();
     reached(&second, &|c| c.state == CampaignState::Cancelled).await;

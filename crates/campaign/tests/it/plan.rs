@@ -46,7 +46,7 @@ fn a_matrix_is_the_product_of_its_axes_with_repeats_outermost() {
     assert!(runs.iter().all(|r| r.plan.worker.time_limit_ms == 10_000));
     let seeds: Vec<u64> = runs.iter().step_by(4).map(|r| r.seed).collect();
     assert_eq!(seeds, [3, 4, 3, 4]);
-    // The same cell, seed and repeat ask the same operations and faults.
+    // The same cell, seed and repeat generate the same operations and faults.
     assert_eq!(runs[0].plan, runs[8].plan);
     assert_ne!(runs[0].plan.worker.schedule, runs[4].plan.worker.schedule);
 }

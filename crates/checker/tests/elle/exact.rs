@@ -41,7 +41,8 @@ fn read(history: &History) -> Vec<Txn> {
     txns
 }
 
-/// What was already searched in vain: who took a snapshot, who committed, who was overtaken, and the values of all keys.
+/// A state that was already searched without success: which transactions took a snapshot, committed or were overtaken, and the values of
+/// all keys.
 type State = (u64, u64, u64, BTreeMap<i64, i64>);
 
 /// A search for an order of snapshots and commits.
@@ -49,7 +50,7 @@ struct Search<'t> {
     txns: &'t [Txn],
     /// Whether transactions that write one key may not overlap; otherwise snapshot and commit are one moment.
     snapshots: bool,
-    /// Who must have committed before a transaction takes its snapshot.
+    /// The transactions that must have committed before a transaction takes its snapshot.
     before: Vec<u64>,
     vain: HashSet<State>,
 }
@@ -118,7 +119,7 @@ fn reads_follow_writes(txns: &[Txn], before: &[u64]) -> bool {
 const TIMELY: [&str; 3] =
     ["strong-read-committed", "strong-snapshot-isolation", "strict-serializable"];
 
-/// All levels, by what orders transactions beside: nothing, sessions, real time.
+/// All levels, by the additional order that they respect: none, sessions, real time.
 const LEVELS: [[&str; 3]; 3] = [
     ["read-committed", "snapshot-isolation", "serializable"],
     [
@@ -158,7 +159,8 @@ fn refuted(txns: &[Txn], is_long: bool) -> BTreeSet<&'static str> {
     refuted
 }
 
-/// Compares so many histories of a store with up to 10 transactions, and a tenth as many with up to 60. Gives how many refuted each level.
+/// Compares this many histories of a store with up to 10 transactions, and a tenth as many with up to 60. Returns how many refuted each
+/// level.
 fn compare(isolation: Isolation, count: u32) -> BTreeMap<&'static str, u64> {
     let mut seen = BTreeMap::new();
     for seed in 0..count + count / 10 {
@@ -188,7 +190,7 @@ fn compare(isolation: Isolation, count: u32) -> BTreeMap<&'static str, u64> {
         assert_eq!(found, expected, "{isolation:?}, seed {seed}: {report:#?}");
         let is_refuted = expected.contains("strict-serializable");
         assert_eq!(report.verdict == GeneralVerdict::Invalid, is_refuted, "{isolation:?}, {seed}");
-        // The level that is asked for is looked for first, and in its own way.
+        // The requested level is checked first, by a separate search.
         let asked = LEVELS[if is_long { 2 } else { seed as usize / 7 % 2 }][seed as usize / 14 % 3];
         let options = Options { consistency_models: vec![asked.into()], ..Options::default() };
         let is_invalid =

@@ -1,4 +1,4 @@
-//! The simulator's transactional stores: what was put on stage is found, and nothing else but what may come with it.
+//! The simulator's transactional stores: every injected anomaly is found, and otherwise only those that may accompany it.
 
 use perjury_checker::elle::{GeneralReport, GeneralVerdict, Options, check};
 use perjury_linear::Unlimited;
@@ -12,7 +12,7 @@ fn report(options: &StoreOptions, model: &str) -> (GeneralReport, StoreTruth) {
     (check(&history, &options, &mut Unlimited), truth)
 }
 
-/// What is required is there, and what is there is required or permitted.
+/// Every required anomaly is found, and every anomaly that is found is required or permitted.
 fn compare(options: &StoreOptions, report: &GeneralReport, truth: &StoreTruth) {
     for (name, least) in &truth.must {
         let found = report.anomalies.get(*name).map_or(0, |a| a.count);

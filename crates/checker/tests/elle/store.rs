@@ -128,7 +128,7 @@ fn run(seed: u64, store: Store, over: Over, size: (u32, usize, usize)) -> Histor
                 continue;
             }
             asked.push(json!(["r", key, null]));
-            // What a transaction has written nobody else changes until it commits.
+            // No other transaction changes a written key until the writer commits.
             let locked = store == Store::Committed && !mine.is_empty();
             let seen = [data.at(*key, if locked { plan.commit } else { moment }), mine].concat();
             answered.push(match over {
@@ -160,7 +160,7 @@ fn judge(history: &History, model: &str) -> GeneralReport {
 
 const SMALL: (u32, usize, usize) = (4, 12, 3);
 
-/// Never invalid under `keeps`; gives what is found under `breaks`.
+/// Never invalid under `keeps`; returns what is found under `breaks`.
 fn never_and_sometimes(
     store: Store,
     over: Over,

@@ -97,7 +97,7 @@ pub(crate) fn finds(txns: &[Txn<'_>], on: On, expected: &[&str]) -> GeneralRepor
             assert!(example.sentence.ends_with('.'), "{}", example.sentence);
         }
     }
-    // Few transactions may not depend on each other at all, which is unknown.
+    // A few transactions may have no dependencies at all; the verdict is then unknown.
     let invalid = report.verdict == GeneralVerdict::Invalid;
     assert_eq!(invalid, !expected.is_empty(), "{report:#?}");
     report

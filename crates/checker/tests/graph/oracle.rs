@@ -129,7 +129,7 @@ fn name(class: Class, variant: Variant) -> &'static str {
     class.name(variant)
 }
 
-/// Which names the rules leave, component by component, given every cycle.
+/// The anomaly names that remain under the rules, for each component, given every cycle.
 fn expected(
     cycles: &[(Vec<u32>, Class, Variant)],
     members: &BTreeSet<u32>,

@@ -1,4 +1,4 @@
-//! One record that was acknowledged at offset 1 and is gone, and what the nodes said meanwhile: the cause that this proves.
+//! One record was acknowledged at offset 1 and is lost. What the nodes reported meanwhile proves the cause.
 
 use perjury_checker::finding::{Finding, Link};
 use perjury_checker::{Options, Report, check};
@@ -147,7 +147,7 @@ fn what_a_node_went_through_before_the_record_was_sent_did_not_take_it() {
     ];
     rows.extend(send(0, 0, 10));
     rows.extend([open("invoke"), cut(2), leads(2, 1), cut(1)]);
-    // The consumer hears of the record when it is gone.
+    // The consumer receives the record after it was lost.
     rows.extend(poll(9, 11));
     rows.push(open("info"));
     rows.extend(send(2, 1, 12));
@@ -167,8 +167,8 @@ fn without_a_word_of_the_nodes_no_cause_is_named_and_what_is_missing_is() {
     assert!(report.story.iter().all(|sentence| !sentence.text.starts_with("Why:")));
 }
 
-/// Ten records, one a second; a consumer reads the first three, then these. `moved` says whether it was moved to the beginning
-/// before, so that it cannot have fetched anything earlier.
+/// Ten records, one a second; a consumer reads the first three, then these. `moved` says whether it was moved to the beginning first, so
+/// that it cannot have fetched anything earlier.
 fn passed_over(then: &[i64], moved: bool) -> Report {
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
     let poll = |records: Vec<[i64; 2]>| {
@@ -184,7 +184,7 @@ fn passed_over(then: &[i64], moved: bool) -> Report {
     rows.extend(poll((0..3).map(|offset| [offset, 10 + offset]).collect()));
     rows.extend(send(0, 9, 19));
     rows.extend(poll(then.iter().map(|offset| [*offset, 10 + offset]).collect()));
-    // Somebody else finds them all.
+    // Another consumer reads them all.
     rows.push(client(8, "invoke", "poll", json!([["poll"]])));
     let all: Vec<_> = (0..10).map(|offset| [offset, 10 + offset]).collect();
     rows.push(client(8, "ok", "poll", json!([["poll", {"t-0": all}]])));
@@ -317,8 +317,8 @@ fn a_member_that_knew_it_had_lost_its_partitions_shows_a_coordinator_that_takes_
     assert_eq!(cause(&replaced(told.into())), Some("old-generation-accepted"));
 }
 
-/// A member begins one record behind what its group had committed. Says the cause if that record came before or after the member
-/// was given the topic-partition.
+/// A member starts one record after its group's committed offset. Returns the cause, with that record written before or after the member
+/// was assigned the topic-partition.
 fn began_late(came_before: bool) -> Option<String> {
     let read = |offset: i64| json!([["poll", {"t-0": [[offset, 10 + offset]]}]]);
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
@@ -354,7 +354,7 @@ fn a_coordinator_that_may_have_been_struck_is_not_said_to_have_stayed() {
 fn a_log_that_ended_one_record_on_is_no_second_cause_beside_the_end_of_the_log() {
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
     rows.extend((0..6).flat_map(|offset| send(0, offset, 10 + offset)));
-    // A coordinator that lags takes offset 2, then 3, for the end.
+    // A lagging coordinator treats offset 2, then 3, as the end.
     for (committed, told) in [(1, 2), (2, 3), (4, 6)] {
         rows.extend(commits(1, 1, committed));
         rows.extend(member(1, "committed", json!({"t-0": told}), json!({})));
@@ -395,7 +395,8 @@ fn a_copy_whose_place_another_record_had_does_not_show_a_retry() {
     assert_eq!(causes(&report), [""; 0]);
 }
 
-/// Node 2 leads from offset 5. One client is told an end and then a lower one; the election is seen after so many of the answers.
+/// Node 2 leads from offset 5. One client receives an end offset and then a lower one; the election is observed after this many of the
+/// responses.
 fn went_back(answers: [(i64, Option<i64>); 2], seen_after: usize) -> Option<String> {
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
     rows.extend((0..7).flat_map(|offset| send(0, offset, 10 + offset)));

@@ -117,7 +117,7 @@ fn consumers_go_on_where_they_are_whatever_others_do() {
         ..Configuration::default()
     };
     for anomaly in ["poll-skip", "nonmonotonic-poll"] {
-        // Whether a group may have moved the consumer is a question of each case.
+        // Whether a group may have moved the consumer is decided case by case.
         assert_eq!(kafka(via(&[SubVia::Assign]), anomaly), Violation);
         assert_eq!(kafka(via(&[SubVia::Assign, SubVia::Subscribe]), anomaly), Violation);
     }

@@ -1,5 +1,4 @@
-//! Every history of the golden corpus gives exactly what was judged by hand; what a violation looks like in the terminal is
-//! pinned by snapshots.
+//! Every history of the golden corpus gives exactly its hand-written expectation; snapshots pin how violations look in the terminal.
 
 use crate::support;
 

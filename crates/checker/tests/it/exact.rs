@@ -5,12 +5,12 @@ use perjury_history::{History, Kind, Process};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// What a register holds that was never written.
+/// The value of a register that was never written.
 const NIL: i64 = i64::MIN;
 /// More operations take too long to search.
 const OPERATIONS_MAX: usize = 16;
 
-/// A register by its place, a value, and whether it was written or must have been found.
+/// A register's index, a value, and whether it was written or must have been read.
 type Access = (bool, usize, i64);
 
 #[derive(Debug)]
@@ -21,8 +21,8 @@ struct Op {
     accesses: Vec<Access>,
 }
 
-/// Whether some order explains the history: true if it does with registers that hold nothing at first, false if none does
-/// whatever they hold, and nothing if that decides, or if anything in the history is out of the ordinary.
+/// Whether some order explains the history. True if one does with registers that start empty; false if none does, whatever their initial
+/// values. `None` if the initial values decide, or if the history has anything unusual.
 pub(crate) fn is_explained(history: &History) -> Option<bool> {
     let mut names: Vec<String> = Vec::new();
     let ops = operations(history, &mut names)?;
@@ -31,7 +31,7 @@ pub(crate) fn is_explained(history: &History) -> Option<bool> {
     if explains(NIL) {
         return Some(true);
     }
-    // Each register may have held what was found in it and never written.
+    // Each register may have started with a value that was read from it and never written.
     let accesses = || ops.iter().flat_map(|op| &op.accesses);
     let mut rows = vec![NIL; names.len()];
     for (_, register, value) in accesses().filter(|a| accesses().all(|b| *b != (true, a.1, a.2))) {
@@ -53,7 +53,7 @@ fn operations(history: &History, names: &mut Vec<String>) -> Option<Vec<Op>> {
             if open.insert(process, i).is_some() {
                 return None;
             }
-            // One that never ends is of unknown outcome.
+            // An operation that never completes has an unknown outcome.
             if history.pair(i).is_some() {
                 continue;
             }
@@ -67,13 +67,13 @@ fn operations(history: &History, names: &mut Vec<String>) -> Option<Vec<Op>> {
         if history.f(invoke) != history.f(i) || (failed && history.error(i).is_some()) {
             return None;
         }
-        // A lock may let its owner in again, which is more than a register does.
+        // A lock may be reentrant, which a register cannot model.
         match history.f(i).as_str().trim_start_matches(':') {
             "acquire" if !failed && !owners.insert(process) => return None,
             "release" => drop(owners.remove(&process)),
             _ => {}
         }
-        // What ended otherwise than it was invoked may have tried more than it was asked for.
+        // An operation whose completion differs from its invocation may have attempted more than was requested.
         let differs = |told: &Value| !told.is_null() && Some(told) != history.json(invoke);
         if !is_ok && history.json(i).is_some_and(differs) {
             return None;

@@ -1,4 +1,4 @@
-//! The story of every history of the corpus, as it was read aloud.
+//! Snapshots of the explanation of every history of the corpus.
 
 use crate::support;
 

@@ -39,7 +39,7 @@ fn seeds() -> Vec<(History, Option<String>)> {
     seeds
 }
 
-/// Numbers that overflow what is not careful.
+/// Numbers that make careless arithmetic overflow.
 const NUMBERS: [i64; 7] = [i64::MIN + 1, -1, 0, 1, 1 << 31, 1 << 62, i64::MAX];
 
 fn number(rng: &mut ChaCha8Rng) -> i64 {
@@ -134,7 +134,7 @@ fn bend_text(rng: &mut ChaCha8Rng, text: &str) -> String {
 fn problem(history: &History) -> Option<Problem> {
     let matters = |kind: ProblemKind| match kind {
         ProblemKind::ClockNoise => false,
-        // Whoever tests other objects may go on with a process whose operation ended in info.
+        // Tests of other objects may reuse a process whose operation ended in info.
         ProblemKind::RetiredProcess => history.mops_len() > 0,
         _ => true,
     };

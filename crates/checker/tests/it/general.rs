@@ -1,4 +1,4 @@
-//! Histories that are not Kafka's find their model by themselves and come out as the same kind of report.
+//! The model of a non-Kafka history is detected automatically, and the result is the same kind of report.
 
 use crate::support;
 

@@ -1,5 +1,5 @@
-//! One run with a group, transactions and questions about ends of logs, and one change at a time: exactly the anomaly of
-//! that change appears. A rule that is switched off turns its row red.
+//! One run with a group, transactions and end-offset queries, and one change at a time: exactly the anomaly of that change appears.
+//! Disabling a rule makes its row fail.
 
 use crate::support;
 
@@ -8,7 +8,7 @@ use perjury_history::{Event, Header, HistoryBuilder};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// What the run says, each in one place.
+/// The facts of the run, each defined once.
 #[derive(Debug, Clone)]
 struct Knobs {
     /// Where the second member begins to read.
@@ -186,7 +186,7 @@ fn each_change_brings_its_anomaly_and_no_other() {
 #[test]
 fn near_misses_of_the_same_changes_are_right() {
     let near = [
-        // Above the high watermark nothing is promised, and 79 s are less than the timeout and its grace.
+        // Nothing is guaranteed above the high watermark, and 79 s is less than the timeout plus its grace period.
         Knobs { end: 10, ..RIGHT },
         Knobs { stable: 8, wait: 79, ..RIGHT },
         Knobs { commit_after: 19, ..RIGHT },

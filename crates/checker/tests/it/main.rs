@@ -1,5 +1,4 @@
-//! What the checker finds: the golden corpus, each rule and each change to a history that brings its anomaly, and what must hold
-//! of any history.
+//! What the checker finds: the golden corpus, each rule, each mutation that introduces an anomaly, and properties of all histories.
 
 mod causes;
 mod contract;

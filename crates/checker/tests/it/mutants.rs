@@ -1,5 +1,4 @@
-//! One valid history, and one change at a time: exactly the anomaly of that change appears. A rule that is switched off
-//! turns its row red.
+//! One valid history, and one change at a time: exactly the anomaly of that change appears. Disabling a rule makes its row fail.
 
 use crate::support;
 
@@ -86,7 +85,7 @@ fn found(events: &[Event]) -> (Verdict, BTreeSet<String>) {
     let mut builder = HistoryBuilder::new(Header { config, ..Header::default() });
     events.iter().for_each(|e| builder.push(e));
     let report = support::judge(&builder.finish());
-    // What a duplicate makes appear by Jepsen's definitions is listed, but is no violation.
+    // Anomalies that follow from a duplicate by Jepsen's definitions are listed, but are not violations.
     let prohibited = report.violations().map(|(name, _)| name.to_owned());
     let names = if report.verdict == Verdict::Invalid {
         prohibited.collect()
@@ -104,7 +103,7 @@ fn set_sent(events: &mut [Event], row: usize, value: i64, offset: i64) {
     events[row].value = Payload::Mops(vec![send(value, Some(Some(offset)))]);
 }
 
-/// A change of the history, and every anomaly that it brings.
+/// A change of the history, and every anomaly that it causes.
 type Mutant = (&'static str, fn(&mut Vec<Event>), &'static [&'static str]);
 
 const MUTANTS: &[Mutant] = &[

@@ -1,5 +1,5 @@
-//! Properties over random histories of a correct log: nothing is held against them; names of keys and processes do not
-//! matter; a loss that is cut into them is found. (The number of threads is varied in every judgement.)
+//! Properties of random histories of a correct log: no violation is reported; names of keys and processes do not matter; an injected loss
+//! is found. (Every check varies the number of threads.)
 
 use crate::support;
 
@@ -141,7 +141,7 @@ fn outline(report: &Report) -> (Vec<(String, u64, u64)>, u64, u64) {
     (anomalies.collect(), report.counts.acknowledged, report.counts.unseen)
 }
 
-/// The same history under other names: keys become integers from the last to the first, processes are turned round.
+/// The same history under other names: keys become integers from the last to the first, and processes are reversed.
 fn renamed(events: &[Event]) -> Vec<Event> {
     let rename = |k: &Scalar| {
         let number: i64 = k.to_string().trim_start_matches("t-").parse().expect("a key of ours");

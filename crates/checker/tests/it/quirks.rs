@@ -1,4 +1,4 @@
-//! Definitions of the reference in their corners: histories in unit-test style, without process, time or invocations.
+//! Corner cases of the reference's definitions: histories in unit-test style, without process, time or invocations.
 
 use crate::support;
 

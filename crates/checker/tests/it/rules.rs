@@ -1,5 +1,5 @@
-//! Every rule earns its place: without it the corpus goes red; something shows it, something nearly does, and one change
-//! of a sound history brings it.
+//! Every rule is needed: the corpus fails without it. One history shows its anomaly, one nearly does, and one mutation of a valid history
+//! introduces it.
 
 use crate::support;
 
@@ -8,11 +8,11 @@ use perjury_history::History;
 use std::collections::{BTreeMap, BTreeSet};
 use support::Case;
 
-/// Names that are no rules of their own.
+/// Names that have no rule of their own.
 fn is_derived(name: &str) -> bool {
     // What remains of a cycle when no shorter one of a named class is found: the tests of the graph have them.
     name.ends_with("-cycle-exists")
-        // Said of whole searches, not of operations: the tests of the reference's quirks have them.
+        // These describe whole searches, not operations: the tests of the reference's quirks cover them.
         || matches!(name, "empty-transaction-graph" | "cycle-search-timeout")
 }
 
@@ -30,7 +30,7 @@ fn judged(case: &Case, history: &History, rules: Rules) -> Report {
     check(history, &Options { rules, ..case.options() })
 }
 
-/// Whether a report is what was judged by hand.
+/// Whether a report matches the hand-written expectation.
 fn as_expected(case: &Case, report: &Report) -> bool {
     report.verdict.as_str() == case.expected.verdict
         && support::found(report) == case.expected.anomalies
@@ -108,7 +108,7 @@ fn every_rule_has_a_history_that_shows_it_and_one_that_nearly_does() {
     assert_eq!(lacking(&near), Vec::<&str>::new(), "nothing nearly shows these");
 }
 
-/// What was asked and answered, row by row, without positions and times.
+/// The requests and responses, row by row, without positions and times.
 fn content(history: &History) -> Vec<String> {
     let rows = history.events().map(|mut event| {
         (event.index, event.time) = (0, None);
@@ -117,7 +117,7 @@ fn content(history: &History) -> Vec<String> {
     rows.collect()
 }
 
-/// How many rows stand in one list and not in the other.
+/// How many rows are in one list but not in the other.
 fn distance(one: &[String], other: &[String]) -> usize {
     let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
     one.iter().for_each(|row| *counts.entry(row).or_default() += 1);
@@ -130,7 +130,7 @@ const ROWS_MAX: usize = 4;
 
 #[test]
 fn every_rule_has_a_mutant() {
-    // The rows of the table beside, whose base is sound.
+    // The rows of the table of mutants, whose base history is valid.
     let table = include_str!("mutants.rs");
     let corpus = read();
     let contents: Vec<Vec<String>> = corpus.iter().map(|(_, h)| content(h)).collect();

@@ -1,4 +1,4 @@
-//! A history has one report, whether it is checked as a whole, from segments, or in shards that speak to each other.
+//! A history has the same report whether it is checked as a whole, from segments, or in communicating shards.
 
 use crate::support;
 
@@ -53,14 +53,14 @@ fn shards(history: &History, of: u32) -> Vec<History> {
     history.shards(NonZeroU32::new(of).expect("some"))
 }
 
-/// Says where the two differ first.
+/// Reports the first difference between the two.
 fn assert_same(report: &Report, expected: &str, name: &str) {
     let report = support::bytes(report);
     let differing = report.lines().zip(expected.lines()).find(|(one, other)| one != other);
     assert!(report == expected, "{name}: {differing:#?}");
 }
 
-/// Every one of so many shards gives the report of the whole.
+/// Each of this many shards gives the report of the whole history.
 pub(crate) fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
     let expected = support::bytes(&check(history, options));
     for report in together(&shards(history, of), |_| options.clone()) {
@@ -76,7 +76,7 @@ fn stored(history: &History) -> History {
         .expect("what was written")
 }
 
-/// Segments are read, dealt out one by one, and put together in each shard: the way that they take on Spark.
+/// Segments are read, split one by one, and merged in each shard, as on Spark.
 fn assert_alike_from_segments(history: &History, options: &Options, of: u32, name: &str) -> Report {
     let report = check(history, options);
     let expected = support::bytes(&report);

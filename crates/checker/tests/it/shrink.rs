@@ -6,7 +6,7 @@ use perjury_checker::{Options, Progress, ShrinkError, Shrunk, Verdict, check, sh
 use perjury_history::{Event, History, wellformed};
 use perjury_sim::{Defect, generate};
 
-/// Judges the history, and shrinks it.
+/// Checks the history and shrinks it.
 fn cut(
     history: &History,
     options: &Options,
@@ -28,7 +28,7 @@ fn without(history: &History, rows: &[usize]) -> History {
     support::rebuild(history, &events)
 }
 
-/// Shrinks, and checks what shrinking promises. Gives the number of operations.
+/// Shrinks, and checks the guarantees of shrinking. Returns the number of operations.
 fn shrunk(history: &History, anomaly: &str, name: &str) -> u64 {
     let options = Options::default();
     let small = cut(history, &options, Some(anomaly), &mut |_| true).expect("an anomaly");

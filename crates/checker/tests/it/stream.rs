@@ -1,4 +1,4 @@
-//! Event by event: the report at the end is the batch one, what is said before holds, and memory is bounded.
+//! Streaming: the final report equals the batch report, early findings stay true, and memory is bounded.
 
 use crate::support;
 
@@ -25,7 +25,7 @@ fn simulated(seed: u64, defects: Vec<Defect>) -> History {
     generate(&options).0
 }
 
-/// What may be said under another name at the end: see the documentation of the module.
+/// Anomalies that may have another name in the final report: see the documentation of the module.
 fn holds(name: &str, at_the_end: &BTreeSet<String>) -> bool {
     let other = ["duplicate", "inconsistent-offsets", "early-read", "wrong-acknowledged-offset"];
     at_the_end.contains(name) || other.iter().any(|n| at_the_end.contains(*n))

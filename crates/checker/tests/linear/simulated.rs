@@ -15,7 +15,7 @@ fn expected(model: Model) -> ModelName {
     }
 }
 
-/// Decides and compares; whether an answer was found.
+/// Decides and compares; returns whether an answer was found.
 fn agrees(options: &ObjectOptions) -> bool {
     let history = objects(options);
     let mut limits = Limits::new(1_000_000, 1 << 30);

@@ -13,7 +13,7 @@ use perjury_sim::{Loss, Options, generate};
 const SEED: u64 = 0x6361_6c69_6272;
 const CAMPAIGNS: u64 = 500;
 
-/// How losses come: every kill loses a little, every other a third, every tenth nearly all, and hardly anything at all.
+/// Patterns of loss: every kill loses a little, every other a third, every tenth nearly all, and hardly anything at all.
 const LOSSES: [Loss; 4] = [
     Loss { per_fault: 1.0, per_write: 0.05 },
     Loss { per_fault: 0.5, per_write: 0.3 },
@@ -30,8 +30,8 @@ fn naive(lost: u64, writes: u64) -> [f64; 2] {
     [centre - half, centre + half]
 }
 
-/// Of how many campaigns the intervals hold the truth, by kind of loss: with faults and with writes as trials, and the
-/// mean width of the former.
+/// In how many campaigns the intervals contain the true value, by kind of loss: with faults and with writes as trials, and the mean width
+/// of the former.
 #[derive(Default, Clone, Copy)]
 struct Held {
     campaigns: u64,
@@ -40,7 +40,7 @@ struct Held {
     width: f64,
 }
 
-/// What is still compatible with an interval that holds in 95 % of so many campaigns.
+/// The count that is still compatible with an interval that holds in 95 % of this many campaigns.
 fn least(campaigns: u64) -> f64 {
     let n = campaigns as f64;
     n * 0.95 - 1.645 * (n * 0.95 * 0.05).sqrt()
@@ -85,6 +85,6 @@ fn the_stated_interval_of_lost_writes_holds_in_95_of_100_campaigns() {
     }
     let all: u64 = held.iter().map(|of| of.by_faults).sum();
     assert!(all as f64 >= least(CAMPAIGNS), "{all} of {CAMPAIGNS}");
-    // Where whole stretches are lost, thousands of writes are still a dozen trials.
+    // When whole stretches are lost, thousands of writes still amount to only a dozen trials.
     assert!(held[2].by_writes * 2 < held[2].campaigns, "writes as trials hold too often");
 }

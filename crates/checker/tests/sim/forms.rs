@@ -36,7 +36,8 @@ pub(crate) fn again(history: &History, format: Format) -> History {
     read.unwrap_or_else(|e| panic!("{format}: {e}"))
 }
 
-/// The parts of a history that was cut where the seed says, each read alone. The last one stands in lines, the others in columns.
+/// The parts of a history that was cut at points chosen by the seed, each read alone. The last one is stored as lines, the others as
+/// columns.
 pub(crate) fn cut(history: &History, seed: u64) -> Vec<History> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x5e9);
     let count = rng.random_range(1..6);

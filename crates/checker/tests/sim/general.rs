@@ -28,10 +28,10 @@ fn objects_are_judged_alike_in_each_form() {
             ObjectOptions { operations: 40, flaw, keys, ..ObjectOptions::seeded(model, seed) };
         let history = objects(&options);
         let mut wrong = same_in_each_form(&history);
-        // The flaw of a lock lets its owner in again, as reentrant locks may.
+        // The injected flaw lets a lock's owner acquire it again, which reentrant locks allow.
         let plain = (model == Model::Mutex).then(|| "mutex".parse().unwrap());
         let report = check(&history, &Options { model: plain, ..Options::default() });
-        // Logs are judged as Kafka histories, whose catalogue says more than whether an order exists.
+        // Logs are checked as Kafka histories, whose catalogue says more than whether an order exists.
         if model != Model::Log && (report.verdict == Verdict::Invalid) != flaw.is_some() {
             wrong.push(format!("{} with {flaw:?}", report.verdict));
         }

@@ -1,8 +1,8 @@
-//! Against the simulator, whose truth is known: clean histories hold nothing against the cluster, every injected defect is
-//! found under its names, and nothing is found that was not caused; and a report depends on nothing but what happened.
+//! Tests against the simulator, whose ground truth is known: clean histories have no violation, every injected defect is found under its
+//! names, and nothing else is found. A report depends only on what happened.
 //!
-//! `PERJURY_SIM_CASES` sets the number of histories, and `PERJURY_SIM_FIRST` the first seed. What is judged wrongly is
-//! written to the folder that `PERJURY_SIM_KEEP` names, if it is set.
+//! `PERJURY_SIM_CASES` sets the number of histories, and `PERJURY_SIM_FIRST` the first seed. Histories with a wrong result are written to
+//! the folder that `PERJURY_SIM_KEEP` names, if it is set.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![expect(clippy::print_stdout, reason = "the seeds of a run are printed")]
 
@@ -23,7 +23,7 @@ fn set(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).map_or(otherwise, |n| n.parse().unwrap_or_else(|e| panic!("{name}: {e}")))
 }
 
-/// The seeds of a test that takes this share of a hundred of all histories.
+/// The seeds of a test that uses this percentage of all histories.
 fn seeds(what: &str, share: u64) -> Range<u64> {
     let (first, cases) = (set("PERJURY_SIM_FIRST", 0), set("PERJURY_SIM_CASES", 10_000));
     let seeds = first..first + (cases * share).div_ceil(100);
@@ -60,7 +60,7 @@ fn told(what: &str, history: &History, wrong: Vec<String>) -> Vec<String> {
     wrong.into_iter().map(|w| format!("{what}: {w}")).collect()
 }
 
-/// Cases that the contracts list and excuse: a consumer that subscribes may be moved, and a seek moves it.
+/// Cases that the contracts list but allow: a consumer that subscribes may be moved, and a seek moves it.
 fn excused(name: &str) -> bool {
     matches!(name, "poll-skip" | "nonmonotonic-poll" | "int-send-skip" | "unseen" | EMPTY)
         || name.starts_with("G0")
@@ -75,7 +75,7 @@ fn bytes(report: &Report) -> String {
     serde_json::to_string(report).unwrap()
 }
 
-/// Everything of a report in which no name occurs.
+/// The parts of a report that contain no names.
 fn outline(report: &Report) -> String {
     let judged = |(name, a): (&String, &perjury_checker::report::Anomaly)| {
         let judgement = match a.judgement {
@@ -93,7 +93,7 @@ fn outline(report: &Report) -> String {
     format!("{} {anomalies:?} {reasons:?} {coverage:?} {counts:?}", report.verdict)
 }
 
-/// A report depends on nothing but what happened: one way after the other, by seed, in which it could be otherwise.
+/// A report depends only on what happened. Each seed tests one way in which it could depend on something else.
 fn unmoved(seed: u64, history: &History, report: &Report) -> Option<String> {
     let way = usize::try_from(seed % 10).unwrap();
     if way < 3 {
@@ -184,7 +184,7 @@ fn cases(report: &Report, name: &str) -> u64 {
     names.filter_map(|name| report.anomalies.get(name)).map(|a| a.count).sum()
 }
 
-/// What is missing in a report, and what is in it without a cause.
+/// What a report misses, and what it lists without a cause.
 fn compared(truth: &Truth, report: &Report) -> Vec<String> {
     let mut wrong = Vec::new();
     for (name, least) in &truth.must {
@@ -243,7 +243,7 @@ fn with_write_write_edges_the_cycles_of_writes_are_found() {
         let report = check(&history, &Checking { ww_deps: true, ..Checking::default() });
         let mut wrong = Vec::new();
         for (name, least) in truth.must.iter().chain(&truth.must_with_ww) {
-            // A cycle that needs less hides the ones that it implies.
+            // A cycle with weaker requirements hides the ones that it implies.
             let implying = |found: &String| match name.split_once('-') {
                 Some((class, "realtime" | "process")) => {
                     found.starts_with(class) || found.starts_with("G0")

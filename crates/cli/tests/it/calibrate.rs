@@ -5,7 +5,7 @@ use crate::support::{alone, perjury, processes_of, stderr, stdout};
 use serde_json::Value;
 use std::fs;
 
-/// The bugs that a few seconds show whatever the machine does meanwhile, each of another kind.
+/// Bugs that show within a few seconds under any machine load, each of a different kind.
 const BUGS: &str = "duplicate-on-retry,sequence-wrap,corrupt-record,index-mixup";
 
 fn json(output: &std::process::Output) -> Value {
@@ -59,7 +59,7 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     }
     assert!(said.contains("10 of 10 runs"), "progress is told: {said}");
 
-    // Cut short: three of the lines are gone, and one is torn. Only those four runs are made again.
+    // Simulate an interruption: three of the lines are missing, and one is torn. Only those four runs are repeated.
     let folder = dir.path().join(".calibrations").join(result["id"].as_str().unwrap());
     let path = folder.join("outcomes.jsonl");
     let text = fs::read_to_string(&path).unwrap();
@@ -73,7 +73,7 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     assert_eq!(lines.lines().count(), 10);
     assert!(kept.iter().all(|line| lines.lines().any(|now| now == *line)), "kept lines stay");
 
-    // What it measured stands beside the verdict of a run of this store that is long enough for such a trial.
+    // Its measurements appear next to the verdict of a run in this store that is long enough for such a trial.
     let run = support::run(
         dir.path(),
         &["--time-limit", "12s", "--nemesis", "pause", "--target", "follower", "--seed", "3"],
@@ -82,7 +82,7 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     assert!(stated.starts_with("this plan finds ") && stated.contains("of 4 known"), "{stated}");
     assert!(run.report["calibration"]["chances"]["index-mixup"].as_f64().unwrap() > 0.0);
     assert!(processes_of(dir.path()).is_empty(), "nothing is left running");
-    // Nothing of a calibration is among the runs.
+    // Calibration runs are not listed among the runs.
     let listed: Vec<_> =
         fs::read_dir(dir.path()).unwrap().flatten().map(|e| e.file_name()).collect();
     assert!(!listed.iter().any(|name| name == "clean"), "{listed:?}");

@@ -107,7 +107,7 @@ fn a_service_that_is_killed_leaves_no_process_and_its_successor_ends_what_it_beg
     eventually("an operation", || history(()).is_some_and(|h| h.contains("\"type\":\"ok\"")));
     first.child.kill().unwrap();
     first.child.wait().unwrap();
-    // The run hears that its service is gone, ends its cluster and checks what it recorded.
+    // The run notices that its service is gone, stops its cluster and checks what it recorded.
     eventually("an end of all processes", || processes_of(&store).is_empty());
     let cut_short = show(&store, &id)["runs"][0]["run"].as_str().unwrap().to_owned();
     assert!(store.join(&cut_short).join("report.json").exists());

@@ -17,7 +17,7 @@ fn raft_failover_on_chronik_loses_what_it_acknowledged_and_stays_away() {
     let report: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("no JSON ({error}): {said}"));
     assert_eq!(output.status.code(), Some(1), "{said}\n{report:#}");
-    // Records behind which nothing can be read any more are a lost tail.
+    // Records after which nothing can be read any more are a lost tail.
     let lost = if report["anomalies"]["lost-write"].is_null() { "lost-tail" } else { "lost-write" };
     for name in [lost, "availability-gap"] {
         let anomaly = &report["anomalies"][name];

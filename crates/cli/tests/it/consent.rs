@@ -1,4 +1,4 @@
-//! A plan that somebody else wrote starts nothing before the user has seen what.
+//! A plan that somebody else wrote starts nothing until the user has seen what it would start.
 
 use crate::support::{binary, ended, perjury, stderr, stdout};
 use std::os::unix::fs::PermissionsExt;
@@ -38,7 +38,7 @@ fn a_plan_from_elsewhere_is_shown_and_starts_nothing_unasked() {
         assert!(said.contains(path), "{words:?}: {said}");
         assert!(!trace.exists(), "{words:?} started the program");
     }
-    // Who names the program himself need not be asked about it.
+    // A user who names the program explicitly is not asked about it.
     let named = ["run", "--store", store, "--plan", plan, "--binary", path, "--dry-run"];
     assert_eq!(perjury(&named).status.code(), Some(0));
 }

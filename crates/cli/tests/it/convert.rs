@@ -1,9 +1,9 @@
-//! `perjury convert`: every form says the same.
+//! `perjury convert`: every format holds the same history.
 
 use crate::support::{ended, perjury, stderr, stdout};
 use std::path::Path;
 
-/// Runs to success; gives stdout.
+/// Runs a command that must succeed; returns stdout.
 fn done(args: &[&str]) -> String {
     let output = perjury(args);
     assert_eq!(output.status.code(), Some(0), "{args:?}: {}", stderr(&output));

@@ -75,7 +75,7 @@ fn apache_kafka_keeps_its_promises_when_its_leader_is_killed() {
     assert_eq!(processes_of(store.path()), Vec::<i32>::new());
 }
 
-/// A node of the testbed that nobody of the run under test started.
+/// A testbed node that the run under test did not start.
 struct Foreign {
     child: Child,
     address: String,
@@ -128,7 +128,7 @@ fn topics(foreign: &Foreign) -> Vec<String> {
     topics.filter(|topic| topic.starts_with("perjury-")).collect()
 }
 
-/// Runs against the foreign node and gives the report with the run's history.
+/// Runs against the foreign node and returns the report with the run's history.
 fn attached(store: &Path, foreign: &Foreign, args: &[&str]) -> (Value, String) {
     let load = ["--time-limit", "12s", "--rate", "100", "--concurrency", "4", "--partitions", "1"];
     let output = ended(
@@ -294,7 +294,7 @@ fn the_doctor_forms_the_testbed_and_names_what_is_missing_elsewhere() {
     assert!(said.contains("127.0.0.1:1"), "{said}");
 }
 
-/// As much of chronik-server as the doctor asks about.
+/// Imitates the parts of chronik-server that the doctor examines.
 const SERVER: &str = "#!/bin/sh
 case \"$*\" in
   *--help*) printf 'Commands:\\n  start  Start\\n\\nOptions:\\n  -c, --config <CONFIG>\\n  --bind <BIND>\\n';;
@@ -302,7 +302,7 @@ case \"$*\" in
 esac
 ";
 
-/// The doctor's words on each fault, asked by a user without rights; `None` where that user cannot be had.
+/// The doctor's result for each fault when run by an unprivileged user; `None` if no such user is available.
 fn faults_without_rights(args: &[&str]) -> Option<Value> {
     let perjury = env!("CARGO_BIN_EXE_perjury");
     let mut command = std::process::Command::new(perjury);
@@ -312,7 +312,7 @@ fn faults_without_rights(args: &[&str]) -> Option<Value> {
     }
     command.args(["doctor", "--no-start", "--json", "--store", "/nowhere"]).args(args);
     let output = ended_if_started(&mut command, Duration::from_secs(60)).ok()?;
-    // The codes of setpriv when it cannot become that user or start the program. A doctor that fails is no reason to leave out.
+    // The exit codes of setpriv when it cannot become that user or start the program. A failing doctor is no reason to skip the test.
     if matches!(output.status.code(), Some(126 | 127)) {
         return None;
     }
@@ -358,7 +358,7 @@ fn nodes_do_not_inherit_the_secrets_of_clients() {
     let _turn = turn();
     let dir = tempfile::tempdir().unwrap();
     let node = dir.path().join("node");
-    // Each node writes down what it inherited, and goes on as a node of the testbed.
+    // Each node records what it inherited, then continues as a node of the testbed.
     let script = format!("#!/bin/sh\nenv > $0.$$\nexec {} \"$@\"\n", env!("CARGO_BIN_EXE_perjury"));
     std::fs::write(&node, script).unwrap();
     std::fs::set_permissions(&node, std::fs::Permissions::from_mode(0o755)).unwrap();

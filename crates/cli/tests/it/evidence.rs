@@ -1,5 +1,5 @@
-//! Evidence on the command line: made, verified, refused, and posted to trackers that are played by a small server whose
-//! requests and answers have the shapes that the trackers document.
+//! Evidence on the command line: created, verified, rejected, and posted to trackers. A small server imitates the trackers, with the
+//! requests and responses that they document.
 
 use crate::support::{binary, ended, perjury, stderr, stdout};
 use axum::Json;
@@ -47,7 +47,7 @@ fn evidence_is_made_verified_and_refused_when_it_is_changed() {
         assert_ne!(other.status.code(), Some(0));
     }
     let mut bytes = std::fs::read(&zip).unwrap();
-    // The name stands before its content; forty bytes on, the content has begun.
+    // The name precedes its content; forty bytes later, the content has begun.
     let name = b"history.jsonl";
     let at = bytes.windows(name.len()).position(|w| w == name).unwrap() + 40;
     bytes[at] ^= 1;
@@ -136,7 +136,7 @@ async fn tracker(
     (StatusCode::CREATED, Json(answer)).into_response()
 }
 
-/// Runs `perjury ticket` against a tracker on loopback; gives its output and what it asked.
+/// Runs `perjury ticket` against a tracker on loopback; returns its output and its requests.
 fn ticket(
     kind: &str,
     project: &str,
@@ -317,7 +317,7 @@ fn what_is_known_fails_nothing() {
     let (bad, said) = code("lost-write\n");
     assert_eq!(bad, Some(254));
     assert!(said.contains("line 1"), "{said}");
-    // What a store knows is written as it is read.
+    // A store's known findings are written in the format in which they are read.
     let store = dir.path().join("store");
     perjury(&["check", arg(&history), "--keep", "a", "--store", arg(&store)]);
     let listed = stdout(&perjury(&["findings", "--store", arg(&store)]));

@@ -1,4 +1,4 @@
-//! What a new user gets wrong first: the message says what to change, and a wrong path leaves nothing behind.
+//! A new user's first mistakes: the message says what to change, and a wrong path leaves nothing behind.
 
 use crate::support;
 use crate::support::{binary, ended_within};
@@ -6,10 +6,10 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
-/// How long a command may take: one that is not refused would go on.
+/// The time limit of a command: one that is not rejected would keep running.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Runs the command in this folder; gives everything that it said. Its end has code 254.
+/// Runs the command in this folder and returns all its output. It must exit with code 254.
 fn refused(folder: &Path, args: &[&str]) -> String {
     let mut command = binary();
     command.current_dir(folder).env_remove("CHRONIK_SERVER").args(args);
@@ -65,7 +65,7 @@ fn a_broker_that_is_down_says_what_to_do() {
     assert!(down.contains(&free) && down.contains("start the broker"), "{down}");
     assert!(attach("127.0.0.1").contains("host:port"));
     assert!(attach("no-such-host.invalid:9092").contains("the host and port"));
-    // A port behind which nobody answers as a broker would.
+    // A port on which no broker responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let told = attach(&silent.local_addr().unwrap().to_string());
     assert!(told.contains("Kafka listener"), "{told}");

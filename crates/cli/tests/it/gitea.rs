@@ -1,5 +1,4 @@
-//! A ticket in a real Gitea: the issue is there, its text is rendered, and the evidence that hangs
-//! on it verifies.
+//! A ticket in a real Gitea: the issue exists, its text is rendered, and the attached evidence verifies.
 //!
 //! `GITEA` names the program. `GITEA_STATIC` names the folder with its `templates`, `options` and `public`, where they are not
 //! built into it.
@@ -13,7 +12,7 @@ use std::time::Duration;
 
 /// A user with a repository called `broker`.
 const USER: &str = "team";
-/// How often it is asked whether it is up, every 100 ms. On a busy machine it takes its time.
+/// How many times to poll whether it is up, every 100 ms. It starts slowly on a busy machine.
 const LOOKS_MAX: u32 = 1800;
 
 /// A Gitea of its own on loopback, ended with the test.
@@ -27,7 +26,7 @@ struct Gitea {
 impl Drop for Gitea {
     fn drop(&mut self) {
         if let Some(mut server) = self.server.take() {
-            // It may have ended by itself, and then there is nothing to end.
+            // It may have exited already.
             let _ = server.kill();
             let _ = server.wait();
         }
@@ -91,7 +90,7 @@ impl Gitea {
 
     fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        // It keeps what it wants to keep below its own folder.
+        // It stores all its data below its own folder.
         command.args(args).arg("--config").arg(self.settings()).current_dir(self.dir.path());
         command.env("HOME", self.dir.path()).env("GITEA_WORK_DIR", self.dir.path());
         command.env("GITEA_I_AM_BEING_UNSAFE_RUNNING_AS_ROOT", "true");

@@ -4,7 +4,7 @@ use crate::support::{HEADER, perjury, stderr, stdout};
 
 const SEND: &str = "{\"index\":0,\"time\":5,\"process\":0,\"type\":\"invoke\",\"f\":\"send\",\"value\":[[\"send\",\"t-0\",1]]}\n";
 
-/// Checks a file with this content; gives the exit code and stderr.
+/// Checks a file with this content; returns the exit code and stderr.
 fn check(content: &[u8]) -> (i32, String) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("history.jsonl");

@@ -1,10 +1,10 @@
-//! SIGKILL of a real `perjury run` in the middle of every kind of fault: the next `perjury doctor` reports what was left on
-//! the machine and takes it back.
+//! SIGKILL of a real `perjury run` in the middle of every kind of fault: the next `perjury doctor` reports what was left on the machine and
+//! cleans it up.
 //!
 //! SIGKILL of any command at any moment, too: a few here, and as many as the environment variable PERJURY_TEST_KILLS says.
 //!
-//! Faults of one domain are injected in the same run, all at the same time. With `--ignored`
-//! each kind has a run of its own too, whose witness has to have seen it; that takes two minutes.
+//! Faults of one domain are injected in the same run, all at the same time. With `--ignored` each kind also has a run of its own, in which
+//! it must be witnessed; that takes two minutes.
 
 use crate::support;
 use crate::support::{alone, binary, latest, left_out, perjury, processes_of, stdout};
@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-/// What of a run is on the machine.
+/// What a run has left on the machine.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Left {
     namespaces: Vec<String>,
@@ -32,8 +32,8 @@ struct Left {
 }
 
 impl Left {
-    /// Looks for what belongs to the store at `store` and for networks whose names begin with `tag`. Others' runs may be
-    /// under way at the same time.
+    /// Looks for what belongs to the store at `store` and for networks whose names begin with `tag`. Other runs may be in progress at the
+    /// same time.
     fn of(store: &Path, tag: Option<&str>) -> Self {
         let below = store.to_str().unwrap();
         let tagged = |dir: &str| match tag {
@@ -76,7 +76,7 @@ fn wait_for<T>(what: &str, look: impl Fn() -> Option<T>) -> T {
     tries.unwrap_or_else(|| panic!("{what}: not within two minutes"))
 }
 
-/// A run that is under way. Dropping it ends it.
+/// A run in progress. Dropping it ends it.
 struct Running {
     child: Child,
     store: tempfile::TempDir,
@@ -97,8 +97,8 @@ impl Running {
         Self { child, store }
     }
 
-    /// What came of each fault, once all are injected: whether its witness saw it, and why (not). A fault that was not
-    /// injected at all is no case for this test.
+    /// The result of each fault, once all are injected: whether it was witnessed, and why or why not. This test does not cover faults that
+    /// were not injected at all.
     fn injected(&self, count: usize) -> Vec<(bool, String)> {
         let injected = wait_for("all faults are injected", || {
             assert!(processes_of(self.store.path()).contains(&self.pid()), "the run has ended");
@@ -181,7 +181,7 @@ fn told(action: &UndoAction) -> Option<&'static str> {
     }
 }
 
-/// Kills a run in the middle of these faults and has the doctor clean up. Gives what no witness saw.
+/// Kills a run in the middle of these faults and has the doctor clean up. Returns the faults that were not witnessed.
 fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<(), String> {
     let mut run = Running::start(faults, seed);
     let outcomes = run.injected(faults.len());
@@ -208,7 +208,7 @@ fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<()
         assert!(said.contains(words), "{faults:?}: {words:?} is not in\n{said}");
     }
     assert!(!said.contains(": cannot be cleaned up:"), "{said}");
-    // A killed process is there until whoever inherited it has fetched its end.
+    // A killed process exists until its new parent has reaped it.
     wait_for("the nodes are gone", || processes_of(run.store.path()).is_empty().then_some(()));
     assert_eq!(Left::of(run.store.path(), tag.as_deref()), Left::default(), "{faults:?}\n{said}");
     assert_eq!(undo::pending(&run.journal()).unwrap(), []);
@@ -218,7 +218,7 @@ fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<()
     if unseen.is_empty() { Ok(()) } else { Err(unseen.join("\n")) }
 }
 
-/// The kinds of faults that can be injected here into the embedded cluster; says which the machine does not allow.
+/// The kinds of faults that can be injected here into the embedded cluster; reports those that the machine does not allow.
 fn possible() -> Vec<FaultKind> {
     let mut impossible = Vec::new();
     let can = |(kind, outcome): (FaultKind, Result<(), String>)| match outcome {
@@ -244,7 +244,7 @@ fn after_sigkill_in_the_middle_of_the_faults_of_each_plane_the_doctor_restores_t
         let kinds = possible.iter().copied().filter(|kind| domains.contains(&kind.domain()));
         kinds.collect::<Vec<_>>()
     };
-    // Three at a time, one a node, of those that end or stop a process; the others get along with each other.
+    // Faults that kill or stop a process go three at a time, one per node; the others do not interfere with each other.
     let nodes = ["node:1", "node:2", "node:3"];
     let mut groups: Vec<Vec<(FaultKind, &str)>> = of(&[FaultDomain::Process, FaultDomain::Files])
         .chunks(3)
@@ -256,7 +256,7 @@ fn after_sigkill_in_the_middle_of_the_faults_of_each_plane_the_doctor_restores_t
     }
     assert_eq!(groups.iter().map(Vec::len).sum::<usize>(), possible.len());
     for group in groups.iter().filter(|group| !group.is_empty()) {
-        // With so many at the same time one hides another from its witness.
+        // With so many faults at once, one can hide another from its witness.
         let _ = killed_in_the_middle_of(group, 1);
     }
 }
@@ -279,21 +279,21 @@ fn a_stopped_node_does_not_outlive_its_run_even_if_the_guard_was_killed_before()
     run.injected(1);
     kill(Pid::from_raw(run.guard()), Signal::SIGKILL).unwrap();
     run.sigkill();
-    // The kernel hangs up on stopped processes whose parent is gone; one that lives through that is left to the doctor.
+    // The kernel sends SIGHUP to stopped processes whose parent is gone; the doctor handles any that survive it.
     run.doctor();
     wait_for("the nodes are gone", || processes_of(run.store.path()).is_empty().then_some(()));
     assert_eq!(undo::pending(&run.journal()).unwrap(), []);
     assert!(!run.doctor().contains("left by"));
 }
 
-/// The networks that journals of this machine name which tell of something below this folder.
+/// The networks named in those of this machine's journals that mention something below this folder.
 fn networks(below: &Path) -> BTreeSet<String> {
     let folder = Path::new("/var/tmp").join(format!("perjury-{}", nix::unistd::geteuid()));
     let places = names(folder.to_str().unwrap()).into_iter().map(|name| folder.join(name));
     let mut networks = BTreeSet::new();
     for place in places {
         let journal = std::fs::read_link(&place).unwrap_or(place);
-        // It may be of a run that is over.
+        // It may belong to a run that has ended.
         let open = undo::pending(&journal).unwrap_or_default();
         let is_here = |entry: &undo::UndoEntry| match &entry.action {
             UndoAction::Folder { path } => path.starts_with(below),
@@ -336,7 +336,7 @@ fn unrecorded(run: &Path) -> BTreeSet<i64> {
     stored
 }
 
-/// Kills a command after so long and lets the doctor look at the machine.
+/// Kills a command after this time and runs the doctor.
 fn killed_after(words: &[&str], moment: Duration) {
     let dir = tempfile::tempdir().unwrap();
     let (store, scratch) = (dir.path().join("store"), dir.path().join("tmp"));
@@ -361,7 +361,7 @@ fn killed_after(words: &[&str], moment: Duration) {
     child.kill().unwrap();
     child.wait().unwrap();
     let what = format!("{words:?} killed after {moment:?}");
-    // A run that a service began brings itself to an end.
+    // A run that a service started stops by itself.
     wait_for(&format!("{what}: its processes are gone"), || {
         processes_of(dir.path()).is_empty().then_some(())
     });
@@ -403,7 +403,7 @@ fn whenever_a_command_is_killed_the_next_start_finds_all_that_it_left() {
     let kills = std::env::var("PERJURY_TEST_KILLS").ok().and_then(|n| n.parse().ok());
     let mut random = StdRng::seed_from_u64(17);
     for n in 0..kills.unwrap_or(commands.len()) {
-        // Most of what is done to the machine is done in the first seconds.
+        // Most changes to the machine happen in the first seconds.
         let moment = Duration::from_millis(random.random_range(0..4_000));
         killed_after(&commands[n % commands.len()], moment);
     }
@@ -412,7 +412,7 @@ fn whenever_a_command_is_killed_the_next_start_finds_all_that_it_left() {
 #[test]
 fn who_works_for_a_server_ends_with_it() {
     let place = tempfile::tempdir().unwrap();
-    // Nobody ever writes into it, so that it is read for ever.
+    // Nothing is ever written to it, so reading it blocks forever.
     let history = place.path().join("history");
     nix::unistd::mkfifo(&history, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let mut command = binary();

@@ -1,4 +1,4 @@
-//! The program as people start it. All tests are one binary, so that they wait beside one another and not in turn.
+//! Tests of the binary as users run it. All tests are in one binary, so that they wait concurrently and not in turn.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 #![expect(clippy::print_stderr, reason = "a test that is left out says so")]
 

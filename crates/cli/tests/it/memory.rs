@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 #[test]
 fn all_of_the_program_allocates_where_free_pages_go_back_to_the_system() {
-    // This variable's name is that of an allocator which stands for `malloc` itself, librdkafka's too; one for Rust alone would
-    // listen to another name.
+    // This variable is read by an allocator that replaces `malloc` itself, also for librdkafka; a Rust-only allocator would read another
+    // one.
     let told = ended(binary().arg("--version").env("MALLOC_CONF", "stats_print:true"));
     let told = stderr(&told);
     for setting in ["opt.narenas: 2", "opt.dirty_decay_ms: 1000", "opt.muzzy_decay_ms: 0"] {
@@ -20,7 +20,7 @@ fn all_of_the_program_allocates_where_free_pages_go_back_to_the_system() {
 
 #[test]
 fn a_line_of_a_gigabyte_is_refused_within_bounded_memory() {
-    // 1.5 GB of address space is less than the line and some room for the program itself.
+    // 1.5 GB of address space is less than the line plus some room for the program itself.
     let mut child = Command::new("sh")
         .args(["-c", "ulimit -v 1500000 && exec \"$0\" check -", env!("CARGO_BIN_EXE_perjury")])
         .stdin(Stdio::piped())

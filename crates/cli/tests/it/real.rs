@@ -101,7 +101,7 @@ fn a_run_that_read_nothing_is_unknown() {
 
 /// Starts a run in the background, sends `signal` to it once faults were injected, and waits for its end.
 fn signalled(store: &std::path::Path, signal: Signal) -> Option<i32> {
-    // Tests that are started with `nohup` hand on a SIGHUP that is ignored, which a run rightly respects.
+    // Tests that are started with `nohup` pass on an ignored SIGHUP, which a run correctly keeps ignoring.
     let mut command = std::process::Command::new("env");
     let path = store.to_str().unwrap();
     command
@@ -118,7 +118,7 @@ fn signalled(store: &std::path::Path, signal: Signal) -> Option<i32> {
     assert!(paused, "no fault within a minute");
     let pid = Pid::from_raw(i32::try_from(child.id()).unwrap());
     if signal == Signal::SIGHUP {
-        // A laptop that was closed loses its terminal: the history says that nobody watched the cluster meanwhile.
+        // A closed laptop loses its terminal: the history records that the cluster was not observed meanwhile.
         kill(pid, Signal::SIGSTOP).unwrap();
         std::thread::sleep(Duration::from_secs(2));
         kill(pid, Signal::SIGCONT).unwrap();
@@ -173,7 +173,7 @@ fn whatever_asks_a_run_to_end_has_it_read_back_what_was_acknowledged_and_judged(
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
-    /// None where this user may not mount anything.
+    /// `None` if this user may not mount anything.
     fn new() -> Option<SmallDisk> {
         let disk = SmallDisk(tempfile::tempdir().unwrap());
         let mut mount = std::process::Command::new("mount");
@@ -206,7 +206,7 @@ fn a_disk_that_fills_up_ends_a_run_and_not_its_verdict() {
             is_under_way(())
         });
         assert!(begun, "no operation within a minute");
-        // It ends with the last byte that there is room for.
+        // It ends with the last byte that fits.
         let mut ballast = std::fs::File::create(full).unwrap();
         let _ = std::io::copy(&mut std::io::repeat(1), &mut ballast);
     });

@@ -1,9 +1,8 @@
-//! Clusters that want TLS, a client's certificate or a password: one node of Apache Kafka with a listener of each kind,
-//! attached to with properties in librdkafka's names and in Java's. The certificates are signed by an authority that the
-//! test makes.
+//! Clusters that require TLS, a client certificate or a password: one node of Apache Kafka with a listener of each kind, attached to with
+//! properties in librdkafka's names and in Java's. The test creates the authority that signs the certificates.
 //!
-//! It runs with `--ignored`. What needs TLS is asked of a build with the feature `tls` alone; other builds have to say what
-//! they lack, and count as left out.
+//! It runs with `--ignored`. Only a build with the feature `tls` runs the TLS cases; other builds must say what they lack, and count as
+//! skipped.
 
 use crate::support::{alone, binary, ended, latest, left_out, perjury, stderr, stdout};
 use perjury_cluster::drivers::kafka;
@@ -16,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-/// What must be seen nowhere: the passwords of the stores of keys, of a user by SCRAM, and of a user by PLAIN.
+/// Secrets that must not appear anywhere: the passwords of the key stores, of a SCRAM user and of a PLAIN user.
 const STORES: &str = "word-of-the-stores-70";
 const ALICES: &str = "word-of-alice-93";
 const BOBS: &str = "word-of-bob-51";
@@ -35,7 +34,7 @@ fn done(command: &mut Command) {
     assert!(output.status.success(), "{command:?}: {}{}", stdout(&output), stderr(&output));
 }
 
-/// An authority, and stores with a key that it signed for the broker and one for the client.
+/// A certificate authority, and key stores with a key that it signed for the broker and one for the client.
 fn certificates(dir: &Path) {
     let keytool = |store: &str, args: &str| {
         let mut command = Command::new("keytool");
@@ -99,7 +98,7 @@ fn server_properties(dir: &Path, ports: &[u16]) -> String {
     text
 }
 
-/// A node of Apache Kafka that nobody of the runs under test started.
+/// A node of Apache Kafka that the runs under test did not start.
 struct Broker {
     child: Child,
     dir: tempfile::TempDir,
@@ -263,7 +262,7 @@ fn files_below(dir: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// No file of the store, and none of the bundle that is made of its newest run, tells a secret.
+/// No file of the store, and none in the bundle of its newest run, contains a secret.
 fn secrets_are_kept(store: &Path, broker: &Broker) {
     let files = files_below(store);
     assert!(files.iter().any(|file| file.ends_with("plan.json")));
@@ -283,7 +282,7 @@ fn secrets_are_kept(store: &Path, broker: &Broker) {
     }
 }
 
-/// What is wrong, the listener, the properties, and what has to be said of it.
+/// The mistake, the listener, the properties, and the expected message.
 fn mistakes(broker: &Broker) -> Vec<(&'static str, Vec<String>, &'static str)> {
     let ca = format!("ssl.ca.location={}", broker.path("authority.pem"));
     let of = |lines: &[&str]| lines.iter().map(ToString::to_string).collect::<Vec<_>>();

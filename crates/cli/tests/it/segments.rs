@@ -4,7 +4,7 @@ use crate::support::{binary, ended, latest, perjury, stderr, turn};
 use serde_json::Value;
 use std::path::Path;
 
-/// The report on these files, but for what tells how long it took and where they are.
+/// The report on these files, without timings and paths.
 fn report(path: &Path, more: &[&str]) -> Value {
     let output = perjury(&[&["check", "--output", "json", path.to_str().unwrap()], more].concat());
     let mut report: Value = serde_json::from_slice(&output.stdout)

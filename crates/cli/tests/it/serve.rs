@@ -1,4 +1,4 @@
-//! `perjury serve` as people start it: who gets in, and what a stranger's file can do to it.
+//! `perjury serve` as users start it: who gets access, and what an untrusted file can do to it.
 
 use crate::support;
 use crate::support::service::Service;
@@ -110,7 +110,7 @@ fn a_history_that_is_handed_in_is_checked_and_becomes_a_run() {
 fn an_upload_that_takes_more_memory_than_it_may_ends_nothing_but_its_own_judgement() {
     let store = tempfile::tempdir().unwrap();
     let service = Service::start(store.path(), &["--upload-memory", "400"]);
-    // It shrinks a hundredfold when it is packed: 4 MB hold as many values as fill the memory.
+    // It compresses a hundredfold: 4 MB hold enough values to fill the memory.
     let block: String =
         (0..1024u32).map(|n| format!("{:08x}", n.wrapping_mul(0x9E37_79B9))).collect();
     let value = block.repeat(64);

@@ -1,4 +1,4 @@
-//! A correct cluster is not accused, whatever its settings and those of its clients allow.
+//! A correct cluster gets no violation, whatever its settings and those of its clients allow.
 
 use crate::support::{Ran, alone, latest, run};
 use std::path::Path;
@@ -47,7 +47,7 @@ impl Sign {
     }
 }
 
-/// Three seeds at a time of each setting. None may be accused, and one at least has to be read back and to show the sign.
+/// Three seeds at a time of each setting. None may have a violation, and at least one must be read back and show the sign.
 fn never_accused(settings: &[(&str, Sign)]) {
     let _turn = alone();
     let tried = |(words, sign): &(&str, Sign), seed: &str| {

@@ -21,7 +21,7 @@ fn a_group_of_a_correct_cluster_resumes_at_what_it_committed() {
             .filter_map(|line| serde_json::from_str(line).ok())
             .filter(|row: &Value| row["type"] == "ok")
             .collect();
-        // Who finds nothing committed asks for the beginning, and may take a late answer for one to its next assignment.
+        // A consumer without a committed offset asks for the beginning, and may apply a late response to its next assignment.
         let first = |f: &str| ended.iter().position(|row| row["f"] == f).unwrap();
         let beginnings = ended[first("commit")]["value"].as_object().unwrap();
         assert!(beginnings.values().all(|offset| offset == 0), "{beginnings:?}");
@@ -52,8 +52,8 @@ fn a_fault_hits_the_one_coordinator_that_keeps_the_groups_commits() {
 
 #[test]
 fn the_end_of_a_log_that_goes_back_for_one_client_gives_a_stale_leader_away() {
-    // The more often a leader is deposed, the surer somebody asks it right after its successor. Who reads to the end may
-    // have been sent to the wrong leader, too, which is no reason to wait for long.
+    // The more often a leader is deposed, the more likely a client asks it right after its successor. A final reader may also have been
+    // sent to the wrong leader, which is no reason to wait long.
     let faults = ["--nemesis", "pause", "--target", "leader", "--nemesis-interval", "2500ms"];
     let times = ["--fault-duration", "1600ms", "--partitions", "1", "--final-time-limit", "5s"];
     let args = with("list-offsets", &[&faults[..], &times].concat());

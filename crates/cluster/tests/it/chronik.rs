@@ -1,5 +1,5 @@
-//! Wrong configurations of chronik-server, each explained with what to change. The server is played by a shell script
-//! that prints what the real one was seen to print.
+//! Wrong configurations of chronik-server, each explained with what to change. A shell script imitates the server and prints what the real
+//! one was seen to print.
 
 use crate::support::guard_command;
 use perjury_cluster::doctor::{Finding, Severity};
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Knows the subcommands and options of version 2.10.4, prints the lines of its environment and lives or ends.
+/// Knows the subcommands and options of version 2.10.4, prints the lines from its environment, then keeps running or exits.
 const SERVER: &str = r#"#!/bin/sh
 case "$*" in
   *--help*)
@@ -106,7 +106,7 @@ fn errors(findings: &[Finding]) -> Vec<(String, String)> {
 
 const START: &str = "'start', '--config', 'node{n}.toml', '--bind', '127.0.0.1'";
 
-/// Name, layout, change of the second node's file, rule, what the fix speaks of.
+/// Name, layout, change of the second node's file, rule, what the fix mentions.
 type Case = (&'static str, String, fn(String) -> String, &'static str, &'static str);
 
 fn same(text: String) -> String {
@@ -309,7 +309,7 @@ async fn wrong_configurations_are_explained_by_what_the_nodes_say() {
     }
 }
 
-/// Nodes that run on, and complain: what they print, rule.
+/// Nodes that keep running and log errors: what they print, rule.
 #[tokio::test(flavor = "multi_thread")]
 async fn complaints_of_running_nodes_are_understood() {
     let lost =

@@ -1,5 +1,5 @@
-//! Faults beyond signals on real processes: seen when they bite, gone when they are healed, and
-//! taken back after a crash. What needs a right that the test does not have says so and is left out.
+//! Faults beyond signals on real processes: witnessed when they take effect, gone when they are healed, and undone after a crash. A test
+//! that lacks a privilege says so and is skipped.
 
 use crate::support::{LONG, Rig, eventually, parent};
 use perjury_cluster::privileges::privileges;
@@ -35,7 +35,7 @@ fn rig(placement: Placement) -> Rig {
     })
 }
 
-/// Injects a fault and heals it; both must be seen.
+/// Injects a fault and heals it; both must be witnessed.
 async fn injected_and_healed(rig: &Rig, fault: &FaultSpec, victims: &[NodeId]) {
     for (node, outcome) in rig.cluster.apply(fault, victims).await {
         let witness = outcome.unwrap();
@@ -112,7 +112,7 @@ async fn the_proxy_delays_links_and_drops_holds_and_counts_frames() {
     for kind in [FaultKind::Delay, FaultKind::Reorder] {
         injected_and_healed(&rig, &kind.into(), &ALL[..1]).await;
     }
-    // The observer asks for metadata all the time: its questions are the frames that are hit.
+    // The observer requests metadata all the time: the fault hits the frames of those requests.
     let settings =
         FaultSettings { api: Some("Metadata".to_owned()), frames: 2, ..FaultSettings::default() };
     use FaultKind::{DropRequest, DropResponse, DuplicateRequest, HoldRequest, HoldResponse};
@@ -224,7 +224,7 @@ async fn after_sigkill_in_the_middle_of_each_kind_of_fault_a_replay_restores_the
     let of = |domains: &[FaultDomain]| -> Vec<FaultKind> {
         FaultKind::BREAKING.into_iter().filter(|kind| domains.contains(&kind.domain())).collect()
     };
-    // Three at a time, one a node, of those that end or stop a process; the others get along with each other.
+    // Faults that kill or stop a process go three at a time, one per node; the others do not interfere with each other.
     let mut groups: Vec<Vec<FaultKind>> =
         of(&[FaultDomain::Process, FaultDomain::Files]).chunks(3).map(<[_]>::to_vec).collect();
     groups.extend(

@@ -94,7 +94,7 @@ async fn a_restart_gives_a_new_process_on_the_same_port() {
     assert_eq!(restarted.after, Some(rig.process(3)));
     assert_eq!(restarted.port.unwrap().address, address.unwrap());
     assert!(!old.is_alive());
-    // However quickly it is back, the watch notices that it was away.
+    // However quickly it restarts, the watch notices that it was down.
     rig.event(|e| matches!(e.seen, Observation::NodeDown { .. })).await;
     let up = rig.event(|e| matches!(e.seen, Observation::NodeUp {})).await;
     assert_eq!(up.node, Some(3));

@@ -1,4 +1,4 @@
-//! Forming clusters of real processes, and saying at once why it does not work.
+//! Forming clusters of real processes, and reporting at once why it fails.
 
 use crate::support::{LONG, Rig};
 use perjury_cluster::procfs::ports_of;
@@ -6,7 +6,7 @@ use perjury_cluster::{Driver, FormationError, LikelyCause, NodeId, Observation};
 use perjury_history::note::FormationStep;
 use std::time::Duration;
 
-/// Forms a cluster that cannot form and gives back the reason. Nothing may be left running.
+/// Tries to form a cluster that cannot form and returns the reason. Nothing may be left running.
 async fn failure(rig: &Rig, timeout: Duration) -> Box<FormationError> {
     let error = rig.cluster.form(timeout).await.unwrap_err();
     for process in rig.processes() {
@@ -15,8 +15,8 @@ async fn failure(rig: &Rig, timeout: Duration) -> Box<FormationError> {
     error
 }
 
-/// The reason that is given once the time was enough to get as far as `step`. How long that takes is
-/// up to the machine, so more and more time is given; the last try stands as it is.
+/// The reason that is reported once the time limit suffices to reach `step`. That depends on the machine, so the limit grows with each try;
+/// the last try's result is returned as it is.
 async fn failure_at(step: FormationStep, rig: impl Fn() -> Rig) -> (Rig, Box<FormationError>) {
     for seconds in [2, 8] {
         let rig = rig();
@@ -69,7 +69,7 @@ async fn a_process_that_ends_is_noticed_without_waiting_for_the_time_limit() {
     assert_eq!(error.exit.unwrap().code, Some(7));
     assert!(matches!(error.cause, LikelyCause::ConfigRejected { .. }), "{error}");
     assert_eq!(error.log_tail.len(), 20);
-    // The complaint is found though the chatter of the other stream may have come in after it.
+    // The error is found even if other output from the other stream arrived after it.
     assert!(error.cause.to_string().contains("--kafka-port"), "{error}");
     let text = error.to_string();
     assert!(text.contains("failed to stay alive") && text.contains("exit code 7"), "{text}");
@@ -202,7 +202,7 @@ async fn a_node_that_listens_and_says_nothing_is_told_from_one_that_does_not_lis
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_do_not_know_each_other_are_not_ready() {
-    // What every node says of the cluster lacks broker 3.
+    // Every node's metadata lacks broker 3.
     let text = r#"{"cluster_id":null,"controller":1,"partitions":[],"topic_errors":{},
         "brokers":[{"id":1,"host":"h","port":1},{"id":2,"host":"h","port":2}]}"#;
     let rig = || {

@@ -1,6 +1,6 @@
 //! Integration tests with real processes, in one program so that they are linked once.
 //!
-//! Marked as test code as a whole, so that the lints know its helper functions for what they are.
+//! Marked as test code as a whole, so that the lints treat its helper functions as test code.
 
 #[cfg(test)]
 mod chronik;

@@ -1,4 +1,4 @@
-//! The Kafka probe against a stand-in broker, and against what is no broker.
+//! The Kafka probe against a stand-in broker, and against servers that are not brokers.
 
 use crate::support::{LONG, Rig};
 use perjury_cluster::probe::{self, NewTopic, ProbeError};

@@ -88,7 +88,7 @@ impl Rig {
         self.driver.nodes().into_iter().filter_map(|node| self.driver.process_of(node)).collect()
     }
 
-    /// Makes every node say this of partition `t-0`.
+    /// Makes every node report this for partition `t-0`.
     pub(crate) fn play(&self, controller: i32, leader: i32, epoch: i32, isr: &[i32]) {
         let broker = |id: NodeId| {
             let address = self.driver.address(id).unwrap();
@@ -125,7 +125,7 @@ impl Rig {
         events
     }
 
-    /// Waits for an event, passing over the others.
+    /// Waits for an event and skips the others.
     pub(crate) async fn event(&mut self, wanted: impl Fn(&ClusterNote) -> bool) -> ClusterNote {
         let search = async {
             loop {
@@ -139,7 +139,7 @@ impl Rig {
     }
 }
 
-/// A process that has formed a cluster in `dir` and injected these faults, and its nodes. The one that ends it is to reap it.
+/// A process that has formed a cluster in `dir` and injected these faults, and its nodes. Whoever kills it must reap it.
 pub(crate) fn parent(dir: &Path, faults: &str) -> (Child, Vec<ProcessIdentity>) {
     let mut parent = Command::new(fixture())
         .args(["parent".as_ref(), dir.as_os_str(), faults.as_ref()])
@@ -165,7 +165,7 @@ pub(crate) async fn eventually(what: &str, condition: impl Fn() -> bool) {
     }
 }
 
-/// Says that this machine cannot run this test, past the harness. `.ci/run` does not count it as passed.
+/// Reports, bypassing the harness, that this machine cannot run this test. `.ci/run` does not count it as passed.
 pub(crate) fn left_out(why: &str) {
     let line = format!("left out: {why}\n");
     std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).unwrap();

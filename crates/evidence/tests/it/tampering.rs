@@ -1,4 +1,4 @@
-//! Whoever changes a byte is found, and what was changed is named.
+//! Any changed byte is detected, and the changed part is named.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use crate::support;
@@ -123,7 +123,7 @@ fn a_changed_part_of_a_page_is_named() {
 
 #[test]
 fn a_page_that_claims_another_verdict_than_its_history_gives_is_found() {
-    // Whatever hashes a forger makes anew: the verdict is drawn from the history, not read from the claim.
+    // Even if a forger recomputes the hashes, the verdict is derived from the history, not read from the claim.
     let file = PAGE.replace(r#""verdict":"invalid""#, r#""verdict":"valid""#);
     let found = verify(file.as_bytes(), "x.html", None).unwrap();
     let claims = found.breaches.iter().any(|b| b.what.contains("the evidence claims"));
@@ -154,7 +154,7 @@ fn members_that_are_added_or_left_out_are_named() {
     for name in open.names() {
         let found = verify(&repack(name, None), "x.zip", None).unwrap();
         let named = found.breaches.iter().any(|b| b.member == name);
-        // Without its signature a bundle is one that was not signed: who wants one names the key.
+        // A bundle without its signature is just unsigned: to require a signature, name the key.
         let optional = name == "manifest.sig.json";
         assert_eq!(named, !optional, "{name}: {:?}", found.breaches);
         assert_eq!(found.is_verified(), optional, "{name}");

@@ -1,4 +1,4 @@
-//! The formats of others: each by example, and EDN by its round trip.
+//! Third-party formats: each by example, and EDN by its round trip.
 
 use crate::common;
 
@@ -265,7 +265,7 @@ fn what_kafkas_verifiable_clients_print_is_read() {
         values,
         [
             Payload::Mops(vec![send("t-1", 0, Some(Some(7)))]),
-            // It was given up, and read all the same: there the partition shows.
+            // It was abandoned but still read: the read reveals the partition.
             Payload::Mops(vec![send("t-1", 1, None)]),
             keys(&["t-1"]),
             Payload::Mops(vec![poll("t-1", &[(7, 0), (8, 1)])]),
@@ -307,7 +307,7 @@ fn what_verifiable_clients_print_one_after_the_other_is_put_in_order_of_time() {
     let fs: Vec<&str> = (0..history.len()).map(|i| history.f(i).as_str()).collect();
     assert_eq!(fs, ["send", "poll", "send", "poll"]);
     assert_eq!(wellformed::check(&history), []);
-    // A clock that went back is said so.
+    // A clock that went back is reported.
     let consumer = [line(1015, 0, false), pause.into(), line(1005, 1, false)].concat();
     let history = read(&[producer, consumer].concat(), "verifiable.log");
     let problems = wellformed::check(&history);
@@ -375,7 +375,7 @@ fn files_of_single_clients_are_put_in_order_of_time() {
         (0..8).map(|i| history.time(i).expect("a time") - i64::try_from(now).unwrap()).collect();
     assert_eq!(rows, [0, 5, 7, 10, 12, 15, 17, 22]);
     assert_ne!(history.process(0), history.process(2));
-    // Clocks that begin anew in each file say nothing of the order.
+    // Clocks that restart in each file say nothing about the order.
     let error = together(&[client(1, 0), client(2, 7)]).expect_err("no order").to_string();
     assert!(error.contains("a Unix timestamp"), "{error}");
 }

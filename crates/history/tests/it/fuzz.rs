@@ -112,7 +112,7 @@ fn mutate(rng: &mut ChaCha8Rng) -> Vec<u8> {
     text
 }
 
-/// What became of the inputs.
+/// The results of reading the inputs.
 #[derive(Default)]
 struct Tally {
     read: u64,

@@ -1,4 +1,4 @@
-//! The corpus of malformed files: each has an expectation of its own beside it.
+//! The corpus of malformed files: each has its expectation next to it.
 
 use perjury_history::{ReadOptions, formats, jsonl};
 use serde::Deserialize;

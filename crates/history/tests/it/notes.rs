@@ -1,4 +1,4 @@
-//! Rows of the nemesis and of the cluster: what is written is read, and the rows of others are left alone.
+//! Rows of the nemesis and of the cluster: written rows are read back, and rows of other recorders are left alone.
 
 use perjury_history::note::{ClusterNote, FaultPhase, FinalReads, Observation, RunNote};
 use perjury_history::{Event, F, Kind, Note, Payload, Process};
@@ -99,11 +99,11 @@ fn what_a_row_lacks_is_absent() {
     assert!(
         matches!(seen, Observation::Leader(change) if change.key() == "t-0" && change.to == Some(2))
     );
-    // A node that went down in other words is down all the same.
+    // A node is down even if the row uses other words for it.
     let down = read(Process::Cluster, "node-down", json!({"exit": "killed", "node": 1}));
     let seen = Observation::NodeDown { process: None, exit: None };
     assert_eq!(down, Some(ClusterNote { at: None, node: Some(1), seen }.into()));
-    // That a history is not whole counts also without a reason.
+    // A history counts as incomplete even without a reason.
     let cut = Some(RunNote::Interrupted { reason: None }.into());
     assert_eq!(read(Process::Nemesis, "interrupted", Value::Null), cut);
     assert_eq!(read(Process::Nemesis, "interrupted", json!("a signal")), cut);

@@ -40,7 +40,7 @@ fn native(history: &History) -> String {
     String::from_utf8(text).unwrap()
 }
 
-/// The file with another footer, which tells of these row groups.
+/// The file with another footer, which describes these row groups.
 fn with_groups(
     bytes: &[u8],
     groups: impl FnOnce(Vec<RowGroupMetaData>) -> Vec<RowGroupMetaData>,

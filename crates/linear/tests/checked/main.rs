@@ -1,4 +1,4 @@
-//! The way from recorded operations to a verdict, its text and its picture.
+//! From recorded operations to a verdict, its text and its picture.
 
 mod models;
 mod threads;

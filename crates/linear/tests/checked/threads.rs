@@ -1,4 +1,4 @@
-//! Real objects under real threads, right ones and broken ones.
+//! Real objects under real threads, both correct and broken ones.
 
 use perjury_linear::models::{
     Map, MapInput, Queue, QueueInput, Register, RegisterInput, RegisterOutput, Set, SetInput,
@@ -89,7 +89,7 @@ fn a_map_with_a_race_fails_with_a_picture() {
     assert!(!html.contains("http"), "the page needs nothing else");
 }
 
-/// As in a loop that tries until it wins: of all that expect the same value one sets it. No search could do it in ten steps.
+/// As in a compare-and-set loop: of all operations that expect the same value, one succeeds. No search could do it in ten steps.
 #[test]
 fn compare_and_sets_that_lose_need_no_search() {
     let recorder = Recorder::new();

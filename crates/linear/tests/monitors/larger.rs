@@ -20,8 +20,8 @@ enum Client {
     Done(usize),
 }
 
-/// `n` operations of `clients` clients on a real object, each taking effect at some moment of its interval. `ask` gives
-/// the call for a state, `unknown` what is left of it when its outcome is not known.
+/// `n` operations of `clients` clients on a real object, each taking effect at some moment of its interval. `ask` returns the call for a
+/// state, `unknown` what is left of it when its outcome is not known.
 fn run<M: Automaton>(
     rng: &mut ChaCha8Rng,
     model: &M,
@@ -182,7 +182,7 @@ fn queues_agree(discipline: Discipline) {
         let queue = Queue { ops, discipline, ..Queue::default() };
         let Some(fast) = queue::by_patterns(&queue, true, &mut limits(), NAME) else { continue };
         checked(&model, &queue.ops, &fast);
-        // The states of a queue are many: a search of it is small or given up.
+        // A queue has many states: a search is either small or abandoned.
         let searched = search::decide(&model, &queue.ops, true, &mut Limits::new(20_000, 1 << 30));
         checked(&model, &queue.ops, &searched);
         let (Some(a), Some(b)) = (says(&fast), says(&searched)) else { continue };

@@ -85,7 +85,7 @@ fn before_register(ops: &[Op<RegisterCall>], at: u64) -> Vec<Op<RegisterCall>> {
     cut(ops, at, |c| written(c).map(|_| *c))
 }
 
-/// Lets some writes fail, which are told beside the others; some of them tried what another one writes.
+/// Makes some writes fail, which are reported separately; some of them tried a value that another one writes.
 fn fail_some<C: Copy>(
     rng: &mut ChaCha8Rng,
     ops: &mut Vec<Op<C>>,
@@ -184,7 +184,7 @@ fn register_with_many_values_by_search() {
     register_search(9_000_000, 0, true);
 }
 
-/// Fills a shape by running a model; `ask` gives the call for an operation in a state.
+/// Fills a shape by running a model; `ask` returns the call for an operation in a state.
 fn run<M: Automaton>(
     rng: &mut ChaCha8Rng,
     model: &M,

@@ -1,4 +1,4 @@
-//! Signing in, share links, and requests that another page made.
+//! Signing in, share links, and cross-site requests.
 
 use crate::support::{Answer, RUN, Served};
 use axum::body::{Body, to_bytes};
@@ -48,7 +48,7 @@ async fn a_server_without_tokens_is_open_to_its_machine_but_not_to_other_pages_o
         post(&served, "/api/v1/plans/validate", &own, plan.clone()).await.status,
         StatusCode::OK
     );
-    // What a proxy passes on comes from anywhere.
+    // A request that a proxy forwards may come from anywhere.
     for proxy in [("x-forwarded-for", "192.0.2.7"), ("forwarded", "for=192.0.2.7")] {
         let passed_on = post(&served, "/api/v1/plans/validate", &[proxy], plan.clone()).await;
         assert_eq!(passed_on.status, StatusCode::UNAUTHORIZED, "{proxy:?}");
@@ -119,7 +119,7 @@ async fn a_browser_signs_in_with_a_token_and_writes_with_a_second_one() {
     assert_eq!(without.status, StatusCode::FORBIDDEN);
     let both = [("cookie", session.as_str()), ("x-csrf-token", csrf.as_str().unwrap())];
     assert_eq!(post(&served, "/api/v1/plans/validate", &both, plan).await.status, StatusCode::OK);
-    // A session that was changed is worth nothing.
+    // A modified session is invalid.
     let changed = format!("{session}0");
     assert_eq!(get_with(&served, "/api/v1/runs", &changed).await.status, StatusCode::UNAUTHORIZED);
 }
@@ -153,7 +153,7 @@ async fn a_share_link_shows_its_run_to_a_stranger_and_nothing_else() {
     let forged = format!("{url}0");
     let refused = served.get(&forged).await;
     assert_eq!((refused.status, refused.error()), (StatusCode::FORBIDDEN, "bad-link".into()));
-    // Whoever opens it in a browser is told by a page.
+    // A browser that opens it gets a page with the explanation.
     let page = Request::get(&forged).header("accept", "text/html,application/xhtml+xml");
     let page = served.send(page.body(Body::empty()).unwrap()).await;
     assert_eq!(page.status, StatusCode::FORBIDDEN);

@@ -1,4 +1,4 @@
-//! Each route, asked as the pages ask it.
+//! Each route, called as the pages call it.
 
 use crate::support::{RUN, S, SCRIPT, Served};
 use axum::http::{Request, StatusCode};
@@ -92,7 +92,7 @@ async fn the_timeline_has_points_rates_bands_and_leaders() {
     let window = served.ok(&format!("{RUN}/timeline?from={}&to={}&points=1", S / 2, 4 * S)).await;
     assert_eq!((&window["operations"], &window["sampled"]), (&json!(3), &json!(true)));
     assert_eq!(window["points"].as_array().unwrap().len(), 1);
-    // The heat map counts all that ended well, whatever is sampled.
+    // The heat map counts all ok operations, whatever is sampled.
     let heat = |t: &Value| {
         t["heat"].as_array().unwrap().iter().map(|c| c["n"].as_u64().unwrap()).sum::<u64>()
     };
@@ -111,7 +111,7 @@ async fn the_timeline_has_points_rates_bands_and_leaders() {
 #[tokio::test]
 async fn operations_are_found_by_index() {
     let served = Served::with_runs();
-    // A completion and its own invocation are one operation; an index beyond the end is none.
+    // A completion and its own invocation are one operation; an index beyond the end matches nothing.
     let found = served.ok(&format!("{RUN}/operations?index=3,2,10,4,99999")).await;
     let ops = found["operations"].as_array().unwrap();
     assert_eq!(ops.len(), 3);
@@ -147,7 +147,7 @@ async fn operations_are_searched() {
     assert_eq!(first("key=orders-2&offset=0").await, [0, 8]);
     assert_eq!(first("key=orders-9").await, Vec::<u64>::new());
     assert_eq!(first("value=2").await, [2]);
-    // An open poll has no key; nor does value 2 stand at offset 0.
+    // An open poll has no key, and value 2 is not at offset 0.
     assert_eq!(first("key=orders-2").await, [0, 2, 6, 8]);
     assert_eq!(first("offset=0&value=2").await, Vec::<u64>::new());
     assert_eq!(first("error=timed").await, [6]);

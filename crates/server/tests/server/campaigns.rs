@@ -51,7 +51,7 @@ async fn a_plan_is_validated_and_becomes_a_campaign() {
     assert_eq!((&list["total"], &list["items"][0]["counts"]["cancelled"]), (&json!(1), &json!(4)));
 }
 
-/// Whoever reaches the server may have runs made, and nothing else started.
+/// Anybody who reaches the server may start runs, but no other programs.
 #[tokio::test]
 async fn no_plan_from_the_network_starts_a_program_or_reads_a_file() {
     let served = Served::with_runs();
@@ -96,7 +96,7 @@ async fn what_a_plan_may_name_is_told_and_its_cluster_is_looked_at() {
         let ask = json!({"toml": format!("name = \"a\"\n[run]\n{run}")}).to_string();
         post(&served, "/api/v1/plans/doctor", ask).await
     };
-    // The program that stands in for ours says this of everything.
+    // The stand-in for our program gives this result for everything.
     let (status, doctor) = looked("nodes = 1\nreplication_factor = 1").await;
     assert_eq!((status, &doctor["healthy"]), (StatusCode::OK, &json!(false)), "{doctor}");
     assert_eq!(doctor["findings"][0]["what"], "it is none");

@@ -1,4 +1,4 @@
-//! Clients that keep the server waiting: none of them keeps others from it.
+//! Slow clients: none of them blocks other clients.
 
 use crate::support::idle;
 use perjury_server::{Limits, Role, Server, Tokens};
@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-/// Nothing that is answered at all takes so long, on any machine.
+/// No response takes this long on any machine.
 const SOON: Duration = Duration::from_secs(5);
 
 /// A server on a free port that ends with its test, and a token for it.
@@ -24,7 +24,7 @@ impl Crowded {
     async fn with_limits(limits: Limits) -> Crowded {
         let dir = tempfile::tempdir().unwrap();
         let bind = "127.0.0.1:0".parse().unwrap();
-        // Who judges here never comes to an end.
+        // The checker here never finishes.
         let judge = dir.path().join(".judge");
         fs::write(&judge, "#!/bin/sh\nexec sleep 600\n").unwrap();
         fs::set_permissions(&judge, fs::Permissions::from_mode(0o700)).unwrap();
@@ -39,12 +39,12 @@ impl Crowded {
     /// A connection over which this much of a request was sent.
     async fn sent(&self, text: &str) -> TcpStream {
         let mut socket = TcpStream::connect(self.address).await.unwrap();
-        // It may be put out already.
+        // The server may have closed it already.
         let _ = socket.write_all(text.as_bytes()).await;
         socket
     }
 
-    /// The beginning of the answer, over a connection of its own.
+    /// The beginning of the response, over a separate connection.
     async fn get(&self, path: &str) -> String {
         let (host, token) = (self.address, &self.token);
         let request = format!(
@@ -80,7 +80,7 @@ async fn who_wants_more_than_can_be_done_keeps_nobody_else_from_the_server() {
     }
 }
 
-/// Waits until the server has ended a connection; what it still says is read.
+/// Waits until the server has closed a connection, and reads what it still sends.
 async fn is_ended(socket: &mut TcpStream) -> bool {
     let mut rest = Vec::new();
     timeout(SOON * 4, socket.read_to_end(&mut rest)).await.is_ok()
@@ -94,7 +94,7 @@ fn login(address: SocketAddr, bytes: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_clients_idle_ones_and_a_flood_of_logins_keep_nobody_from_the_server() {
-    // Fewer places than there are clients, so that some have to make room.
+    // Fewer slots than clients, so that some are evicted.
     let crowded = Crowded::with_limits(Limits { connections: 300, ..Limits::default() }).await;
     let address = crowded.address;
     let mut kept = Vec::new();

@@ -1,4 +1,4 @@
-//! What the API answers is what its description says.
+//! The API's responses match its description.
 
 use axum::http::Method;
 use serde_json::{Value, json};
@@ -38,10 +38,10 @@ fn is(described: &str, path: &str) -> bool {
     }
 }
 
-/// Holds an answer in JSON against the schema that the description gives for its route and status.
+/// Validates a JSON response against the schema that the description gives for its route and status.
 pub(crate) fn check(method: &Method, path: &str, status: u16, answer: &Value) {
     let mut paths = DESCRIPTION["paths"].as_object().unwrap().iter();
-    // The path without parameters stands for itself.
+    // A path without parameters matches itself.
     let exact = DESCRIPTION["paths"].get(path);
     let route = exact.or_else(|| paths.find(|(name, _)| is(name, path)).map(|(_, route)| route));
     let Some(operation) = route.and_then(|r| r.get(method.as_str().to_ascii_lowercase())) else {
@@ -56,7 +56,7 @@ pub(crate) fn check(method: &Method, path: &str, status: u16, answer: &Value) {
     hold(schema.unwrap(), answer, &format!("{method} {path}, status {status}"));
 }
 
-/// Holds a value against the schema of this name.
+/// Validates a value against the schema of this name.
 pub(crate) fn check_as(name: &str, answer: &Value) {
     hold(&json!({"$ref": format!("#/components/schemas/{name}")}), answer, name);
 }

@@ -1,4 +1,4 @@
-//! What can be taken away of a run.
+//! Downloads of a run.
 
 use crate::support::{RUN, Served};
 use axum::http::StatusCode;

@@ -1,4 +1,4 @@
-//! The router, asked without a socket, and the server where it is about sockets.
+//! Tests of the router without a socket, and of the server where sockets matter.
 #![expect(clippy::unwrap_used, reason = "the helpers of a test fail it by panicking")]
 
 mod access;

@@ -42,7 +42,7 @@ async fn windows_from_disk_are_those_from_memory() {
     assert!(!files.contains("windows.idx"), "{files}");
 }
 
-/// Asks until the index is made; gives the answer and how often it was told to wait.
+/// Retries until the index is built; returns the response and how often it was told to wait.
 async fn waited_for(served: &Served, uri: &str) -> (Value, usize) {
     for times in 0..2000 {
         let answer = served.get(uri).await;
@@ -73,7 +73,7 @@ async fn who_comes_before_the_index_is_made_is_told_how_far_it_is() {
     assert_eq!(answer["error"]["code"], "unreadable-history", "{answer}");
 }
 
-/// A history that grew beyond the bound was parsed whole with each look at it.
+/// A history that grew beyond the bound was parsed in full on every request.
 #[tokio::test]
 async fn a_long_history_that_grows_is_read_from_disk_as_far_as_it_had_come() {
     let served = Served::with_runs_paged();
@@ -96,8 +96,7 @@ async fn a_long_history_that_grows_is_read_from_disk_as_far_as_it_had_come() {
     assert!(run.windows_path().is_file());
 }
 
-/// The answers to what a report page asks first, in a store from which the history itself was taken away: only its length is
-/// left.
+/// The responses to a report page's first requests, in a store from which the history itself was removed: only its length is left.
 #[tokio::test]
 async fn the_first_screen_of_a_long_history_comes_without_the_history() {
     let served = Served::new();
@@ -116,7 +115,7 @@ async fn the_first_screen_of_a_long_history_comes_without_the_history() {
     let base = format!("/api/v1/runs/{}", run.id());
     let wanted = served.ok(&format!("{base}/timeline?from=0")).await;
 
-    // Whoever parsed this would stumble over it.
+    // Parsing this would fail.
     fs::write(run.history_path(), vec![b'x'; text.len()]).unwrap();
     assert_eq!(served.get(&format!("{base}/timeline?from=0")).await.status, 422);
     let whole = served.ok(&format!("{base}/timeline")).await;

@@ -19,7 +19,7 @@ use tower::ServiceExt;
 /// The run with a full set of files.
 pub(crate) const RUN: &str = "/api/v1/runs/lost/20261123T120431.207Z";
 
-/// What a broker could send to hurt a page.
+/// What a broker could send to attack a page.
 pub(crate) const SCRIPT: &str = "<script>alert(\"x\")</script>";
 
 /// One second of the history, ns.
@@ -75,7 +75,7 @@ impl Served {
         Served::with_state(|state| state)
     }
 
-    /// Nobody is let in without a token, as anywhere but here.
+    /// A token is required, as it is outside these tests.
     pub(crate) fn closed() -> Served {
         Served::made(|state| state).and_runs()
     }
@@ -87,7 +87,7 @@ impl Served {
     fn made(change: impl FnOnce(AppState) -> AppState) -> Served {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(dir.path()).unwrap();
-        // Who judges here finds no history in anything.
+        // The checker here never finds a history.
         let judge = dir.path().join(".judge");
         fs::write(&judge, "#!/bin/sh\necho 'perjury: it is none' >&2\nexit 254\n").unwrap();
         fs::set_permissions(&judge, fs::Permissions::from_mode(0o700)).unwrap();
@@ -95,7 +95,7 @@ impl Served {
         Served { app: router(change(state)), dir }
     }
 
-    /// A new token of this role, called after it.
+    /// A new token with this role, named after it.
     pub(crate) fn token(&self, role: Role) -> String {
         let tokens = Tokens::open(self.dir.path()).unwrap();
         tokens.create(role.as_str(), role).unwrap().secret
@@ -147,14 +147,14 @@ impl Served {
         path
     }
 
-    /// The answer, which is as the description of the API says.
+    /// The response, validated against the description of the API.
     pub(crate) async fn send(&self, request: Request<Body>) -> Answer {
         let (method, path) = (request.method().clone(), request.uri().path().to_owned());
         let response = self.app.clone().oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = to_bytes(body, 1 << 26).await.unwrap().to_vec();
         let answer = Answer { status: parts.status, headers: parts.headers, bytes };
-        // A file of a run that is taken away is JSON of its own kind.
+        // A downloaded file of a run is JSON with its own schema.
         let is_saved = answer.headers.contains_key("content-disposition");
         if answer.header("content-type") == "application/json" && !is_saved {
             described::check(&method, &path, answer.status.as_u16(), &answer.json());

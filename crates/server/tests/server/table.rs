@@ -1,4 +1,4 @@
-//! The security table: every endpoint × what a stranger may try, with the status that answers it.
+//! The security table: every endpoint × what an attacker may try, with the expected status.
 //!
 //! The description of the API names every route that the router has. A route without a row here, or a row without a
 //! route, fails the test.
@@ -9,7 +9,7 @@ use axum::http::{Method, Request, StatusCode};
 use perjury_server::Role;
 use std::collections::BTreeSet;
 
-/// What a path takes from its caller, beside its place.
+/// The input that an endpoint takes besides its path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Takes {
     /// Nothing that could be malformed.
@@ -25,14 +25,14 @@ struct Row {
     method: &'static str,
     /// As the description names it.
     path: &'static str,
-    /// Asked with these values.
+    /// Called with these values.
     asked: &'static str,
-    /// The lowest role that may; none when anybody may.
+    /// The lowest role that may call it; `None` when anybody may.
     role: Option<Role>,
     takes: Takes,
     /// What the right role gets for the body `{}`.
     ok: u16,
-    /// What a path that leads elsewhere gets, where a part of it can.
+    /// The status for a path traversal, if a part of the path allows one.
     elsewhere: Option<(&'static str, u16)>,
 }
 
@@ -170,7 +170,7 @@ fn rows() -> Vec<Row> {
     rows
 }
 
-/// A store with runs, one token of each role, and a client without a browser's habits.
+/// A store with runs, one token of each role, and a client that does not behave like a browser.
 struct Guarded {
     served: Served,
     tokens: Vec<(Role, String)>,
@@ -246,7 +246,7 @@ async fn oversized_bodies_are_refused_everywhere() {
             _ => 600 * 1024,
         };
         let method: Method = row.method.to_uppercase().parse().unwrap();
-        // It says so of itself, and is refused before any of it is read.
+        // It declares its size, and is rejected before any of it is read.
         let request = Request::builder()
             .method(method)
             .uri(row.asked)
@@ -256,7 +256,7 @@ async fn oversized_bodies_are_refused_everywhere() {
         assert_eq!(status, StatusCode::PAYLOAD_TOO_LARGE, "{} {}", row.method, row.path);
     }
     for row in rows().iter().filter(|r| r.takes == Takes::Json) {
-        // It does not say so.
+        // It does not declare its size.
         let method: Method = row.method.to_uppercase().parse().unwrap();
         let chunks = (0..70).map(|_| Ok::<_, std::io::Error>(vec![b' '; 10_000]));
         let request = Request::builder()

@@ -1,4 +1,4 @@
-//! Simulated objects and stores against exhaustive judges.
+//! Simulated objects and stores against exhaustive checkers.
 
 use perjury_history::{History, Kind, MopRef, wellformed};
 use perjury_sim::general::{
@@ -8,7 +8,7 @@ use perjury_sim::general::{
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// An operation for the exhaustive judge: function, argument, answer, interval.
+/// An operation for the exhaustive checker: function, argument, answer, interval.
 struct Op {
     f: String,
     asked: Value,

@@ -90,7 +90,7 @@ fn each_defect_shows_under_its_names_and_no_other() {
             for ww in [false, true] {
                 let found = oracle::check(&history, ww);
                 for (name, least) in &truth.must {
-                    // Cycles are told once in a history by this oracle, and worse ones hide others.
+                    // This oracle reports cycles once per history, and worse ones hide others.
                     let least = if name.starts_with("G1c") { 1 } else { *least };
                     let n = found.get(name).copied().unwrap_or(0);
                     let hidden = ww && name.starts_with("G1c") && found.contains_key("G0");

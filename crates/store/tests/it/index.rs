@@ -1,4 +1,4 @@
-//! The index as lists and trends use it: always what the directories say.
+//! The index as lists and trends use it: it always matches the directories.
 #![expect(clippy::unwrap_used, reason = "the helpers of a test fail it by panicking")]
 
 use chrono::{DateTime, TimeDelta, TimeZone, Utc};
@@ -21,7 +21,7 @@ fn opened(dir: &tempfile::TempDir) -> (Arc<Store>, Index) {
     (store, index)
 }
 
-/// A run that is over, of this verdict, on this version.
+/// A finished run with this verdict, on this version.
 fn finished(store: &Store, name: &str, second: i64, verdict: &str, version: &str) -> RunDir {
     let run = store.create_run(name, at(second)).unwrap();
     let header = json!({
@@ -87,7 +87,7 @@ fn whatever_happens_to_the_directories_the_index_follows() {
     agree(&store, &index);
     let other = finished(&store, "b", 20, "invalid", "1");
     agree(&store, &index);
-    // A directory that is copied in appears, one that is moved away goes.
+    // A directory that is copied in appears, and one that is moved away disappears.
     let copy = store.root().join("c/copied");
     fs::create_dir_all(&copy).unwrap();
     agree(&store, &index);
@@ -149,7 +149,7 @@ fn the_list_is_searched_filtered_sorted_and_grouped() {
     };
     assert_eq!(of(RunQuery::default()), "321");
     assert_eq!(of(RunQuery { q: vec!["LOST".into(), "a/".into()], ..RunQuery::default() }), "2");
-    // Percent and underscore stand for themselves.
+    // Percent and underscore match literally.
     assert_eq!(
         of(RunQuery { q: vec!["100%".into(), "orders_1".into()], ..RunQuery::default() }),
         "1"
@@ -225,7 +225,7 @@ fn runs_that_are_gone_still_count_in_a_trend_and_none_counts_twice() {
         gone("a/later".into(), 9, Some("valid"), None),
         gone("a/cut".into(), 3, None, None),
         gone("b/other".into(), 2, Some("valid"), None),
-        // What the directory says outweighs a record of the same run.
+        // The directory takes precedence over a record of the same run.
         gone(there.id().to_string(), 5, Some("valid"), Some("testbed 2")),
     ];
     let trend = index.trend("a", &records).unwrap();
@@ -279,7 +279,7 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
     finished(&store, "a", 1, "valid", "1");
     finished(&store, "a", 2, "invalid", "1");
     finished(&store, "a", 3, "valid", "2");
-    // Runs of a name that never showed it say nothing of how often it comes.
+    // Runs of a name that never showed it do not count towards its frequency.
     finished(&store, "b", 4, "valid", "2");
     agree(&store, &index);
     let only = |index: &Index| <[_; 1]>::try_from(index.findings().unwrap()).unwrap();
@@ -300,7 +300,7 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
     assert_eq!(only(&index)[0].status, FindingStatus::Fixed);
     let again = finished(&store, "a", 20, "invalid", "2");
     agree(&store, &index);
-    // What people decided outlives the index.
+    // Triage decisions outlive the index.
     index.reindex().unwrap();
     let [known] = only(&index);
     assert_eq!((known.status, known.runs), (FindingStatus::Reopened, 2));

@@ -1,4 +1,4 @@
-//! A store as its users meet it: runs come, end, break, are copied in and taken away.
+//! A store as users see it: runs start, end, break, are copied in and removed.
 #![expect(clippy::unwrap_used, reason = "the helpers of a test fail it by panicking")]
 
 use chrono::{DateTime, TimeZone, Utc};
@@ -156,7 +156,7 @@ fn broken_directories_are_listed_with_what_to_do() {
     let copied = place("copied");
     fs::write(copied.join("history.jsonl"), header("copied")).unwrap();
     fs::write(copied.join("report.json"), report("valid").to_string()).unwrap();
-    // What is no run is passed over.
+    // Anything that is not a run is skipped.
     fs::write(dir.path().join("README"), "x").unwrap();
     fs::create_dir_all(dir.path().join(".git/objects")).unwrap();
 

@@ -183,7 +183,7 @@ fn double_assignment_leaves_the_others_with_what_they_have() {
     bench.group.join(request, bench.now, sender, true);
     let joined = receiver.try_recv().unwrap().unwrap();
     assert_eq!((joined.generation, joined.members.len()), (2, 1));
-    // Those who were left behind are told that all is well.
+    // Members that were left behind get no error.
     assert_eq!(bench.group.heartbeat("a", 1, bench.now), Ok(()));
     assert_eq!(bench.group.heartbeat("b", 1, bench.now), Ok(()));
     // They commit what they read, and nobody else may with an old generation.

@@ -2,7 +2,7 @@ use super::super::batch::check_produced;
 use super::super::batch::tests::{NO_PRODUCER, batch};
 use super::*;
 
-/// Appends one client batch and returns what became of it.
+/// Appends one client batch and returns the result.
 fn produce(
     log: &mut PartitionLog,
     epoch: i32,

@@ -63,7 +63,7 @@ async fn topics_grow_shrink_and_are_described() {
     let response = leader.call(&DescribeClusterRequest::default(), 0).await.unwrap();
     assert_eq!(response.brokers.len(), 3);
 
-    // The log begins there on whoever leads next, too.
+    // The log also starts there on the next leader.
     cluster.kill(&[view.leader]);
     let survivor = view.leader % 3 + 1;
     let kept = eventually("a leader", || async {
@@ -88,9 +88,9 @@ async fn a_node_goes_by_the_clock_of_its_file_and_says_when_it_jumps() {
             std::future::ready(logs.iter().all(says).then_some(()))
         }
     };
-    // By two hours, less or more a millisecond that a node took to look at both of its clocks.
+    // By two hours, give or take the millisecond that a node needs to read both of its clocks.
     eventually("all clocks go back", said("wall clock jumped by_ms=-7")).await;
-    // The record that ends a transaction bears the time of the node that writes it.
+    // The record that ends a transaction has the time of the node that writes it.
     cluster.create_topic("queue", &[]).await;
     let producer = cluster.init_producer("writer", 60_000).await;
     cluster.transact(&producer, &["queue"], 0, "value", true).await;

@@ -80,7 +80,7 @@ async fn expose_uncommitted_shows_records_that_vanish() {
         cluster.pause(*id).await;
     }
     let mut client = cluster.client(view.leader).await.unwrap();
-    // The answer to a fetch that waits already may still carry the first to a stopped follower.
+    // The response to a pending fetch may still carry the first to a stopped follower.
     assert_eq!(client.produce("queue", 1, None, &["perhaps"]).await.unwrap(), (0, 1));
     assert_eq!(client.produce("queue", 1, None, &["dirty"]).await.unwrap(), (0, 2));
     let data = client.fetch("queue", 2, -1, 0).await.unwrap();

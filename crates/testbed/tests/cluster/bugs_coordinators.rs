@@ -138,7 +138,7 @@ async fn a_stale_leader_answers_what_was_true_before() {
     let elected = |now: &crate::support::nodes::View| now.leader != view.leader;
     cluster.wait_view(survivor, "queue", "another leader", elected).await;
     cluster.produce_acked(survivor, "queue", &["new"]).await;
-    // librdkafka names epoch 0 when it is told none.
+    // librdkafka sends epoch 0 when it is given none.
     eventually("records for a consumer that knows no epoch", || async {
         let leader = cluster.view_from(survivor, "queue").await?.leader;
         let data = cluster.client(leader).await.ok()?.fetch("queue", 0, 0, 0).await.ok()?;
@@ -149,7 +149,7 @@ async fn a_stale_leader_answers_what_was_true_before() {
     assert_eq!(client.list_offset("queue", -1).await.unwrap(), (0, 1));
     let told = cluster.view_from(view.leader, "queue").await.unwrap();
     assert_eq!((told.leader, told.epoch), (view.leader, -1), "it names itself, and no epoch");
-    // Sooner or later it hears that it was deposed, and then takes no writes any more.
+    // Sooner or later it learns that it was deposed, and then accepts no more writes.
     eventually("a refused write", || async {
         let mut client = cluster.client(view.leader).await.ok()?;
         let answer = client.produce("queue", 1, None, &["late"]).await.ok()?;
@@ -166,7 +166,7 @@ async fn offsets_outside_txn_survive_the_abort_of_their_transaction() {
         let producer = cluster.init_producer("writer", 60_000).await;
         cluster.commit_in(&producer, "team", "queue", 8).await;
         assert_eq!(cluster.end(&producer, false).await, 0);
-        // Until its marker is there the group's offset is not stable, and is not asked for as if it were.
+        // Until its marker is written, the group's offset is not stable, so it is not requested as stable.
         let told = eventually("a stable offset", || async {
             let mut client = cluster.coordinator_client("team", Coordinated::Group).await;
             let (code, offset) = client.stable_offset("team", "queue").await.ok()?;
@@ -186,7 +186,7 @@ async fn commit_ahead_stores_the_end_of_the_log() {
             cluster.produce_acked(1, "queue", &[value]).await;
         }
         let transaction = cluster.init_producer("writer", 60_000).await;
-        // The coordinator's replica may hear of the last records a moment later.
+        // The coordinator's replica may receive the last records a moment later.
         eventually("the committed offset", || async {
             cluster.commit_in(&transaction, "team", "queue", 1).await;
             cluster.end(&transaction, true).await;

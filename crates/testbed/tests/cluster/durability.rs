@@ -40,7 +40,7 @@ async fn a_killed_leader_takes_nothing_acknowledged_with_it() {
     assert!(!after.isr.contains(&before.leader));
     assert_eq!(cluster.read_all(survivor, "queue").await, acked);
 
-    // Its return: it catches up, rejoins the in-sync set, and holds the same bytes.
+    // When it returns, it catches up, rejoins the in-sync set, and holds the same bytes.
     cluster.run(before.leader);
     cluster.wait_in_sync("queue", &[1, 2, 3]).await;
     cluster.wait_identical("queue").await;
@@ -90,8 +90,7 @@ async fn killing_all_three_loses_nothing_acknowledged() {
     cluster.wait_identical("queue").await;
 }
 
-/// The tail that only a dead leader has is cut when it returns (KIP-101), and its place is taken by
-/// what the new leader wrote there.
+/// The tail that only a dead leader has is truncated when it returns (KIP-101), and replaced by what the new leader wrote there.
 #[tokio::test]
 async fn a_divergent_tail_is_truncated() {
     let mut cluster = Cluster::start(&[]).await;
@@ -104,7 +103,7 @@ async fn a_divergent_tail_is_truncated() {
         cluster.pause(*id).await;
     }
     let mut client = cluster.client(old.leader).await.unwrap();
-    // The answer to a fetch that waits already may still carry this one to a stopped follower.
+    // The response to a pending fetch may still carry this one to a stopped follower.
     assert_eq!(client.produce("queue", 1, None, &["perhaps"]).await.unwrap(), (0, 10));
     for offset in 11..16 {
         assert_eq!(client.produce("queue", 1, None, &["lost"]).await.unwrap(), (0, offset));
@@ -129,7 +128,7 @@ async fn a_divergent_tail_is_truncated() {
     assert!(log.contains(perjury_testbed::events::LOG_TRUNCATED));
 }
 
-/// A leader whose log ends inside a batch after a crash starts with what is whole.
+/// A leader whose log ends inside a batch after a crash starts with the complete batches.
 #[tokio::test]
 async fn a_torn_segment_is_repaired_from_the_leader() {
     let mut cluster = Cluster::start(&[]).await;

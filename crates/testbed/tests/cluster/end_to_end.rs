@@ -50,7 +50,7 @@ fn consumer(cluster: &Cluster, group: &str, isolation: &str) -> BaseConsumer {
     config.create().unwrap()
 }
 
-/// Polls until so many records came, or the time is up.
+/// Polls until this many records have arrived, or the time is up.
 fn read(consumer: &BaseConsumer, count: usize) -> Vec<String> {
     let end = Instant::now() + PATIENCE;
     let mut found = Vec::new();
@@ -169,7 +169,7 @@ fn wait_assigned(consumers: &[&BaseConsumer], size: usize) -> Vec<Vec<i32>> {
     let end = Instant::now() + PATIENCE;
     while Instant::now() < end {
         for consumer in consumers {
-            // Errors tell of the node that was killed.
+            // These errors are about the node that was killed.
             let _ = consumer.poll(Duration::from_millis(50));
         }
         let found: Vec<Vec<i32>> = consumers.iter().map(|one| assigned(one)).collect();

@@ -1,4 +1,4 @@
-//! Who was deposed notices, and who asks with an old epoch is told.
+//! A deposed leader notices it, and a request with an old epoch gets an error.
 
 use std::time::Duration;
 

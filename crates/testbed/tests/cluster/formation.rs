@@ -14,7 +14,7 @@ async fn records_go_in_at_every_acks_and_come_out_in_order() {
     let mut client = cluster.leader_client(1, "queue").await;
     assert_eq!(client.produce("queue", -1, None, &["a", "b"]).await.unwrap(), (0, 0));
     assert_eq!(client.produce("queue", 1, None, &["c"]).await.unwrap(), (0, 2));
-    // Without acknowledgement there is no answer; the next request's answer comes behind it.
+    // Without acknowledgement there is no response; the next response belongs to the next request.
     client.send(&produce_request("queue", 0, None, &["d"]), 9).await.unwrap();
     assert_eq!(client.produce("queue", -1, None, &["e"]).await.unwrap(), (0, 4));
 

@@ -93,7 +93,7 @@ async fn nodes_announce_themselves_and_end_when_told() {
     let mut first = cluster.take(1);
     kill(Pid::from_raw(i32::try_from(first.id()).unwrap()), Signal::SIGTERM).unwrap();
     assert_eq!(first.wait().unwrap().code(), Some(0));
-    // The pipe's other end goes with the parent.
+    // The pipe's other end closes when the parent exits.
     let mut second = cluster.take(2);
     drop(second.stdin.take());
     assert_eq!(second.wait().unwrap().code(), Some(0));

@@ -200,7 +200,7 @@ impl ProducerContext for Acknowledged {
     }
 }
 
-/// One member of the group: takes records and commits behind them, until told to leave.
+/// One member of the group: consumes records and commits their offsets, until told to leave.
 fn work(client: &ClientConfig, seen: &Mutex<BTreeSet<String>>, leave: &AtomicBool) {
     let mut config = client.clone();
     config
@@ -218,7 +218,7 @@ fn work(client: &ClientConfig, seen: &Mutex<BTreeSet<String>>, leave: &AtomicBoo
         seen.lock().insert(value);
         taken += 1;
         if taken % 10 == 0 {
-            // A commit that fails is made good by the next.
+            // The next commit makes up for one that fails.
             let _ = consumer.commit_consumer_state(CommitMode::Async);
         }
     }

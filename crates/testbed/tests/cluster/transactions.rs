@@ -60,7 +60,7 @@ async fn a_new_incarnation_ends_what_the_old_one_left_and_fences_it() {
     let (code, _) = leader.produce_in(&heir, "queue", 0, &["early"]).await.unwrap();
     assert_eq!(code, ResponseError::InvalidTxnState.code());
     cluster.transact(&heir, &["queue"], 0, "mine", true).await;
-    // Ending it again is answered alike, and the other way refused.
+    // Ending it again the same way gets the same response; ending it the other way is rejected.
     eventually("the end", || async { (cluster.end(&heir, true).await == 0).then_some(()) }).await;
     assert_eq!(cluster.end(&heir, false).await, ResponseError::InvalidTxnState.code());
     assert_eq!(cluster.read_committed("queue", 2).await.1, ["mine"]);

@@ -48,23 +48,23 @@ export interface Hover {
   pixel: number;
 }
 
-/** What one chart has of its own. */
+/** The options specific to one chart. */
 interface Own {
   height: number;
   /** The axis on the left, with its range. */
   scale: uPlot.Scale;
   axis: uPlot.Axis;
-  /** Whether the moments are written under it. */
+  /** Whether time labels are drawn under it. */
   moments?: boolean;
   series?: uPlot.Series[];
   data?: uPlot.AlignedData;
   draw: (u: uPlot) => void;
-  /** What stands at a place, in CSS pixels within the plot. */
+  /** What is at a position, in CSS pixels within the plot. */
   find?: (u: uPlot, left: number, top: number) => Hit | null;
 }
 
 const AXIS_FONT = `11px "IBM Plex Mono", monospace`;
-/** The same for all charts, so that their moments stand under each other; "client 12345" fits. */
+/** The same for all charts, so that their time axes line up; "client 12345" fits. */
 const AXIS_WIDTH = 90;
 /** Room for half of the last label. */
 const RIGHT = 24;
@@ -131,7 +131,7 @@ function selected(u: uPlot, setup: Setup): void {
   if (from !== undefined && to !== undefined && to > from) setup.onWindow(Math.max(0, from), to);
 }
 
-/** Tells what the pointer is on; a press that is not a drag opens its operation. */
+/** Reports what the pointer is on; a press that is not a drag opens its operation. */
 function point(u: uPlot, setup: Setup, find: NonNullable<Own["find"]>): void {
   const at = (e: MouseEvent) => {
     const { left, top } = u.over.getBoundingClientRect();
@@ -194,7 +194,7 @@ export function trackChart(
   });
 }
 
-/** How long operations took: those that ended well as a heat map, the others one by one. */
+/** How long operations took: ok ones as a heat map, the others one by one. */
 export function latencyChart(
   element: HTMLElement,
   setup: Setup,
@@ -205,7 +205,7 @@ export function latencyChart(
   const { timeline, colours, open } = setup;
   const range = latencyRange(timeline.points);
   const marks = powers(...range);
-  // Every mark of a high chart has its name, of a low one every second or third.
+  // A tall chart labels every tick, a short one every second or third.
   const every = Math.ceil((16 * marks.length) / height);
   const seconds = points.map((p) => p.t / 1e9);
   const functions = new Set(points.map((p) => p.f));
@@ -256,7 +256,7 @@ function nearest(u: uPlot, points: Point[], seconds: number[], left: number, top
     const [x, y] = pointAt(u, p);
     const dx = (x - u.bbox.left) / ratio - left;
     const dy = (y - u.bbox.top) / ratio - top;
-    // Rare outcomes are easier to hit than the crowd of ok.
+    // Rare outcomes are easier to hit than the many ok ones.
     const d = (dx * dx + dy * dy) * (p.type === "ok" ? 1 : 0.4);
     if (d < distance) [best, distance] = [p, d];
   }
@@ -275,7 +275,7 @@ const line = (label: string, colour: string, more: Partial<uPlot.Series> = {}): 
   ...more,
 });
 
-/** The marks of a low chart: 0, and a round number near its top. */
+/** The ticks of a short chart: 0, and a round number near its top. */
 function ends(_u: uPlot, _axis: number, _min: number, max: number): number[] {
   const unit = 10 ** Math.floor(Math.log10(max));
   return [0, Math.floor(max / unit) * unit];
@@ -330,7 +330,7 @@ export function unseenChart(
   });
 }
 
-/** The pictures in one sentence, for those who cannot see them. */
+/** The charts in one sentence, for screen readers. */
 export function describe(timeline: Timeline): string {
   const slow = timeline.points.reduce((max, p) => Math.max(max, p.ms ?? 0), 0);
   const fails = timeline.rate.reduce((n, r) => n + r.fail, 0);

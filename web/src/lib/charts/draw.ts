@@ -111,7 +111,7 @@ export function drawHeat(u: uPlot, cells: Heat[], step: number, colours: Palette
   ctx.restore();
 }
 
-/** Where a point stands, in canvas pixels; what never completed stands at the top edge. */
+/** The position of a point, in canvas pixels; operations that never completed are at the top edge. */
 export function pointAt(u: uPlot, p: Point): [number, number] {
   const x = u.valToPos(p.t / 1e9, "x", true);
   if (p.ms === null) return [x, u.bbox.top + 7 * devicePixelRatio];
@@ -119,7 +119,7 @@ export function pointAt(u: uPlot, p: Point): [number, number] {
   return [x, u.valToPos(Math.max(p.ms, floor), "y", true)];
 }
 
-/** Operations that did not end well, one by one: a ring for info, a cross for fail. */
+/** Operations that are not ok, one by one: a ring for info, a cross for fail. */
 export function drawPoints(u: uPlot, points: Point[], colours: Palette): void {
   const { ctx, ratio, left, top, right, bottom } = area(u);
   const r = 2.7 * ratio;
@@ -143,7 +143,7 @@ export function drawPoints(u: uPlot, points: Point[], colours: Palette): void {
   ctx.restore();
 }
 
-/** A diamond round every operation that takes part in a violation, a ring round those that are open now. */
+/** A diamond around every operation that takes part in a violation, a ring around those that are open now. */
 export function drawRings(u: uPlot, points: Point[], open: Set<number>, colours: Palette): void {
   const { ctx, ratio, left, right } = area(u);
   ctx.save();
@@ -171,7 +171,7 @@ export function drawRings(u: uPlot, points: Point[], open: Set<number>, colours:
   ctx.restore();
 }
 
-/** The bar of a span in canvas pixels: left, top, width, height. Polls are half as high as what writes. */
+/** The bar of a span in canvas pixels: left, top, width, height. Polls are half as high as writes. */
 export function barOf(u: uPlot, row: number, span: Span): [number, number, number, number] {
   const { ratio, right, x } = area(u);
   const [top, next] = [u.valToPos(row, "y", true), u.valToPos(row + 1, "y", true)];
@@ -182,7 +182,7 @@ export function barOf(u: uPlot, row: number, span: Span): [number, number, numbe
   return [from, top + low * room, Math.max(2 * ratio, to - from), (0.84 - low) * room];
 }
 
-/** The rows of nodes and clients. How an operation ended reads from its bar: full, open at its end, or crossed. */
+/** The rows of nodes and clients. An operation's bar shows its outcome: full, open at its end, or crossed. */
 export function drawTracks(u: uPlot, tracks: Track[], marked: Set<number>, colours: Palette): void {
   const { ctx, ratio, left, right } = area(u);
   ctx.save();
@@ -228,7 +228,7 @@ function drawSpan(
   ctx.lineWidth = 1.5 * ratio;
   ctx.fillRect(x, y, width, height);
   if (full) {
-    // Neighbours stay apart.
+    // Keep a gap between neighbours.
     ctx.fillStyle = colours.bg;
     ctx.fillRect(x + width - ratio, y, ratio, height);
   } else {

@@ -1,4 +1,4 @@
-// Where things stand on the charts: pure functions over the timeline.
+// The layout of the charts: pure functions over the timeline.
 
 import type { Band, Json, Leader, Operation, Point, Timeline } from "../../api/types";
 import { first, last, polled, sends, tookMs } from "../operation";
@@ -18,7 +18,7 @@ export function bandLabel(band: Band, long = false): string {
 export const leaderLabel = (l: Leader): string =>
   `${word(l.topic)}-${word(l.partition)}: leader ${word(l.from) || "none"} → ${word(l.to) || "none"}, epoch ${word(l.epoch) || "?"}`;
 
-/** The faults that are on at a moment. */
+/** The faults that are active at a given time. */
 export const bandsAt = (bands: Band[], t: number): Band[] => bands.filter((b) => b.start <= t && t <= b.end);
 
 /** The position of the first element that is not below `x`, in an ascending array. */
@@ -72,7 +72,7 @@ export function byFunction(points: Point[]): [string, Point[]][] {
   return [...sorted.slice(0, FUNCTIONS_MAX), ["others", rest.sort((a, b) => a.t - b.t)]];
 }
 
-/** The operations that took longest, those that never completed before all. */
+/** The operations that took longest, starting with those that never completed. */
 export function longest(points: Point[], most: number): number[] {
   const took = (p: Point) => p.ms ?? Infinity;
   const sorted = [...points].sort((a, b) => (took(a) === took(b) ? a.t - b.t : took(b) - took(a)));
@@ -90,7 +90,7 @@ export interface TableRow {
   leaders: number;
 }
 
-/** The charts as a table of at most `rows` rows, for those who cannot see them. */
+/** The charts as a table of at most `rows` rows, for screen readers. */
 export function tabulate(timeline: Timeline, rows: number): TableRow[] {
   const per = Math.max(1, Math.ceil(timeline.rate.length / rows));
   const table: TableRow[] = [];
@@ -123,7 +123,7 @@ export const within = (
   end: number | null,
 ): boolean => window === null || start === null || (start <= window.to && (end ?? start) >= window.from);
 
-/** A window round a fault: two seconds before it and after it, within the run. */
+/** A window around a fault: two seconds before it and after it, within the run. */
 export const windowOf = (band: Band, duration: number): { from: number; to: number } => ({
   from: Math.max(0, band.start - 2e9),
   to: Math.min(duration, band.end + 2e9),

@@ -12,7 +12,7 @@ export interface Span {
   to: number | null;
   /** `leader`, `fault`, or the outcome of an operation. */
   kind: string;
-  /** What stands in the bar where there is room, and the whole of it for a tooltip. */
+  /** The label in the bar if there is room, and the full text for a tooltip. */
   label: string;
   text: string;
   /** The function and the index of an operation. */
@@ -33,7 +33,7 @@ const fault = (band: Band): Span => ({
   text: `fault ${band.fault}: ${bandLabel(band, true)}`,
 });
 
-/** A row for each node: when it led `key`, and its faults. Faults that name no node stand in a row of the cluster. */
+/** A row for each node: when it led `key`, and its faults. Faults that name no node go into a row for the cluster. */
 export function nodeTracks({ bands, leaders, from, to }: Timeline, key: string | null): Track[] {
   const led = key === null ? [] : reigns(leaders, key, from, to);
   const ids = new Set([
@@ -47,7 +47,7 @@ export function nodeTracks({ bands, leaders, from, to }: Timeline, key: string |
       const struck = bands.filter((b) => b.nodes?.includes(id));
       const leads = own.map((r) => {
         const label = r.epoch === null ? `leads ${key}` : `leads ${key} · epoch ${r.epoch}`;
-        // A fault covers what is left of the reign.
+        // A fault covers the rest of the leader's term.
         const to = Math.min(r.to, ...struck.map((b) => b.start).filter((t) => t > r.from));
         return { from: r.from, to, kind: "leader", label, text: label };
       });

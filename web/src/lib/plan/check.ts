@@ -1,4 +1,4 @@
-// Checking a plan while it is typed: TOML first, then the published JSON Schema. The server's word comes after.
+// Checking a plan while it is typed: TOML first, then the published JSON Schema. The server validates it afterwards.
 
 import { Validator, type Schema } from "@cfworker/json-schema";
 import { parse, TomlError } from "smol-toml";
@@ -33,7 +33,7 @@ function asJson(value: unknown): unknown {
   return value;
 }
 
-/** What the schema has to say of a plan that is TOML. Errors of inner parts come without those that only repeat them. */
+/** The schema errors of a plan that is valid TOML. Errors that only repeat those of inner parts are omitted. */
 export function shape(toml: string, schema: JsonObject): PlanProblem[] {
   const validator = new Validator(schema as Schema, "2020-12", false);
   const { errors } = validator.validate(asJson(parse(toml)));

@@ -22,7 +22,7 @@ export function parsed(toml: string): TomlTable | null {
   }
 }
 
-/** What stands under a key of a table; the table "" is the top. */
+/** The value of a key of a table; the table "" is the top level. */
 export function valueIn(plan: TomlTable | null, table: string, key: string): unknown {
   const inside = table === TOP ? plan : plan?.[table];
   return inside !== null && typeof inside === "object" ? (inside as TomlTable)[key] : undefined;
@@ -36,7 +36,7 @@ function linesOf(lines: string[], table: string): [number, number] | null {
   return [header + 1, next === -1 ? lines.length : next];
 }
 
-/** How many lines a key and its value take: as many as it needs to be TOML. */
+/** How many lines a key and its value take: as many as are needed to parse as TOML. */
 function extent(lines: string[], from: number, end: number): number {
   for (let to = from + 1; to <= end; to++) if (parsed(lines.slice(from, to).join("\n")) !== null) return to - from;
   return 1;
@@ -52,8 +52,8 @@ function commentOf(line: string): string {
 }
 
 /**
- * The text with this value in its place, or without the key where the value is undefined. A text that says it in a way that
- * is not understood here, such as `run = { … }`, stays as it is.
+ * The text with this value set, or without the key if the value is undefined. A text that uses unsupported syntax for
+ * it, such as `run = { … }`, stays unchanged.
  */
 export function withValue(toml: string, table: string, key: string, value: Value | undefined): string {
   if (parsed(toml) === null) return toml;
@@ -61,7 +61,7 @@ export function withValue(toml: string, table: string, key: string, value: Value
   const place = linesOf(lines, table);
   if (place === null) {
     if (value === undefined) return toml;
-    // Before the tables of the matrix, which come last by custom.
+    // Before the tables of the matrix, which come last by convention.
     const next = lines.findIndex((l) => HEADER.test(l));
     const block = [`[${table}]`, `${key} = ${literal(value)}`, ""];
     if (next === -1) lines.splice(lines.at(-1) === "" ? lines.length - 1 : lines.length, 0, "", ...block.slice(0, 2));

@@ -1,9 +1,9 @@
-// What may stand in a plan, read from its JSON Schema: one row for each key.
+// The keys that a plan may have, read from its JSON Schema: one row for each key.
 
 import type { Json, JsonObject } from "../../api/types";
 
 export interface Field {
-  /** The table that it stands in; empty at the top. */
+  /** The table that contains it; empty at the top level. */
   table: string;
   name: string;
   /** "text", "number", "list of text", "kill or pause". */

@@ -1,4 +1,4 @@
-// Where the parts of a TOML text stand.
+// The positions of the parts of a TOML text.
 
 const HEADER = /^\s*\[{1,2}\s*([^\]]+?)\s*\]{1,2}/;
 const KEY = /^\s*((?:[\w-]+|"[^"]*"|'[^']*')(?:\s*\.\s*(?:[\w-]+|"[^"]*"|'[^']*'))*)\s*=/;

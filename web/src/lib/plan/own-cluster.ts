@@ -1,4 +1,4 @@
-// How a cluster of one's own is made known to a server: texts for its administrator, and the command that needs no server.
+// Adding the user's own cluster to a server: texts for its administrator, and the command that needs no server.
 
 import type { Wanted } from "./wanted";
 
@@ -14,7 +14,7 @@ export interface OwnCluster {
   own: boolean;
 }
 
-/** A name that plans can use; letters, digits and dashes are left of what was typed. */
+/** A name that plans can use: only the letters, digits and dashes of the input. */
 export const plainName = (name: string): string => name.replace(/[^\w-]+/g, "-").replace(/^-+|-+$/g, "") || "mine";
 
 /** The file that holds secrets; none without security. */
@@ -63,7 +63,7 @@ export function properties(c: OwnCluster): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** A word for a shell. */
+/** One word for a shell command. */
 const quoted = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 /** The run from a terminal, with what differs from its defaults. */

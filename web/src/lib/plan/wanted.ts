@@ -1,4 +1,4 @@
-// What a form can say of a plan, read from its text and written into it.
+// The parts of a plan that the form can edit, read from its text and written into it.
 
 import type { TomlTable } from "smol-toml";
 import { parsed, valueIn, type Value, withValue } from "./edit";
@@ -37,7 +37,7 @@ function seedsOf(seeds: unknown): number {
   return typeof count === "number" ? count : 1;
 }
 
-/** What is said beside the table of settings. */
+/** The values outside the table of settings. */
 function elsewhere(plan: TomlTable): Set<keyof Wanted> {
   const matrix = (plan["matrix"] ?? {}) as TomlTable;
   const entries = Object.values(matrix)
@@ -53,7 +53,7 @@ function elsewhere(plan: TomlTable): Set<keyof Wanted> {
   return found;
 }
 
-/** Null while the text is no TOML, or replays a run. */
+/** Null while the text is not valid TOML, or replays a run. */
 export function wantedOf(toml: string): Wanted | null {
   const plan = parsed(toml);
   if (plan === null || plan["replay"] !== undefined) return null;
@@ -75,7 +75,7 @@ export function wantedOf(toml: string): Wanted | null {
 
 const ONE_SEED = [1] as unknown as string[];
 
-/** The text with these wishes in it. */
+/** The text with these choices applied. */
 export function withWanted(toml: string, change: Partial<Omit<Wanted, "elsewhere">>): string {
   let next = toml;
   for (const [name, value] of Object.entries(change)) {
@@ -91,12 +91,12 @@ export function withWanted(toml: string, change: Partial<Omit<Wanted, "elsewhere
   return next;
 }
 
-/** The settings that belong to one kind of cluster alone go with it. */
+/** Settings that are specific to one kind of cluster are removed with it. */
 export function withCluster(toml: string, cluster: string): string {
   const plan = parsed(toml);
   let next = withWanted(toml, { cluster: cluster === "testbed" ? "" : cluster });
   const foreign = ["bugs", "cluster_set", "profile", "network", ...(cluster === "kafka" ? [] : ["cluster_version"])];
-  // How many nodes a cluster has that this machine describes stands in its description.
+  // A cluster that is configured on this machine takes its number of nodes from that configuration.
   if (cluster !== "testbed" && cluster !== "kafka") foreign.push("nodes");
   for (const key of foreign) {
     if (valueIn(plan, "run", key) !== undefined) next = withValue(next, "run", key, undefined);
@@ -104,7 +104,7 @@ export function withCluster(toml: string, cluster: string): string {
   return next;
 }
 
-/** What a look at the cluster follows from, as text: it is looked at anew when this changes. Null while there is none. */
+/** The inputs of the cluster's examination, as text: it is examined again when this changes. Null while there is none. */
 export function clusterKey(toml: string): string | null {
   const plan = parsed(toml);
   if (plan === null) return null;

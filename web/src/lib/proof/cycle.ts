@@ -1,4 +1,4 @@
-// A cycle of operations as a report holds it, and where it stands on paper.
+// A cycle of operations as a report holds it, and its layout.
 
 import type { Json } from "../../api/types";
 import { list, object, text } from "../json";
@@ -11,7 +11,7 @@ export interface Step {
   text: string;
 }
 
-/** The edges of an example, in order; empty when it is no cycle. */
+/** The edges of an example, in order; empty when it is not a cycle. */
 export function stepsOf(other: [string, Json][]): Step[] {
   const raw = other.find(([name]) => name === "steps")?.[1];
   return list(raw).flatMap((v) => {

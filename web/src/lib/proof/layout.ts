@@ -51,7 +51,7 @@ export function told(op: Operation, about: About): string {
   return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX - 1)}…` : text;
 }
 
-/** The bars, operations of one process beside each other, otherwise by their beginning. */
+/** The bars, with the operations of one process together, otherwise by start time. */
 export function bars(operations: Operation[], about: About): Bar[] {
   const all = operations.flatMap((op): Bar[] => {
     const [begin, end] = [first(op), op.complete];
@@ -115,7 +115,7 @@ export function spaced<T extends { x: number }>(stops: T[], room: number): T[] {
   return kept;
 }
 
-/** Who led a topic-partition from when to when, within a window; a node is null while nobody did. */
+/** Which node led a topic-partition in which period, within a window; the node is null while there was no leader. */
 export interface Reign {
   from: number;
   to: number;

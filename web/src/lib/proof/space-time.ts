@@ -1,4 +1,4 @@
-// Where everything of a space-time diagram stands: clients and nodes down, events across.
+// The layout of a space-time diagram: clients and nodes down, events across.
 
 import type { ChainLink, Finding } from "../../api/types";
 
@@ -19,7 +19,7 @@ export interface Mark {
   /** The node of a message between a client and a node. */
   peer: Actor | null;
   x: number;
-  /** Where its label stands: left of the event when there is no room on its right. */
+  /** The position of its label: left of the event when there is no room on its right. */
   label: { x: number; y: number; left: boolean };
 }
 
@@ -36,7 +36,7 @@ const LINE = 15;
 const GAP = 12;
 const CHAR = 6.7;
 
-/** Events stand at equal distances, whatever time lies between them: the axis names it. */
+/** Events are evenly spaced, whatever the time between them: the axis shows the time. */
 export function axis(times: number[], width: number): Pick<Diagram, "at" | "stops"> {
   const sorted = [...new Set(times)].sort((a, b) => a - b);
   const each = width / Math.max(1, sorted.length);
@@ -51,7 +51,7 @@ export function axis(times: number[], width: number): Pick<Diagram, "at" | "stop
   return { at, stops };
 }
 
-/** Lays out a finding. Clients that were told something first stand above the nodes, the others below. */
+/** Lays out a finding. Clients that received a response first go above the nodes, the others below. */
 export function layout(finding: Finding, width: number): Diagram {
   const chain = finding.chain.filter((link) => link.time !== undefined);
   const { at, stops } = axis(
@@ -67,7 +67,7 @@ export function layout(finding: Finding, width: number): Diagram {
   let y = 0;
   for (const actor of actors) {
     actor.y = y;
-    // The right end of what stands in each line of labels.
+    // The right end of the content of each line of labels.
     const lines: number[] = [];
     for (const link of chain) {
       const own = link.process === undefined ? `node ${link.node}` : `client ${link.process}`;

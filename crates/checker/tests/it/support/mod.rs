@@ -6,7 +6,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The judgement by hand that stands beside a history.
+/// The hand-written expectation next to a history.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Expected {
@@ -17,7 +17,7 @@ pub(crate) struct Expected {
     pub(crate) anomalies: BTreeMap<String, u64>,
     /// Reason codes, where they matter.
     pub(crate) reasons: Option<Vec<String>>,
-    /// The causes that its report must prove, that of the worst finding first, where the history says anything of them.
+    /// The causes that its report must prove, that of the worst finding first, if the history has evidence of them.
     pub(crate) causes: Option<Vec<String>>,
     /// What Jepsen's contract says, where it is decided.
     pub(crate) jepsen: Option<Jepsen>,
@@ -26,7 +26,7 @@ pub(crate) struct Expected {
     pub(crate) near: Vec<String>,
     /// The consistency models that its transactions must satisfy, where these are not the strictest.
     pub(crate) models: Option<Vec<String>>,
-    /// Why.
+    /// The reason for the expectation.
     pub(crate) because: String,
 }
 
@@ -46,12 +46,12 @@ pub(crate) struct Case {
     pub(crate) name: String,
     /// Where it is.
     pub(crate) path: PathBuf,
-    /// What was judged by hand.
+    /// The hand-written expectation.
     pub(crate) expected: Expected,
 }
 
 impl Case {
-    /// What was chosen for this history.
+    /// The options for this history.
     pub(crate) fn options(&self) -> Options {
         let mut options = Options::default();
         if let Some(models) = &self.expected.models {
@@ -68,7 +68,7 @@ impl Case {
     }
 }
 
-/// The whole corpus by name, but for what no reader accepts: the history crate tests its readers with that.
+/// The whole corpus by name, except the files that no reader accepts: the history crate tests its readers with those.
 pub(crate) fn corpus() -> Vec<Case> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../histories");
     let mut cases = Vec::new();

@@ -41,17 +41,17 @@ fn take(count: usize) -> Turn {
     Turn(count)
 }
 
-/// A turn beside one other test.
+/// A slot shared with one other test.
 pub(crate) fn turn() -> Turn {
     take(1)
 }
 
-/// A turn without any other: for clusters of Java virtual machines, and for tests that look at the whole machine.
+/// An exclusive slot: for clusters of Java virtual machines, and for tests that look at the whole machine.
 pub(crate) fn alone() -> Turn {
     take(AT_A_TIME)
 }
 
-/// Says something of this test, also when it passes: the harness keeps back only what the macros print.
+/// Prints a note about this test, even if it passes: the harness captures only what the macros print.
 fn say(what: &str, text: &str) {
     let line = format!("{what}: {}: {text}\n", std::thread::current().name().unwrap_or("a test"));
     std::io::stderr().write_all(line.as_bytes()).unwrap();
@@ -73,12 +73,12 @@ pub(crate) fn perjury(args: &[&str]) -> Output {
     ended(binary().args(args))
 }
 
-/// What the command said until its end. One that does not end is killed, so that its test fails and says what it had said.
+/// The command's output once it exits. A command that hangs is killed, so that its test fails and shows the output so far.
 pub(crate) fn ended(command: &mut Command) -> Output {
     ended_within(command, PATIENCE)
 }
 
-/// The same for a command that has a shorter time.
+/// The same with a shorter time limit.
 pub(crate) fn ended_within(command: &mut Command, limit: Duration) -> Output {
     ended_if_started(command, limit).unwrap()
 }
@@ -108,7 +108,7 @@ pub(crate) fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// What a run printed as JSON, its exit code, and everything that it said.
+/// What a run printed as JSON, its exit code, and all its output.
 pub(crate) struct Ran {
     pub(crate) code: i32,
     pub(crate) report: Value,
@@ -120,7 +120,7 @@ impl Ran {
         self.report["reasons"].as_array().unwrap().iter().filter_map(Value::as_str).collect()
     }
 
-    /// An error that says how it ended where it should have ended otherwise.
+    /// An error that describes how it ended, if that is not the expected way.
     pub(crate) fn ended_with(&self, code: i32) -> Result<(), String> {
         if self.code == code {
             return Ok(());
@@ -155,9 +155,9 @@ pub(crate) fn run(store: &Path, args: &[&str]) -> Ran {
     Ran { code: output.status.code().unwrap(), report, said }
 }
 
-/// A few tries at something that a run shows only if the machine lets clients work meanwhile: each with another seed and a
-/// time limit twice as long as the one before (up to eight times the first), so that a busy machine costs time and nothing else. What must not happen in
-/// any run is asserted by the try itself; what this one did not come to is its error.
+/// Makes a few attempts at something that a run shows only if the clients get enough CPU time. Each has another seed and twice the time
+/// limit of the one before (up to eight times the first), so that a busy machine only costs time. An attempt itself asserts what must never
+/// happen, and returns an error for what it did not achieve.
 pub(crate) fn patiently(
     seed: u64,
     time_limit_s: u64,

@@ -1,17 +1,17 @@
 //! How often tests may miss a bug, derived from how often calibration finds one.
 //!
-//! One test has too few runs to tell a lower rate from bad luck: it fails only when all its tries miss. So the runs of all
-//! tests are also counted together, and held against the calibrated rate by Wald's sequential probability ratio test.
+//! One test has too few runs to tell a lower rate from bad luck: it fails only when all its tries miss. So the runs of all tests are also
+//! counted together, and compared with the calibrated rate by Wald's sequential probability ratio test.
 
 use parking_lot::Mutex;
 
 /// Runs with a bug in the calibration of `crates/campaign/README.md`, and how many of them found it.
 const RUNS: u64 = 175;
 const FOUND: u64 = 162;
-/// How likely each of the two bounds is broken, at most, while independent runs find bugs at the calibrated rate.
+/// The maximum probability that each of the two bounds is broken while independent runs find bugs at the calibrated rate.
 const FALSE_ALARM: f64 = 1e-4;
 
-/// How many runs of this program caught their bug, and what the others came to.
+/// How many runs of this program caught their bug, and the results of the others.
 static SO_FAR: Mutex<(usize, Vec<String>)> = Mutex::new((0, Vec::new()));
 
 /// The lower end of the calibrated rate's interval.

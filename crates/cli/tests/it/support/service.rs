@@ -1,4 +1,4 @@
-//! `perjury serve`, asked over HTTP.
+//! `perjury serve`, tested over HTTP.
 
 use super::binary;
 use serde_json::Value;
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use ureq::Agent;
 
-/// A service on a free port that is ended when its test is over, however that comes about.
+/// A service on a free port. It is stopped when its test ends, for whatever reason.
 pub(crate) struct Service {
     pub(crate) child: Child,
     /// The link that it printed.
@@ -23,7 +23,7 @@ impl Drop for Service {
 }
 
 impl Service {
-    /// One of this store that is up.
+    /// A running service for this store.
     pub(crate) fn start(store: &Path, args: &[&str]) -> Service {
         let mut child = binary()
             .args(["serve", "--bind", "127.0.0.1:0", "--store", store.to_str().unwrap()])
@@ -45,25 +45,25 @@ impl Service {
         self.login_url.split_once("token=").map_or("", |(_, token)| token)
     }
 
-    /// The address of a path of it.
+    /// The URL of one of its paths.
     pub(crate) fn at(&self, path: &str) -> String {
         let root: Vec<&str> = self.login_url.splitn(4, '/').take(3).collect();
         format!("{}{path}", root.join("/"))
     }
 
-    /// Status and answer of a question, with the token of the link. What is no JSON is null.
+    /// Status and body of a request made with the link's token. A body that is not JSON is null.
     pub(crate) fn get(&self, path: &str) -> (u16, Value) {
         let asked = self.agent.get(self.at(path));
         answer(asked.header("authorization", format!("Bearer {}", self.token())).call())
     }
 
-    /// The same for something that is sent.
+    /// The same for a request with a body.
     pub(crate) fn post(&self, path: &str, body: &[u8]) -> (u16, Value) {
         let asked = self.agent.post(self.at(path));
         answer(asked.header("authorization", format!("Bearer {}", self.token())).send(body))
     }
 
-    /// Name and content of a file that is saved.
+    /// Name and content of a downloaded file.
     pub(crate) fn saved(&self, path: &str) -> (String, Vec<u8>) {
         let asked = self.agent.get(self.at(path));
         let asked = asked.header("authorization", format!("Bearer {}", self.token()));
@@ -72,7 +72,7 @@ impl Service {
         (name, answer.body_mut().read_to_vec().unwrap())
     }
 
-    /// The answer to whoever opens an address in a browser that has this cookie.
+    /// The response that a browser with this cookie gets for a URL.
     pub(crate) fn open(&self, url: &str, cookie: &str) -> ureq::http::Response<ureq::Body> {
         self.agent.get(url).header("cookie", cookie).call().unwrap()
     }

@@ -21,7 +21,7 @@ pub(crate) const ORIGINALS: [&str; 7] = [
     "/home/somebody",
 ];
 
-/// The histories of the corpus that are judged invalid by hand.
+/// The histories of the corpus whose expected verdict is invalid.
 pub(crate) fn invalid() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../histories");
     let mut found = Vec::new();
@@ -83,7 +83,7 @@ pub(crate) fn run_directory() -> (TempDir, Store, RunId) {
     (dir, store, id)
 }
 
-/// Value 2 of the log is acknowledged at offset 1 and passed over.
+/// Value 2 of the log is acknowledged at offset 1 and skipped.
 const EVENTS: [&str; 9] = [
     r#"{"index":0,"time":10000000,"process":0,"type":"invoke","f":"send","value":[["send","payments.eu-0","iban-DE02-1001"]]}"#,
     r#"{"index":1,"time":20000000,"process":0,"type":"ok","f":"send","value":[["send","payments.eu-0",[0,"iban-DE02-1001"]]]}"#,

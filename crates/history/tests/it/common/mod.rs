@@ -13,7 +13,7 @@ pub(crate) fn scalar() -> impl Strategy<Value = Scalar> {
 }
 
 pub(crate) fn key() -> impl Strategy<Value = Scalar> {
-    // A field name in canonical decimal form is an integer key, so such text cannot be told from one.
+    // A field name in canonical decimal form is an integer key, so such text cannot be distinguished from one.
     prop_oneof![
         (-3..9i64).prop_map(Scalar::Int),
         "[a-z]{1,6}-[0-9]".prop_map(Scalar::from),

@@ -1,4 +1,4 @@
-//! What is read block by block answers as the whole history in memory does, and reads no more than it needs.
+//! Reading block by block gives the same results as the whole history in memory, and reads no more than it needs.
 
 use super::*;
 use crate::{windows, windows_so_far};
@@ -53,7 +53,7 @@ fn simulated(operations: u64, seed: u64) -> Vec<u8> {
     text_of(&perjury_sim::generate(&options).0)
 }
 
-/// Numbers that look drawn, the same each time.
+/// Pseudo-random numbers, the same each time.
 fn drawn(state: &mut u64, below: i64) -> i64 {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     i64::try_from(*state >> 33).unwrap() % below.max(1)

@@ -1,4 +1,4 @@
-//! A cluster to break and a client to see it with.
+//! A cluster to break and a client to observe it with.
 
 pub(crate) mod client;
 pub(crate) mod nodes;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// staged moments; a bug that half of the attempts catch is missed by all of them once in a thousand times.
 pub(crate) const ATTEMPTS: u32 = 10;
 
-/// Reports which attempt, counted from 0, caught a bug. The harness would keep back what `eprintln!` prints.
+/// Reports which attempt, counted from 0, caught a bug. The harness would capture what `eprintln!` prints.
 pub(crate) fn caught(bug: &str, attempt: u32) {
     let line = format!("tries: {bug}: {} of {ATTEMPTS}\n", attempt + 1);
     std::io::stderr().write_all(line.as_bytes()).unwrap();
@@ -21,7 +21,7 @@ pub(crate) fn caught(bug: &str, attempt: u32) {
 /// Tries of [`eventually`]; with its pause about 40 s.
 const TRIES: usize = 800;
 
-/// Looks again and again until `look` gives something.
+/// Retries until `look` returns something.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
     what: &str,
     mut look: impl FnMut() -> F,

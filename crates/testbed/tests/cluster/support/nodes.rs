@@ -100,7 +100,7 @@ impl Cluster {
         self.dir.path().join(format!("node-{id}.log"))
     }
 
-    /// What moves the clocks of all nodes once it is there.
+    /// What shifts the clocks of all nodes once it exists.
     pub(crate) fn clock_path(&self) -> PathBuf {
         self.dir.path().join("clock")
     }
@@ -139,7 +139,7 @@ impl Cluster {
         eventually("every thread stopped", || async {
             let stopped = fs::read_dir(&tasks).unwrap().all(|task| {
                 let stat = fs::read_to_string(task.unwrap().path().join("stat"));
-                // The state follows the name, which stands in parentheses.
+                // The state follows the name, which is in parentheses.
                 stat.is_ok_and(|stat| {
                     stat.rsplit(')').next().is_some_and(|rest| rest.starts_with(" T"))
                 })
@@ -165,7 +165,7 @@ impl Cluster {
         }
     }
 
-    /// Takes a node's process out of the cluster's care.
+    /// Takes ownership of a node's process away from the cluster.
     pub(crate) fn take(&mut self, id: u32) -> Child {
         self.children.remove(&id).unwrap()
     }
@@ -181,7 +181,7 @@ impl Cluster {
         self.client(id).await?.call(&request, 12).await
     }
 
-    /// Waits until a node's metadata lists so many brokers and a controller among them.
+    /// Waits until a node's metadata lists this many brokers and a controller among them.
     pub(crate) async fn wait_for_brokers(&self, id: u32, count: usize) {
         eventually("all brokers and a controller in the metadata", || async {
             let metadata = self.metadata(id, None).await.ok()?;
@@ -284,7 +284,7 @@ impl Cluster {
         response.producer_id.0
     }
 
-    /// Produces until it is acknowledged; each attempt goes to whom a live node calls the leader.
+    /// Produces until it is acknowledged; each attempt goes to the leader that a live node reports.
     pub(crate) async fn produce_acked(&self, seen_from: u32, topic: &str, values: &[&str]) -> i64 {
         eventually("an acknowledgement", || async {
             let view = self.view_from(seen_from, topic).await?;

@@ -1,4 +1,4 @@
-//! Requests of transactions and groups, spoken directly.
+//! Raw requests for transactions and groups.
 
 use std::io;
 
