@@ -38,7 +38,7 @@ pub const EXAMPLE_PLANS: [ExamplePlan; 5] = [
     },
     ExamplePlan {
         name: "kafka-settings",
-        summary: "Apache Kafka with settings that allow losses, repeats and reordering: a correct cluster is never accused.",
+        summary: "Apache Kafka with settings that allow losses, repeats and reordering: a correct cluster gets no violation.",
         toml: include_str!("../plans/kafka-settings.toml"),
     },
 ];

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// The name and version of the report's schema.
 pub const SCHEMA: &str = "perjury.report/1";
 
-/// What a check concludes. Invalid beats unknown beats valid.
+/// The result of a check. Invalid takes precedence over unknown, and unknown over valid.
 #[derive(
     Debug,
     Clone,
@@ -59,7 +59,7 @@ impl std::fmt::Display for Verdict {
     }
 }
 
-/// What the contract says of an anomaly.
+/// How the contract classifies an anomaly.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]

@@ -153,7 +153,7 @@ pub(crate) fn members(file: &[u8]) -> Result<Vec<Member>, Flaw> {
     }
     match found.iter().find(|m| again.get(m.start..m.end) != Some(m.packed(file))) {
         Some(m) => flaw(&m.name, "its own header contradicts the zip directory"),
-        None => flaw(DIRECTORY, "it is not as perjury writes it, or other bytes stand around it"),
+        None => flaw(DIRECTORY, "it is not as perjury writes it, or other bytes surround it"),
     }
 }
 
@@ -186,7 +186,7 @@ impl Member {
         }
         let data = size(entry.data_start());
         if data != start + HEADER_BYTES + name.len() {
-            return flaw(&name, "its own header is longer or shorter than its name makes it");
+            return flaw(&name, "its own header is longer or shorter than its name requires");
         }
         let end = data.saturating_add(size(entry.compressed_size()));
         if end > length {

@@ -315,6 +315,6 @@ fn pages(v: &mut Verification, contents: &Contents, manifest: &Manifest) {
             && history.is_none_or(|h| m["history_sha256"] == h)
     });
     if !same {
-        v.breach(MANIFEST, "it and the page inside the bundle do not say the same");
+        v.breach(MANIFEST, "it differs from the page inside the bundle");
     }
 }

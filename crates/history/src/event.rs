@@ -123,13 +123,13 @@ impl std::fmt::Display for Process {
     }
 }
 
-/// Where an operation stands: asked, or how it ended.
+/// The type of an event: the invocation of an operation, or its outcome.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Asked; nothing is known yet.
+    /// The operation was invoked; its outcome is not known yet.
     Invoke,
     /// It definitely happened.
     Ok,

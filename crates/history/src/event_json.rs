@@ -138,7 +138,7 @@ impl JsonSchema for Event {
                 "time": {"type": "integer", "description": "Nanoseconds since the start of the run."},
                 "process": generator.subschema_for::<Process>(),
                 "type": generator.subschema_for::<Kind>(),
-                "f": {"type": "string", "description": "What was asked: `send`, `poll`, `txn`, ….",},
+                "f": {"type": "string", "description": "The function: `send`, `poll`, `txn`, ….",},
                 "value": {},
                 "error": generator.subschema_for::<OpError>(),
             },

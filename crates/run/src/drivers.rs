@@ -132,7 +132,7 @@ fn settings(plan: &ClusterPlan) -> Result<BTreeMap<String, String>, RunError> {
 /// The program of a node.
 fn program(plan: &ClusterPlan) -> Result<PathBuf, RunError> {
     plan.binary.clone().ok_or_else(|| {
-        RunError::Plan(format!("the driver {} needs the program of a node", plan.driver))
+        RunError::Plan(format!("the driver {} needs the path of the node's binary", plan.driver))
     })
 }
 

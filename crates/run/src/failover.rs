@@ -132,13 +132,14 @@ async fn separate_roles(
         if leader != Some(raft) || stop.is_cancelled() {
             return Ok(fault);
         }
-        console
-            .print("it leads the partition too: it is paused until another leads the Raft group");
+        console.print(
+            "it leads the partition too: it is paused until another node leads the Raft group",
+        );
         let pause = once(shared, fault, FaultKind::Pause, MOVE_MS);
         nemesis::run(cluster, &pause, current, stop).await?;
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    console.print("the two roles stay with one node");
+    console.print("the same node keeps both roles");
     Ok(MOVES_MAX)
 }
 

@@ -81,7 +81,7 @@ impl NamedRun {
         };
         if let Some(name) = given.names().iter().find(decides) {
             let (option, run) = (name.replace('_', "-"), self.name);
-            return Err(format!("{option} cannot be given with the plan {run}, which decides it"));
+            return Err(format!("{option} cannot be given with the plan {run}, which sets it"));
         }
         Ok(own.with(given))
     }

@@ -200,7 +200,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::GATEWAY_TIMEOUT,
             "given-up",
-            "this takes too long to answer",
+            "the request timed out",
             "Ask for less, or use the command line: `perjury check`, `perjury evidence`.",
         )
     }

@@ -130,7 +130,7 @@ pub fn openapi() -> serde_json::Result<Value> {
         named.sort_keys();
     }
     let refused = json!({
-        "description": "why it is refused, and what to do",
+        "description": "why it is rejected, and what to do",
         "content": {"application/json": {"schema": {"$ref": "#/components/schemas/ErrorAnswer"}}},
     });
     for (_, methods) in document["paths"].as_object_mut().into_iter().flatten() {

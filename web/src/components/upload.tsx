@@ -1,4 +1,4 @@
-// Sending a history or a bundle to the server, to be judged there.
+// Uploads a history or a bundle to the server, which checks it.
 
 import { useState } from "preact/hooks";
 import { runPath, service } from "../api/client";
@@ -8,7 +8,7 @@ import { useAction } from "../lib/use-fetch";
 import { Problem } from "./basics";
 
 const MAX = 256 * 1024 * 1024;
-/** What transactions over lists or registers are mostly held to, beside the strictest level. */
+/** The most common consistency models for transactions over lists or registers, besides the strictest. */
 const LEVELS = [
   "strong-session-serializable",
   "serializable",
@@ -44,7 +44,7 @@ export function Upload() {
       </label>
       {file !== null && (
         <label>
-          Level for transactions of a database{" "}
+          Isolation level for database transactions{" "}
           <select value={level} onChange={(e) => setLevel(e.currentTarget.value)}>
             <option value="">strict-serializable</option>
             {LEVELS.map((name) => (

@@ -158,7 +158,7 @@ fn planned(args: &Args) -> Result<RunPlan> {
     };
     if let Some(option) = args.settings.names().first() {
         let option = option.replace('_', "-");
-        return Err(usage(format!("--{option} cannot be used with a plan file, which decides it")));
+        return Err(usage(format!("--{option} cannot be used with a plan file, which sets it")));
     }
     let wrong = |why: String| {
         usage(format!("{} is not a plan: {why}; give the plan.json of a run", path.display()))

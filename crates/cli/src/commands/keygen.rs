@@ -31,6 +31,8 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     writeln!(file, "{}", key.secret_text())?;
     file.sync_all()?;
     output::write(&key.public().to_string())?;
-    eprintln!("the secret key is in {path}; above is the public key for `perjury verify --key`");
+    eprintln!(
+        "the secret key is in {path}; the line above is the public key for `perjury verify --key`"
+    );
     Ok(ExitCode::from(exit::VALID))
 }

@@ -123,7 +123,7 @@ fn from_file(path: &Path, args: &Args, clusters: &Clusters) -> Result<RunPlan> {
     let decided = args.settings.names().into_iter().find(|name| !allowed.contains(&name.as_str()));
     if let Some(option) = decided.or_else(|| args.seed.map(|_| "seed".to_owned())) {
         let option = option.replace('_', "-");
-        return Err(usage(format!("--{option} cannot be used with a plan file, which decides it")));
+        return Err(usage(format!("--{option} cannot be used with a plan file, which sets it")));
     }
     let text = std::fs::read_to_string(path).map_err(|e| {
         let named = NAMED_RUNS.map(|run| format!("\n  {}: {}", run.name, run.summary)).concat();

@@ -30,7 +30,7 @@ pub(crate) const CSRF_HEADER: HeaderName = HeaderName::from_static("x-csrf-token
 /// Headers that proxies add to a forwarded request: its client is not on this machine.
 const FORWARDED: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
-/// What somebody may do.
+/// The permissions of a token.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
@@ -38,7 +38,7 @@ const FORWARDED: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "via"
 pub enum Role {
     /// See runs and reports.
     Read,
-    /// Start and steer runs and campaigns, hand histories in, share runs.
+    /// Start and control runs and campaigns, upload histories, share runs.
     Run,
     /// Delete runs.
     Admin,

@@ -64,7 +64,7 @@ pub(crate) async fn list(State(state): State<AppState>) -> Result<Json<Calibrati
 
 /// One calibration: recall by bug, workload and fault, anomalies found, false positives. `latest` is the newest.
 #[utoipa::path(get, path = "/calibrations/{id}", tag = "calibrations", params(("id", description = "the calibration, or latest")),
-    responses((status = 200, description = "the calibration", body = CalibrationAnswer), (status = 404, description = "there is none")))]
+    responses((status = 200, description = "the calibration", body = CalibrationAnswer), (status = 404, description = "not found")))]
 pub(crate) async fn show(
     State(state): State<AppState>,
     At(id): At<String>,

@@ -92,7 +92,7 @@ pub(crate) struct ReplayStarted {
 
 /// Campaigns, newest first.
 #[utoipa::path(get, path = "/campaigns", tag = "campaigns", params(ListQuery),
-    responses((status = 200, description = "a part of the list", body = CampaignList)))]
+    responses((status = 200, description = "one page of the list", body = CampaignList)))]
 pub(crate) async fn list(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<ListQuery>,
@@ -128,7 +128,7 @@ async fn submit(state: &AppState, text: PlanText) -> Result<Campaign, ApiError> 
 
 /// One campaign with its runs.
 #[utoipa::path(get, path = "/campaigns/{id}", tag = "campaigns", params(("id", description = "the campaign")),
-    responses((status = 200, description = "the campaign", body = CampaignDetail), (status = 404, description = "there is none")))]
+    responses((status = 200, description = "the campaign", body = CampaignDetail), (status = 404, description = "not found")))]
 pub(crate) async fn show(
     State(state): State<AppState>,
     At(id): At<String>,

@@ -21,7 +21,7 @@ use utoipa::openapi::security::{ApiKey, ApiKeyValue, HttpAuthScheme, HttpBuilder
     tags(
         (name = "runs", description = "Runs, their reports and histories"),
         (name = "campaigns", description = "Plans, campaigns, live progress"),
-        (name = "calibrations", description = "How many known bugs runs find, and how often they accuse a correct cluster"),
+        (name = "calibrations", description = "How many known bugs runs find, and how often they report a violation on a correct cluster"),
         (name = "access", description = "Sessions and share links"),
         (name = "service", description = "Health, metrics, this description")
     ),
@@ -38,7 +38,7 @@ impl utoipa::Modify for Schemes {
         parts.add_security_scheme("token", SecurityScheme::Http(token));
         let cookie = ApiKey::Cookie(ApiKeyValue::with_description(
             "perjury_STORE",
-            "Signing in sets it; its name ends with eight digits of the store's own.",
+            "Set at sign-in. Its name ends with eight digits specific to the store.",
         ));
         parts.add_security_scheme("session", SecurityScheme::ApiKey(cookie));
     }
@@ -61,12 +61,12 @@ pub(crate) async fn page() -> Response {
 
 /// The page's script and style.
 #[utoipa::path(get, path = "/docs/{file}", tag = "service", params(("file", description = "docs.js or docs.css")),
-    responses((status = 200, description = "a script or a style sheet"), (status = 404, description = "neither")))]
+    responses((status = 200, description = "a script or a style sheet"), (status = 404, description = "no such file")))]
 pub(crate) async fn part(At(file): At<String>) -> Result<Response, ApiError> {
     match file.as_str() {
         "docs.js" => Ok(typed("text/javascript; charset=utf-8", include_str!("docs/docs.js"))),
         "docs.css" => Ok(typed("text/css; charset=utf-8", include_str!("docs/docs.css"))),
-        _ => Err(ApiError::not_found("the documentation has no such part", "Open /docs.")),
+        _ => Err(ApiError::not_found("the documentation has no such file", "Open /docs.")),
     }
 }
 

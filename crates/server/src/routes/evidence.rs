@@ -38,9 +38,9 @@ async fn made(
     out: Option<&str>,
 ) -> Result<(String, Vec<u8>), ApiError> {
     let redact = given(query.redact).unwrap_or_default();
-    redact.parse::<Redaction>().map_err(|e| {
-        ApiError::bad_request(e.to_string(), "Leave redact out to redact nothing but secrets.")
-    })?;
+    redact
+        .parse::<Redaction>()
+        .map_err(|e| ApiError::bad_request(e.to_string(), "Omit redact to redact only secrets."))?;
     let (id, anomaly) = (run.id().to_string(), given(query.anomaly));
     let anomaly = anomaly.map(|name| format!("--anomaly={name}"));
     let (redact, out) = (format!("--redact={redact}"), out.map(|name| format!("--out={name}")));
@@ -135,7 +135,7 @@ pub(crate) async fn ticket(
         None | Some("github") => render::markdown_from,
         Some("jira") => render::jira,
         Some(other) => {
-            let message = format!("there is no text for {other:?}");
+            let message = format!("there is no ticket format {other:?}");
             return Err(ApiError::bad_request(message, "flavor is github or jira."));
         }
     };

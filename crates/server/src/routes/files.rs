@@ -20,7 +20,7 @@ pub(crate) async fn file(
     let Some(on_disk) = run.file(&path)? else {
         return Err(ApiError::not_found(
             format!("the run has no file {path:?} to download"),
-            "The run's answer lists its files.",
+            "The run's details list its files.",
         ));
     };
     let served = ServeFile::new(on_disk).oneshot(request).await;

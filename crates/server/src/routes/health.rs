@@ -31,14 +31,14 @@ impl Health {
 
 /// Liveness check: the server is running.
 #[utoipa::path(get, path = "/healthz", tag = "service",
-    responses((status = 200, description = "it lives", body = Health)))]
+    responses((status = 200, description = "it is running", body = Health)))]
 pub(crate) async fn healthz() -> Json<Health> {
     Json(Health::new(None))
 }
 
 /// Readiness check: the store can be read. Also reports whether the pages are built in.
 #[utoipa::path(get, path = "/readyz", tag = "service",
-    responses((status = 200, description = "the store can be read", body = Health), (status = 503, description = "it cannot", body = Health)))]
+    responses((status = 200, description = "the store can be read", body = Health), (status = 503, description = "the store cannot be read", body = Health)))]
 pub(crate) async fn readyz(State(state): State<AppState>) -> (StatusCode, Json<Health>) {
     let root = state.store.root();
     match std::fs::read_dir(root) {

@@ -74,7 +74,7 @@ enum Shown {
 
 /// Operations by index or by search. A page of very large ones ends early.
 #[utoipa::path(get, path = "/runs/{name}/{time}/operations", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), OperationsQuery),
-    responses((status = 200, description = "a page of them", body = OperationsAnswer),
+    responses((status = 200, description = "one page of operations", body = OperationsAnswer),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn operations(
     State(state): State<AppState>,
@@ -268,7 +268,7 @@ pub(crate) async fn log(
     }
     view.map(|view| Json(LogAnswer(view))).ok_or_else(|| {
         ApiError::not_found(
-            format!("no send or poll of the history names the key {:?}", query.key),
+            format!("no send or poll of the history uses the key {:?}", query.key),
             "Keys are topic-partitions such as orders-2; the report lists them.",
         )
     })

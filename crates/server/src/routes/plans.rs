@@ -64,14 +64,14 @@ pub(crate) async fn schema() -> Json<Value> {
 
 /// The built-in example plans, each ready to start.
 #[utoipa::path(get, path = "/plans/named", tag = "campaigns",
-    responses((status = 200, description = "all of them", body = ExamplePlans)))]
+    responses((status = 200, description = "the full list", body = ExamplePlans)))]
 pub(crate) async fn named() -> Json<ExamplePlans> {
     Json(ExamplePlans(&EXAMPLE_PLANS))
 }
 
 /// Validates a plan and lists the runs that it resolves to.
 #[utoipa::path(post, path = "/plans/validate", tag = "campaigns", request_body = PlanText,
-    responses((status = 200, description = "whether it does, what is wrong, and its runs", body = Checked)))]
+    responses((status = 200, description = "whether it is valid, its errors, and its runs", body = Checked)))]
 pub(crate) async fn validate(
     State(state): State<AppState>,
     Body(plan): Body<PlanText>,

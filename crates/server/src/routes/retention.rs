@@ -133,14 +133,14 @@ pub(crate) async fn keep(state: AppState, stop: CancellationToken) {
 
 /// Pins the run, so that retention never deletes it.
 #[utoipa::path(put, path = "/runs/{name}/{time}/pin", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
-    responses((status = 204, description = "it stays")))]
+    responses((status = 204, description = "it is pinned")))]
 pub(crate) async fn pin(InRun(run): InRun) -> Result<StatusCode, ApiError> {
     set_pin(run, true).await
 }
 
 /// Unpins the run, so that the retention rules apply to it again.
 #[utoipa::path(delete, path = "/runs/{name}/{time}/pin", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
-    responses((status = 204, description = "the rules hold for it again")))]
+    responses((status = 204, description = "it is unpinned")))]
 pub(crate) async fn unpin(InRun(run): InRun) -> Result<StatusCode, ApiError> {
     set_pin(run, false).await
 }

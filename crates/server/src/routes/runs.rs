@@ -73,7 +73,7 @@ pub(crate) struct ListAnswer {
 
 /// Runs that match, newest first unless sorted otherwise.
 #[utoipa::path(get, path = "/runs", tag = "runs", params(ListQuery),
-    responses((status = 200, description = "a part of the list", body = ListAnswer)))]
+    responses((status = 200, description = "one page of the list", body = ListAnswer)))]
 pub(crate) async fn list(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<ListQuery>,
@@ -102,9 +102,9 @@ fn run_query(query: ListQuery) -> Result<RunQuery, ApiError> {
     let words = query.q.unwrap_or_default();
     let sort = match given(query.sort) {
         None => perjury_store::Sort::default(),
-        Some(text) => text.parse().map_err(|e: String| {
-            ApiError::bad_request(e, "Leave sort out to have the newest first.")
-        })?,
+        Some(text) => text
+            .parse()
+            .map_err(|e: String| ApiError::bad_request(e, "Omit sort to list the newest first."))?,
     };
     Ok(RunQuery {
         q: words.split_whitespace().map(str::to_owned).take(32).collect(),
@@ -271,7 +271,7 @@ pub(crate) struct Comparison {
 
 /// Two runs side by side: the settings that differ, the figures, the anomalies.
 #[utoipa::path(get, path = "/compare", tag = "runs", params(CompareQuery),
-    responses((status = 200, description = "both", body = Comparison)))]
+    responses((status = 200, description = "the comparison", body = Comparison)))]
 pub(crate) async fn compare(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<CompareQuery>,
@@ -387,7 +387,7 @@ pub(crate) struct RemoveQuery {
 
 /// Deletes a run.
 #[utoipa::path(delete, path = "/runs/{name}/{time}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), RemoveQuery),
-    responses((status = 204, description = "it is gone"), (status = 409, description = "it is in progress, or has a violation and violation=yes is missing")))]
+    responses((status = 204, description = "it is deleted"), (status = 409, description = "it is in progress, or has a violation and violation=yes is missing")))]
 pub(crate) async fn remove(
     State(state): State<AppState>,
     InRun(run): InRun,

@@ -204,7 +204,7 @@ impl From<TokenError> for ApiError {
 
 /// The share links of this run that are still valid.
 #[utoipa::path(get, path = "/runs/{name}/{time}/share", tag = "access", params(("name", description = "the run's name"), ("time", description = "the run's time")),
-    responses((status = 200, description = "all of them", body = KnownLinks)))]
+    responses((status = 200, description = "the full list", body = KnownLinks)))]
 pub(crate) async fn links(
     State(state): State<AppState>,
     InRun(run): InRun,
@@ -242,7 +242,7 @@ pub(crate) async fn share(
 
 /// Revokes a share link of this run. Anybody who opened it loses access.
 #[utoipa::path(delete, path = "/runs/{name}/{time}/share/{link}", tag = "access", params(("name", description = "the run's name"), ("time", description = "the run's time"), ("link", description = "the link's name")),
-    responses((status = 204, description = "it is revoked"), (status = 404, description = "there is none")))]
+    responses((status = 204, description = "it is revoked"), (status = 404, description = "not found")))]
 pub(crate) async fn unshare(
     State(state): State<AppState>,
     InRun(run): InRun,

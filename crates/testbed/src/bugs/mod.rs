@@ -94,7 +94,7 @@ pub enum Bug {
     /// Switch: the change of role in `replica/partition.rs`. Followers also wait 50 ms before each
     /// fetch and learn of a high watermark one fetch late, as Kafka's do, so that theirs lags.
     #[strum(
-        message = "a new leader cuts its log to its own high watermark and gives the offsets to other records"
+        message = "a new leader cuts its log to its own high watermark and reuses the offsets for other records"
     )]
     #[strum(
         detailed_message = "KAFKA-1211 (KIP-101): truncation to the high watermark loses acknowledged records"
@@ -120,7 +120,7 @@ pub enum Bug {
         message = "takes every batch that crosses sequence 128 for a retry and does not write it"
     )]
     #[strum(
-        detailed_message = "sequence arithmetic that wraps elsewhere than behind 2147483647, as KIP-98 has it"
+        detailed_message = "sequence arithmetic that does not wrap after 2147483647, as KIP-98 requires"
     )]
     #[strum(props(workloads = "queue"))]
     SequenceWrap,
@@ -133,7 +133,7 @@ pub enum Bug {
     /// Switch: the lease check of reads in `broker/fetch.rs` and `broker/offsets.rs`, through
     /// `Context::may_read`; the delay is in `replica/manager.rs`. Metadata and ListOffsets tell no
     /// leader epochs, and those of consumers' fetches are not looked at.
-    #[strum(message = "a deposed leader goes on serving reads")]
+    #[strum(message = "a deposed leader keeps serving reads")]
     #[strum(
         detailed_message = "Raft's reads without a quorum (section 8 of the Raft paper), for Kafka the zombie leader of KIP-320"
     )]
@@ -145,7 +145,7 @@ pub enum Bug {
     /// Switch: the list of aborted transactions in `broker/fetch.rs`.
     #[strum(message = "does not tell read_committed consumers which transactions were aborted")]
     #[strum(
-        detailed_message = "Redpanda 21.10.1 as Jepsen found it: aborted reads; librdkafka's mock cluster behaves so"
+        detailed_message = "Redpanda 21.10.1 as Jepsen found it: aborted reads; librdkafka's mock cluster does the same"
     )]
     #[strum(props(workloads = "txn"))]
     AbortedVisible,
@@ -292,7 +292,7 @@ pub enum Bug {
     /// the markers again.
     #[strum(message = "offsets that a transaction commits stay when it is aborted")]
     #[strum(
-        detailed_message = "coordinators that take TxnOffsetCommit when it comes instead of with the commit's marker, against KIP-98 (KAFKA-5247 was about that moment)"
+        detailed_message = "coordinators that apply TxnOffsetCommit on arrival instead of with the commit's marker, against KIP-98 (KAFKA-5247 was about that moment)"
     )]
     #[strum(props(workloads = "exactly-once"))]
     OffsetsOutsideTxn,
@@ -317,7 +317,7 @@ pub enum Bug {
     /// Whoever asks for the first record at or after a time is told a later one.
     ///
     /// Switch: the lookup in `replica/reading.rs`.
-    #[strum(message = "names a later record than the first one at or after a time")]
+    #[strum(message = "returns a later record than the first one at or after a time")]
     #[strum(
         detailed_message = "time indexes that lack entries after a restart, which Kafka's recovery rebuilds"
     )]
@@ -328,7 +328,7 @@ pub enum Bug {
     ///
     /// Switch: the answer in `broker/fetch.rs`.
     #[strum(
-        message = "answers a waiting consumer with the batch that woke it up, not from where it stands"
+        message = "answers a waiting consumer with the batch that woke it up, not from its fetch offset"
     )]
     #[strum(
         detailed_message = "long polls that are completed with the event that ends them, against the fetch offset of Kafka's protocol"
@@ -341,7 +341,7 @@ pub enum Bug {
     /// Switch: the commit in `coordinator/groups.rs`.
     #[strum(message = "stores the end of the log for the offset that a member commits")]
     #[strum(
-        detailed_message = "brokers that keep a group's position as a cursor and take all that was sent for acknowledged"
+        detailed_message = "brokers that keep a group's position as a cursor and treat all that was sent as acknowledged"
     )]
     #[strum(props(workloads = "group"))]
     CommitAhead,
@@ -361,7 +361,7 @@ pub enum Bug {
     /// Switch: the order of appends in `broker/produce.rs`; the sequence check in `log/producers.rs` takes gaps.
     #[strum(message = "appends a pipelined batch before the one that was sent before it")]
     #[strum(
-        detailed_message = "servers that work on the requests of one connection side by side, where Kafka's protocol keeps their order"
+        detailed_message = "servers that process the requests of one connection concurrently, where Kafka's protocol keeps their order"
     )]
     #[strum(props(workloads = "queue"))]
     RequestsOvertake,
@@ -373,7 +373,7 @@ pub enum Bug {
         message = "takes a batch whose predecessor is missing, which clients then believe written"
     )]
     #[strum(
-        detailed_message = "brokers that know duplicates by their sequence numbers, but not gaps, against KIP-98"
+        detailed_message = "brokers that detect duplicates by their sequence numbers, but not gaps, against KIP-98"
     )]
     #[strum(props(workloads = "queue"))]
     SequenceGap,
@@ -382,7 +382,7 @@ pub enum Bug {
     /// Switch: the append in `log/partition_log.rs`.
     #[strum(message = "does not write the last record of a batch with more than four")]
     #[strum(
-        detailed_message = "servers that unpack batches and write them record by record, with an end that is one too early"
+        detailed_message = "servers that unpack batches and write them record by record, and stop one record too early"
     )]
     #[strum(props(workloads = "queue"))]
     BatchCut,
