@@ -3,14 +3,14 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// A plan file that comes along.
+/// A built-in example plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ExamplePlan {
     /// Its name, which is also the campaign's.
     pub name: &'static str,
     /// What it is for.
     pub summary: &'static str,
-    /// The file.
+    /// The content of the plan file.
     pub toml: &'static str,
 }
 
@@ -38,7 +38,7 @@ pub const EXAMPLE_PLANS: [ExamplePlan; 5] = [
     },
     ExamplePlan {
         name: "kafka-settings",
-        summary: "Apache Kafka with settings that allow losses, repeats and reordering: a correct cluster is never accused.",
+        summary: "Apache Kafka with settings that allow losses, repeats and reordering: a correct cluster gets no violation.",
         toml: include_str!("../plans/kafka-settings.toml"),
     },
 ];

@@ -123,13 +123,13 @@ impl std::fmt::Display for Process {
     }
 }
 
-/// Where an operation stands: asked, or how it ended.
+/// The type of an event: the invocation of an operation, or its outcome.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Asked; nothing is known yet.
+    /// The operation was invoked; its outcome is not known yet.
     Invoke,
     /// It definitely happened.
     Ok,
@@ -263,12 +263,12 @@ pub enum Mop {
     Poll(Option<Vec<PolledKey>>),
 }
 
-/// Why an operation failed or is unknown.
+/// Why an operation failed or has an unknown outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpError {
     /// A short stable code, for instance librdkafka's `_MSG_TIMED_OUT` or Kafka's `NOT_ENOUGH_REPLICAS`.
     pub code: String,
-    /// A sentence for people. Empty when the code says it all.
+    /// A human-readable message. Empty when the code is enough.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }

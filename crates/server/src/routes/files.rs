@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
-/// A file of the run, whole or in ranges, to be saved.
+/// Downloads a file of the run, whole or in ranges.
 #[utoipa::path(get, path = "/runs/{name}/{time}/files/{*path}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), ("path", description = "the file, as the run lists it")),
     responses((status = 200, description = "the file", content_type = "application/octet-stream")))]
 pub(crate) async fn file(
@@ -20,7 +20,7 @@ pub(crate) async fn file(
     let Some(on_disk) = run.file(&path)? else {
         return Err(ApiError::not_found(
             format!("the run has no file {path:?} to download"),
-            "The run's answer lists its files.",
+            "The run's details list its files.",
         ));
     };
     let served = ServeFile::new(on_disk).oneshot(request).await;

@@ -23,7 +23,7 @@ const LIMIT_MAX: usize = 1000;
 /// The most differing settings that are listed for two plans.
 const SETTINGS_MAX: usize = 500;
 
-/// What part of the list.
+/// Filters, order and pagination of the list.
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ListQuery {
@@ -43,23 +43,23 @@ pub(crate) struct ListQuery {
     nemesis: Option<String>,
     /// An anomaly that was found.
     anomaly: Option<String>,
-    /// The signature of a broken promise, as `/findings` names it.
+    /// The signature of a finding, as `/findings` names it.
     finding: Option<String>,
-    /// Started not before: a date, or date and time (RFC 3339).
+    /// The earliest start: a date, or date and time (RFC 3339).
     since: Option<String>,
-    /// Started not after: a date, which counts whole, or date and time.
+    /// The latest start: a date, which includes the whole day, or date and time.
     until: Option<String>,
-    /// started, name, verdict, operations, violations, cluster or workload; a minus before it for falling order.
+    /// started, name, verdict, operations, violations, cluster or workload; prefix a minus for descending order.
     sort: Option<String>,
-    /// How many runs to pass over.
+    /// How many runs to skip.
     offset: Option<usize>,
-    /// How many runs at most, up to 1,000.
+    /// The maximum number of runs, up to 1,000.
     limit: Option<usize>,
-    /// `name` to have the runs that match counted by name, too.
+    /// `name` to also count the matching runs by name.
     group: Option<String>,
 }
 
-/// A part of the list.
+/// One page of the list.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunList")]
 pub(crate) struct ListAnswer {
@@ -73,7 +73,7 @@ pub(crate) struct ListAnswer {
 
 /// Runs that match, newest first unless sorted otherwise.
 #[utoipa::path(get, path = "/runs", tag = "runs", params(ListQuery),
-    responses((status = 200, description = "a part of the list", body = ListAnswer)))]
+    responses((status = 200, description = "one page of the list", body = ListAnswer)))]
 pub(crate) async fn list(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<ListQuery>,
@@ -102,9 +102,9 @@ fn run_query(query: ListQuery) -> Result<RunQuery, ApiError> {
     let words = query.q.unwrap_or_default();
     let sort = match given(query.sort) {
         None => perjury_store::Sort::default(),
-        Some(text) => text.parse().map_err(|e: String| {
-            ApiError::bad_request(e, "Leave sort out to have the newest first.")
-        })?,
+        Some(text) => text
+            .parse()
+            .map_err(|e: String| ApiError::bad_request(e, "Omit sort to list the newest first."))?,
     };
     Ok(RunQuery {
         q: words.split_whitespace().map(str::to_owned).take(32).collect(),
@@ -141,7 +141,7 @@ fn moment(text: Option<String>, name: &str, last: bool) -> Result<Option<i64>, A
     Ok(Some(if last { ms + 86_400_000 - 1 } else { ms }))
 }
 
-/// Whose trend.
+/// Selects the runs of a trend.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TrendQuery {
@@ -168,7 +168,7 @@ struct Version {
     interval: Interval,
 }
 
-/// How often the runs of one name broke a promise.
+/// How often the runs of one name had a violation.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Trend")]
 pub(crate) struct TrendAnswer {
@@ -211,8 +211,8 @@ impl From<Trend> for TrendAnswer {
     }
 }
 
-/// The runs of one name over time: the probability of a violation with its interval at 95 % (Wilson), flakes apart. Runs that
-/// were deleted still count where a campaign or the rules of retention left a record of them.
+/// The runs of one name over time: the probability of a violation with its 95 % interval (Wilson), and flakes separately.
+/// Deleted runs still count if a campaign or retention left a record of them.
 #[utoipa::path(get, path = "/trends", tag = "runs", params(TrendQuery),
     responses((status = 200, description = "the trend", body = TrendAnswer)))]
 pub(crate) async fn trend(
@@ -226,7 +226,7 @@ pub(crate) async fn trend(
     Ok(Json(trend.await??.into()))
 }
 
-/// Which two runs.
+/// The two runs to compare.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct CompareQuery {
@@ -271,7 +271,7 @@ pub(crate) struct Comparison {
 
 /// Two runs side by side: the settings that differ, the figures, the anomalies.
 #[utoipa::path(get, path = "/compare", tag = "runs", params(CompareQuery),
-    responses((status = 200, description = "both", body = Comparison)))]
+    responses((status = 200, description = "the comparison", body = Comparison)))]
 pub(crate) async fn compare(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<CompareQuery>,
@@ -377,17 +377,17 @@ fn flatten(path: &str, value: &Value, into: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// Whether a violation may go, too.
+/// Whether to delete the run even if it has a violation.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct RemoveQuery {
-    /// `yes` to delete a run that broke a promise or that nobody judged.
+    /// `yes` to delete a run that has a violation or was never checked.
     violation: Option<String>,
 }
 
 /// Deletes a run.
 #[utoipa::path(delete, path = "/runs/{name}/{time}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), RemoveQuery),
-    responses((status = 204, description = "it is gone"), (status = 409, description = "it is in progress, or has a violation and violation=yes is missing")))]
+    responses((status = 204, description = "it is deleted"), (status = 409, description = "it is in progress, or has a violation and violation=yes is missing")))]
 pub(crate) async fn remove(
     State(state): State<AppState>,
     InRun(run): InRun,
