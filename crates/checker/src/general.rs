@@ -6,7 +6,7 @@ use crate::catalogue;
 use crate::elle::{self, GeneralExample, GeneralReason, GeneralReport, GeneralVerdict, Workload};
 use crate::facts::faults::FaultTimeline;
 use crate::facts::index::is_client;
-use crate::facts::observed::{has_failed, is_seek};
+use crate::facts::observed::{has_failed, is_known};
 use crate::facts::tally::Excuse;
 use crate::judgement::coverage::is_native;
 use crate::judgement::{Judge, record};
@@ -80,11 +80,7 @@ fn unknown_function(model: Model, history: &History, row: usize) -> Option<&str>
         Model::Kafka if history.mops_len() == 0 && *history.f(row) == F::Txn => {
             return elle::unknown_function(history, row, None);
         }
-        Model::Kafka | Model::Linearizable(ModelName::Log) => {
-            !matches!(history.f(row), F::Other(_))
-                || KAFKA.contains(&name)
-                || is_seek(history.f(row))
-        }
+        Model::Kafka | Model::Linearizable(ModelName::Log) => is_known(history.f(row)),
         object => {
             FUNCTIONS.iter().any(|(of, known)| *of == object.as_str() && known.contains(&name))
         }
@@ -106,47 +102,6 @@ fn how_to_name(names: &[&str]) -> String {
         known.collect::<Vec<_>>().join("; ")
     )
 }
-
-/// What clients of Kafka do beside sending and polling.
-const KAFKA: [&str; 36] = [
-    "acknowledge",
-    "list-offsets",
-    "offsets-for-times",
-    "fetch",
-    "peek",
-    "commit",
-    "committed",
-    "assigned",
-    "revoked",
-    "lost",
-    "init-transactions",
-    "begin-transaction",
-    "commit-transaction",
-    "delete-records",
-    "pause",
-    "resume",
-    "unsubscribe",
-    "flush",
-    "create-topic",
-    "create-topics",
-    "delete-topic",
-    "delete-topics",
-    "create-partitions",
-    "delete-consumer-group",
-    "delete-consumer-groups",
-    "delete-group",
-    "delete-groups",
-    "delete-offsets",
-    "delete-consumer-group-offsets",
-    "alter-consumer-group-offsets",
-    "alter-offsets",
-    "reset-offsets",
-    "elect-leaders",
-    // What Jepsen's clients do beside.
-    "crash",
-    "debug-topic-partitions",
-    "close",
-];
 
 /// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they
 /// did, the model cannot explain the answers of others. Recorders of our own know their model.

@@ -70,6 +70,11 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
             None => Ok(reports),
         };
     }
+    if let Some(status) = names.iter().find(|name| name.rsplit('/').next() == Some("status.json")) {
+        return Err(refuse(format!(
+            "is a run that recorded no history; {status} in it says how the run ended, and the logs below nodes/ what the cluster printed"
+        )));
+    }
     // ducktape keeps one such file for each test, beside the logs of its clients.
     let mut tests = names.iter().filter(|name| name.ends_with("/test_log.info"));
     if let (Some(one), Some(other)) = (tests.next(), tests.next()) {

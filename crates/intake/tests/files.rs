@@ -240,3 +240,12 @@ fn what_follows_zeros_in_gzip_is_not_dropped_without_a_word() {
     let holed = [member.clone(), vec![0; 20_000], member].concat();
     assert!(matches!(taken("a.edn.gz", &holed), Err(IntakeError::Damaged { .. })));
 }
+
+#[test]
+fn a_run_without_a_history_says_so() {
+    let folder = tempfile::tempdir().unwrap();
+    written(folder.path(), "status.json", b"{\n  \"status\": \"failed\"\n}\n");
+    written(folder.path(), "plan.json", b"{}\n");
+    let refused = read(&[folder.path().into()], None, folder.path()).unwrap_err().to_string();
+    assert!(refused.contains("recorded no history; status.json"), "{refused}");
+}

@@ -70,7 +70,7 @@ pub(crate) const DUPLICATE: Entry = Entry {
     meaning: "One send wrote its record at several offsets of the partition.",
     impact: "Consumers process the record more than once.",
     how: "Perjury collects the offsets at which each value was acknowledged or read. It reports a value that appears at more than one \
-         offset of a partition. It counts as a violation only if a single operation sent it.",
+         offset of a partition. It counts as a violation only if it is at more offsets than it was sent.",
     causes: &[
         "a retry after a lost acknowledgement that the broker did not recognise",
         "producer state (sequence numbers) that was lost in a change of leader",
@@ -114,7 +114,8 @@ pub(crate) const EARLY_READ: Entry = Entry {
     meaning: "A poll returned a record before it was sent, before its transaction's commit was requested, or above the last stable offset.",
     impact: "Consumers act on a write that may never take effect.",
     how: "Perjury compares the read of a record with the start of the operation that sent it. For read_committed consumers, it also \
-         compares the read with the start of the commit and with the last stable offset that the cluster reported.",
+         compares the read with the start of its commit, with the commits of records before it, and with the last stable offset that the \
+         cluster reported.",
     causes: &[
         "a fetch with read_committed that is served beyond the last stable offset",
         "a last stable offset that moves before the transaction has ended",

@@ -70,7 +70,8 @@ pub(crate) const EXACTLY_ONCE_VIOLATION: Entry = Entry {
     meaning: "The application's output holds two results for one input record, or none.",
     impact: "An effect happens twice, or never.",
     how: "The application records which output it produced from which input. Perjury reports an input with two outputs that consumers \
-         could read. It also reports an input without any output that the application's committed offset has passed.",
+         could read. It also reports an input without any output that the application's committed offset has passed, and a \
+         transaction whose offsets were committed without its records.",
     causes: &[
         "offsets that were not committed with the transaction's records, or not at all",
         "a fenced instance that kept running",

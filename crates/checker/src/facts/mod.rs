@@ -13,6 +13,7 @@ pub(crate) mod losses;
 pub(crate) mod observed;
 mod overall;
 pub(crate) mod passed_over;
+pub(crate) mod positions;
 pub(crate) mod promises;
 pub(crate) mod removals;
 pub(crate) mod replicas;
@@ -27,6 +28,7 @@ use self::losses::{Lost, LostTail};
 use self::observed::Observed;
 use self::overall::Overall;
 use self::passed_over::Passed;
+use self::positions::Positions;
 use self::promises::{Promises, is_printed};
 use self::removals::Removals;
 use self::retention::Beginnings;
@@ -51,6 +53,8 @@ pub(crate) struct Context<'a> {
     pub(crate) misnamed: Vec<Misnamed>,
     /// The jumps of the walk.
     pub(crate) walk: Walk,
+    /// What else may have moved consumers.
+    pub(crate) positions: Positions,
     /// Faults, leaders, final read.
     pub(crate) around: &'a FaultTimeline,
     /// What clients felt of the faults.
@@ -104,7 +108,8 @@ impl<'a> Context<'a> {
                 misnamed.retain(|case| case.key != id);
             }
         }
-        let index = Index::complete(history, tables, options.threads, peers);
+        let mut index = Index::complete(history, tables, options.threads, peers);
+        index.shows_uncommitted |= promises.has_transactions && promises.reads_uncommitted();
         let overall = Overall::find(&index, peers);
         let mut observed = Observed::read(history, |row| index.taken_by(row));
         observed.forget(|key| around.is_recreated(key));
@@ -130,13 +135,15 @@ impl<'a> Context<'a> {
             may_be_moved: is_removing && promises.config.from_beginning != Some(true),
             as_reference: options.contract == Contract::Jepsen,
         };
-        let mut walk = Walk::run(&index, options.threads, keep);
+        let positions = Positions::find(history, options);
+        let mut walk = positions.walk((&index, &observed), options.threads, keep);
         walk.lag = peers.gather(walk.lag).into_iter().fold(None, Lag::longer);
         Context {
             history,
             index,
             misnamed,
             walk,
+            positions,
             around,
             availability,
             promises,
@@ -243,6 +250,12 @@ impl<'a> Context<'a> {
         let is_known = is_whole && writes_once && !key.slots().any(is_open);
         let marker = i64::from(config.transactional.is_none());
         is_known.then(|| key.offset_at(last).saturating_add(1 + marker))
+    }
+
+    /// Whether consumers without a position begin at records of some age, which may be anywhere in a log (KIP-1106).
+    pub(crate) fn begins_by_age(&self) -> bool {
+        let reset = self.options.config.get("auto.offset.reset");
+        reset.is_some_and(|reset| reset.starts_with("by_duration"))
     }
 
     /// Whether the first record of the topic-partition was acknowledged in the history, so that nobody had read it before.

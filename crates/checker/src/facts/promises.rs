@@ -19,7 +19,10 @@ use super::expiry::topic;
 use super::faults::{Described, Fault, FaultTimeline};
 use super::in_force::InForce;
 use super::index::is_client;
-use super::observed::{asked_offsets, extension, has_failed, is_rebalance, rebalance_log, to_text};
+use super::observed::{
+    asked_offsets, extension, has_failed, is_known, is_rebalance, leaves_open, rebalance_log,
+    to_text,
+};
 use super::retention::Retention;
 use crate::options::{Budgets, Options};
 use perjury_history::formats::SOURCE;
@@ -46,6 +49,8 @@ pub(crate) struct Promises {
     pub(crate) shares: bool,
     /// Whether clients commit their positions on request, and the history does not say what these were.
     pub(crate) commits_positions: bool,
+    /// Whether clients may commit offsets in operations of which nothing is known.
+    pub(crate) commits_otherwise: bool,
     /// What retention may have deleted.
     pub(crate) retention: Retention,
     /// Whether it may have deleted anything while the history was recorded.
@@ -164,6 +169,8 @@ impl Promises {
                 .rows_of(|f| matches!(f, F::Subscribe | F::Other(_)))
                 .any(|row| is_of_share_group(history, row)),
             commits_positions: commits_positions(history),
+            commits_otherwise: header.workload.is_none()
+                && history.client_rows(may_commit, |_| true).next().is_some(),
             isolation,
             budgets: budgets(header, &config, options.budgets),
             config,
@@ -254,6 +261,12 @@ impl Promises {
         process.and_then(|process| own.get(&process).copied()).or(*others)
     }
 
+    /// Whether any consumer is said to be shown records that are not committed.
+    pub(crate) fn reads_uncommitted(&self) -> bool {
+        let (own, others) = &self.isolation;
+        own.values().chain(others).any(|level| *level == IsolationLevel::ReadUncommitted)
+    }
+
     /// Whether such an operation takes effect as a whole or not at all. A `txn` is taken for a transaction where the history does
     /// not say, as the reference does.
     pub(crate) fn atomic(&self, f: &F) -> bool {
@@ -293,7 +306,7 @@ impl Promises {
 
     /// Whether a record may have been written although its send failed with this error.
     pub(crate) fn leaves_open(&self, error: &OpError) -> bool {
-        error.leaves_open() || (self.config.retries > Some(0) && error.is_retried())
+        leaves_open(error) || (self.config.retries > Some(0) && error.is_retried())
     }
 
     /// Whether a replica that is not in sync may become leader.
@@ -319,19 +332,21 @@ impl Promises {
     }
 }
 
+/// Whether the client of this name is built on librdkafka.
+pub(crate) fn is_librdkafka(name: &str) -> bool {
+    name.contains("rdkafka") || name.starts_with("confluent-kafka") || name == "kcat"
+}
+
 /// What clients do that nobody told otherwise, by the versions that the header names (Kafka producer configuration; KIP-679;
 /// librdkafka, configuration properties).
 fn take_defaults(config: &mut Configuration, versions: &Map<String, Value>) {
-    let is_native = |name: &str| {
-        name.contains("rdkafka") || name.starts_with("confluent-kafka") || name == "kcat"
-    };
-    let client = versions.iter().find(|(name, _)| is_native(name) || *name == "kafka-clients");
+    let client = versions.iter().find(|(name, _)| is_librdkafka(name) || *name == "kafka-clients");
     let Some((name, version)) = client.map(|(name, version)| (name, to_text(version))) else {
         return;
     };
     let parts: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
     let (acks, idempotence, isolation) = match parts[..] {
-        _ if is_native(name) => (Acks::All, false, IsolationLevel::ReadCommitted),
+        _ if is_librdkafka(name) => (Acks::All, false, IsolationLevel::ReadCommitted),
         // Two releases left idempotence off by mistake (KAFKA-13598).
         [3, 0 | 1, 0] => (Acks::All, false, IsolationLevel::ReadUncommitted),
         [major, ..] if major < 3 => (Acks::Leader, false, IsolationLevel::ReadUncommitted),
@@ -391,6 +406,12 @@ fn aborts(f: &F) -> bool {
     let F::Other(f) = f else { return false };
     let letters = f.chars().filter(char::is_ascii_alphabetic);
     letters.map(|letter| letter.to_ascii_lowercase()).eq("aborttransaction".chars())
+}
+
+/// Whether this is an unknown function whose name speaks of commits or offsets, such as `commitAsync`.
+fn may_commit(f: &F) -> bool {
+    let name = f.as_str().to_lowercase();
+    !is_known(f) && (name.contains("commit") || name.contains("offset"))
 }
 
 /// Whether a commit may have happened that names no offsets, as Java's `commitSync()` does.

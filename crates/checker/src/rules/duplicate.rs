@@ -4,16 +4,18 @@
 //! # How it is found
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One
 //! case for each key and value. A case is sound if one operation alone sent the value, and the history has it: then the
-//! application did not ask for two records. Nor is it one if the producer tried for so long that brokers may have forgotten it.
+//! application did not ask for two records. It is sound as well if the value is at more offsets than it was sent. No case is sound if
+//! the producer tried for so long that brokers may have forgotten it.
 
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::index::{KeyIndex, Slot, writes_count};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use crate::words;
-use perjury_history::KeyId;
+use perjury_history::{KeyId, MopRef};
+use rustc_hash::FxHashMap;
 use serde_json::json;
 
 const FORGOTTEN: &str = "The producer was sending for longer than producer.id.expiration.ms: a broker may have forgotten it when it \
@@ -30,7 +32,48 @@ fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
     tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)
 }
 
+/// For each value that was sent several times and is at more than two offsets, the rows in which its sends began.
+fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
+    let history = ctx.history;
+    let mut all: FxHashMap<(KeyId, Slot), Vec<usize>> = FxHashMap::default();
+    for (id, key) in ctx.index.keys() {
+        let is_suspect = |slot: &Slot| key.was_sent_again(*slot) && key.places(*slot).len() > 2;
+        all.extend(key.duplicated().into_iter().filter(is_suspect).map(|s| ((id, s), Vec::new())));
+    }
+    if all.is_empty() {
+        return all;
+    }
+    for row in history.client_rows(writes_count, |_| true) {
+        let other = history.pair(row).unwrap_or(row);
+        if other < row {
+            continue;
+        }
+        // A completion need not repeat what was asked.
+        for mop in history.mops(if history.mops(other).next().is_some() { other } else { row }) {
+            let MopRef::Send { key, value, .. } = mop else { continue };
+            let slot = ctx.index.key(key).slot_of(value);
+            if let Some(rows) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
+                rows.push(row);
+            }
+        }
+    }
+    all
+}
+
+/// Whether these sends cannot have left all copies of the value, and nobody had read it before them.
+fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize]) -> bool {
+    let is_promised = |row: &usize| {
+        let promises = ctx.promises.of_case(ctx.history, None, &[*row]);
+        promises.is_idempotent() || promises.config.retries == Some(0)
+    };
+    sends.len() < key.places(slot).len()
+        && ctx.promises.forgets_producers().is_none()
+        && key.first_read(slot).is_none_or(|read| sends.first().is_some_and(|sent| *sent < read))
+        && sends.iter().all(is_promised)
+}
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let sends = sends(ctx);
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, key) in ctx.index.keys() {
         for slot in key.duplicated() {
@@ -38,13 +81,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
+            let is_surplus =
+                sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
+            let sound = (is_once || is_surplus) && excuse.is_none();
             // A copy tells most where the application was told that all went well.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
-            tally.add(is_once && excuse.is_none(), weight, ctx.at(row, id), ((id, slot), excuse));
+            tally.add(sound, weight, ctx.at(row, id), ((id, slot), excuse));
         }
     }
     let seen = Observations::collect(ctx, tally.cases().flat_map(|(case, _)| offsets(ctx, *case)));
-    Found::excused(tally, |case| example(ctx, &seen, case))
+    Found::excused(tally, |case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
 }
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
@@ -52,7 +98,12 @@ fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     key.places(slot).into_iter().map(|p| (id, key.offset_at(p))).collect()
 }
 
-fn example(ctx: &Context<'_>, seen: &Observations, (id, slot): (KeyId, Slot)) -> Example {
+fn example(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    (id, slot): (KeyId, Slot),
+    sends: Option<usize>,
+) -> Example {
     const NAMED_MAX: usize = 4;
     let key = ctx.index.key(id);
     let places: Vec<i64> = offsets(ctx, (id, slot)).into_iter().map(|(_, o)| o).collect();
@@ -62,6 +113,10 @@ fn example(ctx: &Context<'_>, seen: &Observations, (id, slot): (KeyId, Slot)) ->
         .map(|o| format!("at offset {o} ({})", seen.words(ctx, id, *o, slot)))
         .collect();
     let sender = match key.writer(slot) {
+        Some(row) if key.was_sent_again(slot) => {
+            let times = sends.map_or_else(|| "several".to_owned(), |times| times.to_string());
+            format!(", sent {times} times, last by {}", ctx.op(row))
+        }
         Some(row) => format!(", sent once by {}", ctx.op(row)),
         None => String::new(),
     };

@@ -10,6 +10,9 @@
 //! was invoked (`commit_at`); and for each answer to `list-offsets` the values that an ok operation had read, before it was
 //! asked, at or above the last stable offset that it tells: that offset never goes back. Such a case is sound if the one
 //! who asked had read the value itself, since a leader that was cut off may tell others what it last knew.
+//!
+//! The last stable offset also stays below every record of a transaction that is open. So it is a case if a value was read before the
+//! commit of a transaction was invoked that has a record at a lower offset and succeeded; one for each such transaction and key.
 
 use super::Found;
 use crate::facts::Context;
@@ -29,6 +32,8 @@ enum Before {
     Commit(usize, i64),
     /// Above the last stable offset that this row tells.
     Stable(usize, i64),
+    /// Behind this offset, whose transaction completed at this row and was still open.
+    Open(usize, i64),
 }
 
 /// The rows of the read and of what comes only later.
@@ -53,6 +58,31 @@ fn reversed(
 fn reads_committed(ctx: &Context<'_>, read: usize) -> bool {
     let level = ctx.promises.isolation(ctx.history.process(read));
     level == Some(IsolationLevel::ReadCommitted)
+}
+
+/// Values that were read behind a record of a transaction that was still open.
+fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<Case>) {
+    let history = ctx.history;
+    // Of the transactions with records so far the one whose commit was invoked last: when, its row, and the place of its record.
+    let mut open: Option<(i64, usize, u32)> = None;
+    let mut reported = None;
+    for (place, slot) in (0u32..).zip(key.picked()).filter(|(_, s)| !key.was_sent_again(*s)) {
+        if let (Some((commit, writer, first)), Some(read)) = (open, key.first_read(slot))
+            && history.time(read).is_some_and(|time| time < commit)
+            && reported != Some(writer)
+            && reads_committed(ctx, read)
+            && reversed(ctx, key, slot, true).is_none()
+            && !ctx.may_be_gone(id, key.picked_at(first), Some(read))
+        {
+            reported = Some(writer);
+            let before = Before::Open(writer, key.offset_at(first));
+            tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
+        }
+        let own = key.writer(slot).filter(|writer| ctx.is_ok(*writer)).and_then(|writer| {
+            Some((extension(history, writer, "commit_at")?.as_i64()?, writer, place))
+        });
+        open = own.filter(|own| open.is_none_or(|open| open.0 < own.0)).or(open);
+    }
 }
 
 /// Values that were read at or above a last stable offset which was told afterwards; the first for each answer.
@@ -112,6 +142,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
             }
         }
+        // Where offsets may be given out again, a lower one need not have been written earlier.
+        if has_commits && key.is_plain() && ctx.promises.durable(None) {
+            behind_open(ctx, id, key, &mut tally);
+        }
     }
     above_stable(ctx, &mut tally);
     Found::of(tally, |case| example(ctx, case))
@@ -123,6 +157,10 @@ fn example(ctx: &Context<'_>, (id, slot, read, before): Case) -> Example {
         Before::Commit(writer, early) => {
             let after = crate::words::duration(early);
             (writer, format!("but {} invoked its commit only {after} later", ctx.op(writer)))
+        }
+        Before::Open(writer, offset) => {
+            let open = ctx.op(writer);
+            (writer, format!("but {open}, which has a record at offset {offset}, was still open"))
         }
         Before::Stable(ends, stable) => {
             let asked = ctx.op(ends);

@@ -7,14 +7,16 @@
 //! (`offsets`). Every group processes every input for itself.
 //! - *Twice*: outputs of one input from two operations that must both have committed, both read by ok operations, the first
 //!   of which committed a position behind it with its outputs. One operation may make several outputs of an input, and a group or a
-//!   consumer that was moved back, or whose offsets are gone, processes it again.
+//!   consumer that was moved back, or whose offsets are gone, processes it again. Nor is an input processed twice that its process was
+//!   given once and kept, as a join does.
 //! - *Never*: below the highest position that an ok operation committed, and from the first input that any operation derived
 //!   from, or tried to, on, an input that an ok operation read and whose own writer committed, from which no operation derived anything
 //!   (those of unknown outcome count as having done so). An application may make nothing of an input that its group was
 //!   given, as a filter does, unless it tried to in a transaction that failed; and what may have been gone by then was
 //!   nobody's to process.
+//! - *Committed without its outputs*: see `missing_outputs`.
 
-use super::Found;
+use super::{Found, missing_outputs};
 use crate::facts::Context;
 use crate::facts::expiry::{expired, is_moved};
 use crate::facts::index::Slot;
@@ -100,6 +102,10 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
+    derived(ctx).and(missing_outputs::run(ctx), ctx.options.examples_max)
+}
+
+fn derived(ctx: &Context<'_>) -> Found {
     if ctx.observed().derived.is_empty() {
         return Found::default();
     }
@@ -143,10 +149,29 @@ fn twice(
         let mut seen =
             committed.filter_map(|(output, row)| Some((read.get(output)?.clone(), *row)));
         let Some(first) = seen.next().filter(|first| has_position(first.1)) else { continue };
-        if let Some(second) = seen.find(|other| other.1 != first.1 && !is_again(first.1, other.1)) {
+        let is_twice = |row: usize| {
+            row != first.1 && !is_again(first.1, row) && !was_kept(ctx, *input, first.1, row)
+        };
+        if let Some(second) = seen.find(|other| is_twice(other.1)) {
             tally.add(true, 0, ctx.at(second.1, input.0), Case::Twice(*input, first, second));
         }
     }
+}
+
+/// Whether one process did both operations, and was given the input by the end of the first and not again.
+fn was_kept(ctx: &Context<'_>, input: At, first: usize, second: usize) -> bool {
+    let process = ctx.history.process(first);
+    let is_given = |row: usize| {
+        let mut has = false;
+        if ctx.history.process(row) == process {
+            ctx.index.for_each_read(row, |id, slot, _| has |= (id, slot) == input);
+        }
+        has
+    };
+    let read = ctx.index.key(input.0).first_read(input.1);
+    ctx.history.process(second) == process
+        && !(first + 1..=second).any(is_given)
+        && read.is_some_and(|read| (read..=first).rev().any(is_given))
 }
 
 /// Whether the consumer whose operation was invoked in the row `until` had been moved on purpose since the row `from`.

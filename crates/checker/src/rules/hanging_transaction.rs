@@ -8,7 +8,8 @@
 //! watermark, from the end of one answer to the beginning of another for longer than the transaction timeout (the plan's
 //! `transaction_timeout_ms` or the setting, otherwise 60 s) and 20 s, since the coordinator looks for old transactions every 10 s.
 //! One case at most for each last stable offset. Where nobody says what the timeout is, a case is sound only beyond the longest that
-//! brokers allow by default.
+//! brokers allow by default. A fault may keep the coordinator from ending a transaction: in histories of other recorders, whose faults
+//! may last for any time, the wait begins anew after it.
 
 use super::Found;
 use crate::facts::Context;
@@ -24,6 +25,9 @@ const TIMEOUT_MAX_MS: u64 = 900_000;
 
 const UNSAID: &str = "The history does not say how long a transaction may stay open: the default is 60 s, and brokers allow up to 15 min \
                       (Kafka producer configuration, transaction.timeout.ms; Kafka broker configuration, transaction.max.timeout.ms).";
+
+const FAULT: &str = "A fault was in progress: a coordinator that is down or cut off cannot write the markers that end a \
+                     transaction (KIP-98).";
 
 /// How long a last stable offset may stand still with this timeout, in nanoseconds.
 fn limit(timeout_ms: u64) -> i64 {
@@ -48,9 +52,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 let (Some(from), Some(to)) = times else { continue };
                 let stood = to.saturating_sub(from);
                 if stood > limit && !is_reported {
-                    since.insert(&ends.key, (first, true));
+                    let is_hindered = ctx.history.header.workload.is_none()
+                        && ctx.around.may_have_moved(ctx.history, first.row, ends.invoked);
+                    since
+                        .insert(&ends.key, if is_hindered { (ends, false) } else { (first, true) });
                     let is_open = declared.is_none() && stood <= self::limit(TIMEOUT_MAX_MS);
-                    let excuse = is_open.then(|| Excuse::unspecified(UNSAID));
+                    let excuse = is_open
+                        .then_some(UNSAID)
+                        .or(is_hindered.then_some(FAULT))
+                        .map(Excuse::unspecified);
                     tally.add(
                         excuse.is_none(),
                         0,

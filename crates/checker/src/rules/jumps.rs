@@ -19,13 +19,14 @@ pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
     found(tally.clone().explained(excuse), ctx, poll_sentence)
 }
 
-/// What a rebalance explains, or may.
+/// What a rebalance explains, or may, or something else that the client did.
 fn moved(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     if is_over_a_rebalance(ctx, jump) {
         return Some(Excuse::allowed(REBALANCED));
     }
     let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
-    is_silent.then(|| Excuse::unspecified(SILENT))
+    let otherwise = || ctx.positions.excuse(&ctx.index, ctx.observed(), jump);
+    is_silent.then(|| Excuse::unspecified(SILENT)).or_else(otherwise)
 }
 
 const SILENT: &str = "Consumers subscribe, and the history does not say when their groups were rebalanced: after a rebalance reading resumes \

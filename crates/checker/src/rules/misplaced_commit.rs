@@ -47,7 +47,8 @@ fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
     let came = given.find(|a| (&a.group, &a.key) == (&claim.at.0, &claim.at.1));
     let came = came.and_then(|assignment| ctx.invoked(assignment.row));
     let there = came.zip(key.slot_at_offset(claim.offset));
-    let is_inside = there.is_some_and(|(came, slot)| ctx.was_visible(key, slot, came));
+    let is_inside =
+        !ctx.begins_by_age() && there.is_some_and(|(came, slot)| ctx.was_visible(key, slot, came));
     ctx.promises.config.from_beginning == Some(true) || (is_inside && ctx.begins_empty(&claim.at.1))
 }
 

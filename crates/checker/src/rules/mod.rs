@@ -5,6 +5,7 @@
 //!
 //! Each file says what exactly is a case, and how cases are found. What users read is in the catalogue.
 
+mod aborted_skips;
 mod availability;
 mod commit_regression;
 mod corrupt_record;
@@ -28,6 +29,7 @@ mod lost_last_value;
 mod lost_tail;
 mod lost_write;
 mod misplaced_commit;
+mod missing_outputs;
 mod nonmonotonic_poll;
 mod nonmonotonic_send;
 pub(crate) mod observe;

@@ -13,11 +13,13 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH, extension};
+use crate::facts::observed::{
+    Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH, extension, text,
+};
 use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_history::{IsolationLevel, KeyId};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -147,6 +149,13 @@ fn beyond(ctx: &Context<'_>) -> Found {
     })
 }
 
+/// The `isolation.level` with which the question was asked, where that matters and is known.
+fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
+    let own = text(ctx.history, ends.row, "isolation_level").and_then(|level| level.parse().ok());
+    let level = own.or_else(|| ctx.promises.isolation(ctx.history.process(ends.row)));
+    level.filter(|_| ctx.promises.has_transactions)
+}
+
 /// Holds every answer against the highest that ended before it was asked: the client's own, and anybody's. Answers come
 /// in order of their rows.
 fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
@@ -168,7 +177,11 @@ fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mu
             }
         }
         let lower = |earlier: &&Ends| {
-            later.figures[figure].is_some() && later.figures[figure] < earlier.figures[figure]
+            // Who reads committed is told the last stable offset for the end.
+            let is_alike = || figure != 0 || level(ctx, earlier) == level(ctx, later);
+            later.figures[figure].is_some()
+                && later.figures[figure] < earlier.figures[figure]
+                && is_alike()
         };
         let mine = later.process.and_then(|_| own.get(&later.process).copied()).filter(lower);
         if let Some(earlier) = mine {

@@ -3,20 +3,25 @@
 //!
 //! # How it is found
 //! Every completion, of whatever type, that both sends and polls: does it poll a value of a key that it sent to that key?
-//! One case at most for each operation.
+//! One case at most for each operation. It is not sound if its consumer reads uncommitted, or if what it polled may be another
+//! record with the same value, as when an application puts a record back into its topic.
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
-use perjury_history::{F, KeyId, MopRef};
+use crate::facts::tally::{Excuse, Tally};
+use perjury_history::{F, IsolationLevel, KeyId, MopRef};
+
+const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of open transactions (Kafka consumer configuration, \
+                           isolation.level).";
+const ANOTHER: &str = "The transaction sent a value again that was in the log already, and what it polled may be that record.";
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     if !ctx.history.has(|f| *f == F::Txn) {
         return Found::default();
     }
     let mut cases = Vec::new();
-    let mut sent: Vec<(KeyId, Slot)> = Vec::new();
+    let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
     let txns = ctx.history.rows_of(|f| *f == F::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
         let sends = ctx.history.mops(i).any(|m| matches!(m, MopRef::Send { .. }));
@@ -25,23 +30,34 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             continue;
         }
         sent.clear();
-        ctx.index.for_each_write(i, |key, slot, _| sent.push((key, slot)));
+        ctx.index.for_each_write(i, |key, slot, offset| sent.push(((key, slot), offset)));
         sent.sort_unstable();
         let mut first = None;
         ctx.index.for_each_read(i, |key, slot, offset| {
-            if first.is_none_or(|(least, _, _)| key < least)
-                && sent.binary_search(&(key, slot)).is_ok()
-            {
-                first = Some((key, slot, offset));
+            let Ok(at) = sent.binary_search_by_key(&(key, slot), |(record, _)| *record) else {
+                return;
+            };
+            let is_another = match sent[at].1.zip(offset) {
+                Some((own, polled)) => own != polled,
+                None => ctx.index.key(key).was_sent_again(slot),
+            };
+            if first.is_none_or(|(other, least, _, _)| (is_another, key) < (other, least)) {
+                first = Some((is_another, key, slot, offset));
             }
         });
         cases.extend(first.map(|case| (i, case)));
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for (i, case) in ctx.peers.least(cases) {
-        tally.add(true, 0, ctx.at(i, case.0), (i, case));
+    for (i, (is_another, key, slot, offset)) in ctx.peers.least(cases) {
+        let level = ctx.promises.isolation(ctx.history.process(i));
+        let excuse = if level == Some(IsolationLevel::ReadUncommitted) {
+            Some(Excuse::allowed(UNCOMMITTED))
+        } else {
+            is_another.then(|| Excuse::unspecified(ANOTHER))
+        };
+        tally.add(excuse.is_none(), 0, ctx.at(i, key), ((i, (key, slot, offset)), excuse));
     }
-    Found::of(tally, |(i, (key, slot, offset))| {
+    Found::excused(tally, |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);
         let text = format!(
             "{} polled {}, which it sent itself{around}.",

@@ -71,7 +71,7 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start) -> Option<Resumes> {
         return Some(Resumes { offset: range.high, row: range.proof, shown: Shown::Committed });
     }
     let key = ctx.index.key(id);
-    let slot = key.slot_at_offset(start.offset)?;
+    let slot = key.slot_at_offset(start.offset).filter(|_| !ctx.begins_by_age())?;
     // Otherwise it may be the end at which the member began.
     let was_there = ctx.promises.config.from_beginning == Some(true)
         || ctx.was_visible(key, slot, start.assigned);

@@ -5,17 +5,39 @@
 //! # How it is found
 //! Each commit that is ok and names its generation (or the member's epoch) is checked against the assignments: a case is one
 //! that was invoked after another member had been given the topic-partition in a higher generation. A commit of the
-//! member's own that overlaps the rebalance is none.
+//! member's own that overlaps the rebalance is none. Nor is it sound if the member had given the topic-partition up in an earlier
+//! generation than that of its commit: with KIP-848 that may still be its epoch.
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
-use crate::facts::observed::{Assignment, Claim};
-use crate::facts::tally::Tally;
+use crate::facts::observed::{Assignment, Claim, moves};
+use crate::facts::tally::{Excuse, Tally};
 use std::collections::BTreeMap;
 
 /// An assignment, and the highest generation up to it.
 type Given<'a> = (&'a Assignment, Option<i64>);
+
+const OWN_EPOCH: &str = "The member had given the partition up and moved on to a later epoch. Each member has its own epoch, and the \
+                         coordinator checks only that, not who owns the partition (KIP-848).";
+
+/// Whether the member had given the topic-partition up before the generation of its commit. Recorders of our own commit nothing of
+/// that kind.
+fn had_given_up(ctx: &Context<'_>, claim: &Claim, given: &[Given<'_>]) -> bool {
+    let history = ctx.history;
+    let is_own = |a: &&Assignment| a.member == claim.member && a.row < claim.invoked;
+    let own = given.iter().map(|(a, _)| *a).rfind(is_own);
+    let gives_up = |row: usize| {
+        history.process(row) == history.process(claim.row)
+            && moves(history, row).iter().any(|one| {
+                !one.assigned && one.is_about(&claim.at.1) && one.generation < claim.generation
+            })
+    };
+    history.header.workload.is_none()
+        && own.is_some_and(|own| {
+            own.generation < claim.generation && (own.row + 1..claim.invoked).any(gives_up)
+        })
+}
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let observed = ctx.observed();
@@ -38,10 +60,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         // A group that was removed begins with generation 1 again.
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
-            tally.add(true, 0, ctx.at_named(claim.row, key), (claim, by));
+            let excuse = had_given_up(ctx, claim, given).then(|| Excuse::unspecified(OWN_EPOCH));
+            tally.add(excuse.is_none(), 0, ctx.at_named(claim.row, key), ((claim, by), excuse));
         }
     }
-    Found::of(tally, |(claim, by)| {
+    Found::excused(tally, |(claim, by)| {
         let Claim { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
         let (around, fault) = ctx.fault_around(*row);

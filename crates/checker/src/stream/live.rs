@@ -5,7 +5,8 @@ use super::keys::Keys;
 use super::rules::Rules;
 use crate::facts::expiry::{is_anywhere_in, topic_of};
 use crate::facts::faults::{Described, FaultTimeline};
-use crate::facts::observed::{SEEKS, is_seek, unsettles};
+use crate::facts::observed::{SEEKS, is_known, is_seek, unsettles};
+use crate::facts::positions::NAMES;
 use crate::facts::promises::IDS;
 use crate::options::Options;
 use perjury_history::note::Observation;
@@ -83,6 +84,8 @@ pub struct Live {
     has_invocations: bool,
     /// Whether records were removed from the beginning of a log.
     is_cut: bool,
+    /// Whether a consumer named its own `isolation.level`.
+    has_own_levels: bool,
     at: u64,
     status: Status,
     counts: BTreeMap<&'static str, u64>,
@@ -119,6 +122,7 @@ impl Live {
             clients: FxHashMap::default(),
             has_invocations: false,
             is_cut: false,
+            has_own_levels: false,
             at: 0,
             status: Status::default(),
             counts: BTreeMap::new(),
@@ -157,6 +161,9 @@ impl Live {
             }
         };
         self.is_cut |= self.leaves_open(event);
+        if self.given.0.workload.is_none() {
+            self.doubt(process, event);
+        }
         if self.given.0.config.transactional.is_none() && event.ext.contains_key("transactional_id")
         {
             self.given.0.config.transactional = Some(true);
@@ -181,6 +188,18 @@ impl Live {
         }
         self.keys.forget();
         self.at += 1;
+    }
+
+    /// Leaves to the end what applications of other recorders may have caused themselves (see `facts::positions`).
+    fn doubt(&mut self, process: Option<u32>, event: &Event) {
+        self.has_own_levels |= event.ext.contains_key("isolation_level");
+        let may_move = (event.kind == Kind::Fail && event.f != F::Send)
+            || event.f == F::Assign
+            || !is_known(&event.f)
+            || NAMES.iter().any(|name| event.ext.contains_key(*name));
+        if let Some(client) = process.filter(|_| may_move).and_then(|p| self.clients.get_mut(&p)) {
+            client.polls.clear();
+        }
     }
 
     /// Whether a skipped record may be gone for a reason that only the end shows: its topic may be compacted, or its transaction be
@@ -265,8 +284,9 @@ impl Live {
     ) {
         let (_, _, around) = &self.given;
         // Whether a skipped record may be gone is known only at the end.
-        let may_be_gone = self.is_cut && matches!(anomaly, "poll-skip" | "int-poll-skip");
-        if may_be_gone
+        let is_skip = matches!(anomaly, "poll-skip" | "int-poll-skip");
+        if (self.is_cut && is_skip)
+            || (self.has_own_levels && (is_skip || anomaly == "precommitted-read"))
             || !self.rules.is_violation(anomaly)
             || around.is_recreated(&self.keys.name(key).to_string())
         {
@@ -326,7 +346,7 @@ impl Live {
         let partly = event.f == F::Send && event.kind == Kind::Ok && mops.iter().any(answered);
         let mut sent: BTreeMap<usize, Run> = BTreeMap::new();
         let mut polled: BTreeMap<usize, Run> = BTreeMap::new();
-        let mut own: FxHashSet<(usize, &Scalar)> = FxHashSet::default();
+        let mut own: FxHashMap<(usize, &Scalar), Option<i64>> = FxHashMap::default();
         let is_open = |mop: &Mop| matches!(mop, Mop::Send { offset: None, .. });
         let is_divided = mops.iter().any(answered) && mops.iter().any(is_open);
         for mop in mops {
@@ -337,7 +357,7 @@ impl Live {
                 Mop::Send { offset: None, .. } if partly => {}
                 Mop::Send { key, value, offset } if writes => {
                     let n = self.keys.number(key);
-                    own.insert((n, value));
+                    own.insert((n, value), offset.flatten());
                     self.sent(event, open.as_ref(), n, value, offset.flatten(), &mut sent);
                 }
                 Mop::Poll(Some(groups)) if reads => {

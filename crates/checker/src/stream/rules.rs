@@ -11,7 +11,7 @@ use crate::report::Judgement;
 use perjury_history::{
     Acks, Event, F, Header, HistoryBuilder, IsolationLevel, Mop, OpError, Record, Scalar, SubVia,
 };
-use rustc_hash::FxHashSet;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
 /// What counts as a violation.
@@ -292,14 +292,25 @@ impl Live {
     }
 
     /// A transaction must not read what it sent itself. One case at most for each.
-    pub(super) fn own_reads(&mut self, mops: &[Mop], own: &FxHashSet<(usize, &Scalar)>) {
+    pub(super) fn own_reads(
+        &mut self,
+        mops: &[Mop],
+        own: &FxHashMap<(usize, &Scalar), Option<i64>>,
+    ) {
         let groups = mops.iter().filter_map(|mop| match mop {
             Mop::Poll(Some(groups)) => Some(groups),
             _ => None,
         });
         for (key, records) in groups.flatten() {
             let n = self.keys.number(key);
-            if let Some(record) = records.iter().find(|r| own.contains(&(n, &r.value))) {
+            // An application may put a record back into its topic.
+            let is_own = |record: &&Record| {
+                own.get(&(n, &record.value)).is_some_and(|sent| match sent.zip(record.offset) {
+                    Some((sent, polled)) => sent == polled,
+                    None => self.keys.get(n).values.get(&record.value).is_none_or(|v| !v.again),
+                })
+            };
+            if let Some(record) = records.iter().find(is_own) {
                 let at = self.at();
                 let text = format!(
                     "Operation {at} polled value {} of {key}, which it sent itself.",

@@ -196,3 +196,12 @@ fn near_misses_of_the_same_changes_are_right() {
         assert_eq!(found(&knobs), (Verdict::Valid, BTreeSet::new()), "{knobs:?}");
     }
 }
+
+#[test]
+fn a_member_that_resets_by_duration_may_begin_anywhere() {
+    let name = "skipped-past-commit/began-at-the-records-of-the-last-hour";
+    let case = support::corpus().into_iter().find(|case| case.name == name).expect("in the corpus");
+    let options = case.options().with_setting("auto.offset.reset=by_duration:PT1H").expect("known");
+    let report = perjury_checker::check(&support::read(&case.path), &options);
+    assert_eq!(report.violations().count(), 0);
+}

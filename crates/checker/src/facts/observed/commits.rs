@@ -110,6 +110,14 @@ impl Commits {
         all.any(|commit| commit.invoked < row && is_it(commit.offset))
     }
 
+    /// The row of the only commit that has this offset, if its outcome is unknown.
+    pub(crate) fn only_unknown(&self, offset: i64) -> Option<usize> {
+        let mut unknown = self.unknown.iter().filter(|commit| commit.offset == offset);
+        let row = unknown.next()?.row;
+        let mut others = unknown.chain(self.known.iter().rev());
+        others.all(|commit| commit.offset != offset).then_some(row)
+    }
+
     /// Whether any commit was invoked before this row, but for that of the operation which ends in it.
     pub(crate) fn has_begun(&self, row: usize) -> bool {
         self.known.iter().chain(&self.unknown).any(|c| c.invoked < row && c.row != row)

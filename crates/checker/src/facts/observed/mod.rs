@@ -3,14 +3,17 @@
 
 mod commits;
 mod members;
+mod words;
 
 pub(crate) use commits::{Commits, Range};
 pub(crate) use members::{Assignment, Overlap, Start};
+pub(crate) use words::{is_known, leaves_open};
 
 use members::Members;
 use perjury_history::{F, History, Kind, OpError, Payload, Process, Scalar};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use words::{covers, names};
 
 /// What functions of administrators begin with that remove groups or their offsets, or set these.
 const REMOVALS: [&str; 7] = [
@@ -46,7 +49,7 @@ pub(crate) struct Move {
 impl Move {
     /// Whether it was about this topic-partition, as far as it says.
     pub(crate) fn is_about(&self, key: &str) -> bool {
-        !self.names_keys || self.keys.iter().any(|one| one == key)
+        !self.names_keys || self.keys.iter().any(|one| covers(one, key))
     }
 }
 
@@ -80,7 +83,7 @@ pub(crate) fn offset_in(value: &Value) -> Option<i64> {
 pub(crate) fn has_failed(history: &History, row: usize, is_several: bool) -> bool {
     history.kind(row) == Kind::Fail
         && !is_several
-        && history.error(row).is_none_or(|error| !error.leaves_open())
+        && history.error(row).is_none_or(|error| !leaves_open(error))
 }
 
 /// Whether an administrator sets offsets of a group, and says which: that is a commit in no member's name.
@@ -97,28 +100,38 @@ pub(crate) fn sought(history: &History, row: usize, key: &str) -> Option<Option<
         return None;
     }
     match history.json(row).or_else(|| history.pair(row).and_then(|row| history.json(row))) {
-        Some(Value::Object(offsets)) => offsets.get(key).map(offset_in),
-        Some(Value::Array(keys)) => keys.iter().any(|one| to_text(one) == key).then_some(None),
-        _ => Some(None),
+        Some(Value::Object(offsets)) => offsets.get(key).map(offset_in).or_else(|| {
+            let is_field = |name: &str| matches!(name, "topic" | "partition" | "key" | "keys");
+            offsets.keys().any(|name| is_field(name) || covers(name, key)).then_some(None)
+        }),
+        // An empty list means all partitions (Java's consumer, `seekToBeginning`).
+        other => {
+            let named = other.and_then(names).filter(|named| !named.is_empty());
+            named.is_none_or(|named| named.iter().any(|one| covers(one, key))).then_some(None)
+        }
     }
 }
 
 /// What the operation's rebalance log says, in order; or the row itself, where it is about a rebalance.
 pub(crate) fn moves(history: &History, row: usize) -> Vec<Move> {
     let f = history.f(row);
+    // Clients say -1 where they do not know the generation.
+    let known = |generation: &Value| generation.as_i64().filter(|generation| *generation >= 0);
     if is_rebalance(f) {
-        let generation = extension(history, row, "generation").and_then(Value::as_i64);
+        let generation = extension(history, row, "generation").and_then(known);
+        let listed = history.json(row).and_then(|value| names(value.get("keys").unwrap_or(value)));
+        let names_keys = listed.is_some() || history.keys_of(row).is_some();
         let (assigned, keys) = (f.as_str() == "assigned", keys(history, row));
-        return vec![Move { assigned, keys, names_keys: true, generation }];
+        return vec![Move { assigned, keys, names_keys, generation }];
     }
     let entry = |entry: &Value| {
         let what = ["type", "event"].iter().find_map(|n| entry.get(*n)).and_then(Value::as_str);
         let keys = entry.get("keys").and_then(Value::as_array);
         Move {
             assigned: what.is_some_and(|what| what.trim_start_matches(':') == "assigned"),
-            names_keys: keys.is_some(),
+            names_keys: entry.get("keys").and_then(names).is_some(),
             keys: keys.into_iter().flatten().map(to_text).collect(),
-            generation: entry.get("generation").and_then(Value::as_i64),
+            generation: entry.get("generation").and_then(known),
         }
     };
     rebalance_log(history, row).into_iter().flatten().map(entry).collect()
@@ -298,9 +311,9 @@ pub(crate) fn keys(history: &History, row: usize) -> Vec<String> {
 impl Observed {
     /// Reads the rows of clients. `taken` gives the row by which an operation of unknown outcome had certainly taken effect.
     pub(crate) fn read(history: &History, taken: impl Fn(usize) -> Option<usize>) -> Self {
-        let rows = |names: &[&str]| {
+        let rows = |verbs: &[&str]| {
             let is_meant = |f: &F| {
-                names.iter().any(|name| f.as_str().trim_start_matches(':').starts_with(name))
+                verbs.iter().any(|name| f.as_str().trim_start_matches(':').starts_with(name))
             };
             history.rows_of(is_meant).collect()
         };
@@ -439,7 +452,11 @@ impl Observed {
         let is_several = matches!(history.f(row), F::Other(_))
             && asked.is_some_and(|asked| asked.len() > 1)
             && history.error(row).is_some_and(OpError::is_of_a_partition);
-        if has_failed(history, row, is_several) {
+        // Recorders of our own know whether a producer was fenced before it asked for its commit.
+        let may_commit = *history.f(row) == F::Txn
+            && history.header.workload.is_none()
+            && history.error(row).is_some_and(OpError::leaves_commit_open);
+        if has_failed(history, row, is_several) && !may_commit {
             return;
         }
         let group = members.group(history, row);

@@ -17,6 +17,9 @@ pub(super) fn rule(p: &Promises, clause: Clause) -> Rule {
     if p.aborts_apart && rests_on_sends(clause) {
         return ruling(Unspecified, ABORTED_APART);
     }
+    if p.commits_otherwise && matches!(clause, Clause::GroupPosition | Clause::GroupCommits) {
+        return ruling(Unspecified, COMMITS_OTHERWISE);
+    }
     let own = promise(p, clause);
     // What is no promise with logs that keep everything has a reason of its own.
     if own.judgement != Violation || !rests_on_logs(clause) {
@@ -32,6 +35,10 @@ const SHARED: &str = "Members of a share group take turns on a partition: each r
 /// Why an acknowledged send proves nothing where transactions end in rows of their own.
 const ABORTED_APART: &str = "Clients aborted transactions in separate operations, which undoes sends that had been acknowledged (KIP-98): \
                              record each transaction as one `txn`.";
+
+/// Why nobody knows what a group has committed.
+const COMMITS_OTHERWISE: &str = "Clients may have committed offsets in operations that Perjury does not know: record each commit as \
+                                 `commit`, completed when its answer arrives.";
 
 /// Whether it is judged by acknowledged records that were not read.
 fn rests_on_sends(clause: Clause) -> bool {

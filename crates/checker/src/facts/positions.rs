@@ -1,0 +1,172 @@
+//! What may have moved a consumer between two of its polls beside seeks and rebalances, which the walk follows by itself.
+//!
+//! Recorders of our own have one consumer in each process, record every seek, and go back after an operation that is not ok. Other
+//! applications need not, so that a jump between two of their polls may say nothing of the cluster.
+
+use super::index::{Index, reads_count};
+use super::observed::{Observed, extension, is_known, text};
+use super::promises::is_librdkafka;
+use super::tally::{Excuse, Tally};
+use super::walk::{Jump, Keep, Walk};
+use crate::options::{Contract, Options};
+use perjury_history::{F, History, Kind, MopRef, Process};
+use rustc_hash::FxHashSet;
+use std::collections::BTreeMap;
+
+/// The fields by which a poll may say which consumer of its process it belongs to.
+pub(crate) const NAMES: [&str; 3] = ["group", "member", "consumer"];
+
+const ANOTHER: &str = "The two polls name different consumers, and each consumer has its own position (Kafka consumer, offsets and \
+                       consumer position).";
+const RESTARTED: &str = "Between these polls the client crashed, or did something unknown that may have moved or replaced its consumer.";
+const REASSIGNED: &str = "The consumer was assigned anew between these polls. It forgets its positions when it changes its group or \
+                          stops subscribing, and with librdkafka at every assign (Kafka consumer, assign; librdkafka, rd_kafka_assign).";
+const UNANSWERED: &str =
+    "A poll of unknown outcome lies between these two: it may have returned the skipped records.";
+const NOT_REWOUND: &str = "The skipped records were returned to an operation that did not succeed. An abort does not move a consumer \
+                           back; its application must do that (KIP-98; Kafka consumer, seek).";
+const REWOUND: &str = "A transaction was given up between these polls, and the consumer went back to the committed offset (KIP-98).";
+
+/// What a process did that may have moved its consumer.
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    Restart,
+    Reassignment,
+    /// A poll or transaction that is not ok.
+    Failure,
+}
+
+/// All of that, by process and in the order of the rows.
+#[derive(Debug, Default)]
+pub(crate) struct Positions {
+    events: BTreeMap<Process, Vec<(usize, Event)>>,
+    names_consumers: bool,
+}
+
+impl Positions {
+    /// Reads the rows that may matter.
+    pub(crate) fn find(history: &History, options: &Options) -> Self {
+        if history.header.workload.is_some() || options.contract == Contract::Jepsen {
+            return Positions::default();
+        }
+        let restarts = history.client_rows(|f| *f == F::Crash || !is_known(f), Kind::is_completion);
+        let failures =
+            history.client_rows(reads_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
+        let mut all = reassignments(history);
+        all.extend(restarts.map(|row| (row, Event::Restart)));
+        all.extend(failures.map(|row| (row, Event::Failure)));
+        all.sort_unstable_by_key(|(row, _)| *row);
+        let mut events: BTreeMap<Process, Vec<(usize, Event)>> = BTreeMap::new();
+        for (row, event) in all {
+            if let Some(process) = history.process(row) {
+                events.entry(process).or_default().push((row, event));
+            }
+        }
+        Positions { events, names_consumers: NAMES.iter().any(|name| history.has_field(name)) }
+    }
+
+    /// Walks the history. A jump that is explained here is not sound, and its consumer went past nothing.
+    pub(crate) fn walk(
+        &self,
+        (index, observed): (&Index<'_>, &Observed),
+        threads: usize,
+        keep: Keep,
+    ) -> Walk {
+        if self.events.is_empty() && !self.names_consumers {
+            return Walk::run(index, threads, keep);
+        }
+        let all = Keep { examples: usize::MAX, skips: usize::MAX, ..keep };
+        let mut walk = Walk::run(index, threads, all);
+        let is_legal = |jump: &Jump| self.excuse(index, observed, jump).is_some();
+        let legal = walk.poll_skip.cases().filter(|jump| is_legal(jump));
+        let legal: FxHashSet<_> =
+            legal.map(|jump| (jump.key.index(), jump.row, landing(index, jump))).collect();
+        for (key, passages) in walk.passages.iter_mut().enumerate() {
+            passages
+                .retain(|gap| gap.first == 0 || !legal.contains(&(key, gap.row, Some(gap.end))));
+        }
+        let cut = |tally: Tally<Jump>| tally.without(keep.examples, |_| false);
+        Walk {
+            poll_skip: walk.poll_skip.without(keep.skips, is_legal),
+            poll_back: walk.poll_back.without(keep.examples, is_legal),
+            int_poll_skip: walk.int_poll_skip.without(keep.skips, |_| false),
+            int_poll_back: cut(walk.int_poll_back),
+            int_send_skip: cut(walk.int_send_skip),
+            int_send_back: cut(walk.int_send_back),
+            send_back: cut(walk.send_back),
+            ..walk
+        }
+    }
+
+    /// Why the second poll of a jump need not continue after the first.
+    pub(crate) fn excuse(
+        &self,
+        index: &Index<'_>,
+        observed: &Observed,
+        jump: &Jump,
+    ) -> Option<Excuse> {
+        let (history, before, row) = (index.history, jump.before as usize, jump.row as usize);
+        let differs = |name: &&str| {
+            let both = extension(history, before, name).zip(extension(history, row, name));
+            both.is_some_and(|(one, other)| one != other)
+        };
+        if self.names_consumers && NAMES.iter().any(differs) {
+            return Some(Excuse::allowed(ANOTHER));
+        }
+        let events = self.events.get(&history.process(row)?)?;
+        let until = &events[..events.partition_point(|(at, _)| *at < row)];
+        let mut between = until.iter().rev().take_while(|(at, _)| before < *at);
+        between.find_map(|(at, event)| match event {
+            Event::Restart => Some(Excuse::unspecified(RESTARTED)),
+            Event::Reassignment => Some(Excuse::allowed(REASSIGNED)),
+            Event::Failure if jump.delta > 1 => read_on(index, *at, jump),
+            Event::Failure => (*history.f(*at) == F::Txn && is_committed(index, observed, jump))
+                .then(|| Excuse::allowed(REWOUND)),
+        })
+    }
+}
+
+/// The assignments and subscriptions after which a consumer does not keep its position in what it had.
+fn reassignments(history: &History) -> Vec<(usize, Event)> {
+    let always = history.header.versions.keys().any(|name| is_librdkafka(name));
+    let mut last: BTreeMap<Option<Process>, (&F, Option<&str>)> = BTreeMap::new();
+    let mut all = Vec::new();
+    for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
+        let (f, group) = (history.f(row), text(history, row, "group"));
+        let Some((was, of)) = last.insert(history.process(row), (f, group)) else { continue };
+        let changes_group = of.zip(group).is_some_and(|(of, group)| of != group);
+        if changes_group || (*f == F::Assign && (always || *was == F::Subscribe)) {
+            all.push((row, Event::Reassignment));
+        }
+    }
+    all
+}
+
+/// The place of the record at which a jump ends.
+fn landing(index: &Index<'_>, jump: &Jump) -> Option<u32> {
+    let key = index.key(jump.key);
+    let first = || key.first_and_last(jump.to.0).map(|(first, _)| first);
+    jump.to.1.map(|offset| key.index_from(offset)).or_else(first)
+}
+
+/// Why a skip may continue where the operation of this row, which is not ok, left its consumer.
+fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Excuse> {
+    let (history, key) = (index.history, index.key(jump.key));
+    let is_open = |mop| matches!(mop, MopRef::Poll(None));
+    let is_untold = history.mops(row).next().is_none() || history.mops(row).any(is_open);
+    if history.kind(row) == Kind::Info && is_untold {
+        return Some(Excuse::unspecified(UNANSWERED));
+    }
+    let own = history.polled(row).filter(|group| group.key == jump.key);
+    let last = own.filter_map(|group| group.highest()).max()?;
+    (landing(index, jump)? <= key.index_from(last.saturating_add(1)))
+        .then(|| Excuse::allowed(NOT_REWOUND))
+}
+
+/// Whether a jump ends at an offset that a group had committed.
+fn is_committed(index: &Index<'_>, observed: &Observed, jump: &Jump) -> bool {
+    let (name, place) = (index.history.key(jump.key).to_string(), landing(index, jump));
+    let is_there = |offset: i64| Some(index.key(jump.key).index_from(offset)) == place;
+    let mut commits = observed.commits.iter().filter(|((_, key), _)| *key == name);
+    commits.any(|(_, commits)| commits.has_since(0, is_there, jump.row as usize))
+}

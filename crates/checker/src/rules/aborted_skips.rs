@@ -1,0 +1,75 @@
+//! Consumers that read uncommitted and pass over a record of an aborted transaction.
+//!
+//! An abort leaves its records in the log, and only those who read committed drop them. So it is a skip if one answer to such a
+//! consumer has records on both sides of an offset at which a failed transaction was acknowledged, in a log that loses and removes
+//! nothing. The walk does not see it, since the sends of failed operations have no place in the version order.
+
+use super::Found;
+use crate::facts::Context;
+use crate::facts::index::{Slot, reads_count, writes_count};
+use crate::facts::observed::rebalance_log;
+use crate::facts::tally::Tally;
+use crate::options::Contract;
+use crate::words::capital;
+use perjury_history::{IsolationLevel, KeyId, Kind};
+use std::collections::BTreeMap;
+
+/// By topic-partition and offset, each acknowledged record of a transaction that failed, with the row of that.
+fn aborted(ctx: &Context<'_>) -> BTreeMap<(KeyId, i64), (Slot, usize)> {
+    let mut all = BTreeMap::new();
+    let applies = ctx.options.contract == Contract::Kafka
+        && ctx.promises.reads_uncommitted()
+        && !ctx.is_removing
+        && !ctx.may_lose;
+    if !applies {
+        return all;
+    }
+    let failed = ctx.history.client_rows(writes_count, |kind| kind == Kind::Fail);
+    for row in failed.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
+        ctx.index.for_each_write(row, |id, slot, offset| {
+            all.extend(offset.map(|offset| ((id, offset), (slot, row))));
+        });
+    }
+    all
+}
+
+pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let aborted = aborted(ctx);
+    if aborted.is_empty() {
+        return Found::default();
+    }
+    let history = ctx.history;
+    let sees_all = |row: &usize| {
+        ctx.promises.isolation(history.process(*row)) == Some(IsolationLevel::ReadUncommitted)
+            && rebalance_log(history, *row).is_none_or(Vec::is_empty)
+    };
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for row in history.client_rows(reads_count, |kind| kind == Kind::Ok).filter(sees_all) {
+        for group in history.polled(row).filter(|group| group.consecutive_from().is_none()) {
+            let (id, key) = (group.key, ctx.index.key(group.key));
+            for next in 1..group.len() {
+                let pair = group.offset(next - 1).zip(group.offset(next));
+                let Some((from, to)) = pair.filter(|(from, to)| from < to) else { continue };
+                // A skip over a committed record is a case already.
+                let is_counted = (key.index_from(from + 1)..key.index_from(to))
+                    .any(|place| key.was_sent(key.picked_at(place), Kind::Ok));
+                let passed = aborted.range((id, from + 1)..(id, to)).next();
+                if let Some((at, sent)) = passed.filter(|_| !is_counted) {
+                    tally.add(true, 0, ctx.at(row, id), (row, *at, *sent));
+                }
+            }
+        }
+    }
+    Found::of(tally, |(row, (id, offset), (slot, writer))| {
+        let (around, fault) = ctx.fault_around(row);
+        let text = format!(
+            "{} reads uncommitted and passed over {}{around}, which was acknowledged to {} before that was aborted.",
+            capital(&ctx.op(row)),
+            ctx.placed(id, slot, Some(offset)),
+            ctx.op(writer),
+        );
+        let mut example = ctx.example(id, slot, Some(offset), [writer, row], text);
+        example.fault = fault;
+        example
+    })
+}

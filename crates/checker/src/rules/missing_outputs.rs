@@ -1,0 +1,119 @@
+//! Transactions of unknown outcome whose offsets were committed and whose records were not.
+//!
+//! A group was told an offset that only one transaction ever tried to commit, so that transaction was committed. A case is a record of
+//! it that nobody read, although the final read went through the log from its beginning to a record that stands behind it: one at a
+//! higher offset, or one that was sent after the answer. A log that merely ends before it proves nothing, since markers may be late.
+
+use super::Found;
+use crate::facts::Context;
+use crate::facts::expiry::{expired, unknown_members};
+use crate::facts::index::{Slot, reads_count};
+use crate::facts::observed::{Committed, asked_offsets, offset_in, seeks};
+use crate::facts::tally::Tally;
+use crate::words::capital;
+use perjury_history::{F, KeyId, Kind};
+use std::collections::BTreeMap;
+
+/// The transactions that are known to be committed by their offsets alone, each with the first answer that shows it.
+fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
+    let mut all = BTreeMap::new();
+    for seen in &ctx.observed().committed {
+        let commits = ctx.observed().commits.get(&seen.at);
+        let row = commits.zip(seen.offset).and_then(|(c, offset)| c.only_unknown(offset));
+        let is_shown = |row: &usize| {
+            ctx.history.kind(*row) == Kind::Info
+                && *ctx.history.f(*row) == F::Txn
+                && ctx.promises.atomic(&F::Txn)
+                && ctx.invoked(*row).is_some_and(|invoked| invoked < seen.row)
+                && ctx.has_all_commits(&seen.at.0)
+        };
+        if let Some(row) = row.filter(is_shown) {
+            all.entry(row).or_insert(seen);
+        }
+    }
+    // Otherwise the offset may be older than the history.
+    let names = all.values().map(|seen| seen.at.1.clone()).collect();
+    let new = ctx.peers.ask(names, |name: &String| ctx.begins_empty(name).then_some(true));
+    all.retain(|_, seen| new.contains_key(&seen.at.1));
+    all
+}
+
+/// Of each topic-partition the last record that a consumer of the final read was given since it was moved to the beginning.
+fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
+    let history = ctx.history;
+    let mut reading = BTreeMap::new();
+    let mut all: BTreeMap<KeyId, i64> = BTreeMap::new();
+    let rows = history.client_rows(|_| true, Kind::is_completion);
+    for row in rows.skip_while(|row| *row < begin) {
+        let (process, f) = (history.process(row), history.f(row));
+        if ctx.is_ok(row) && *f == F::Assign && seeks(history, row) {
+            reading.insert(process, ctx.index.named(row));
+        } else if !(ctx.is_ok(row) && reads_count(f)) {
+            reading.remove(&process);
+        } else if let Some(keys) = reading.get(&process) {
+            for group in history.polled(row).filter(|group| keys.contains(&group.key)) {
+                let highest = all.get(&group.key).copied().max(group.highest());
+                all.extend(highest.map(|highest| (group.key, highest)));
+            }
+        }
+    }
+    all
+}
+
+/// Whether somebody else may have committed the offset of this answer.
+fn has_other_source(ctx: &Context<'_>, seen: &Committed) -> bool {
+    let asks = |row: usize| {
+        let asked = asked_offsets(ctx.history, row).and_then(|asked| asked.get(&seen.at.1));
+        asked.and_then(offset_in) == seen.offset
+    };
+    ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail).any(asks)
+        || expired(ctx, &seen.at, 0, seen.row)
+        || unknown_members(ctx, &seen.at.0, (0, seen.row)).is_some()
+}
+
+pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let applies = !(ctx.is_removing || ctx.may_lose || ctx.observed().committed.is_empty());
+    let Some(read) = ctx.around.final_read.as_ref().filter(|_| applies) else {
+        return Found::default();
+    };
+    let committed = committed(ctx);
+    if committed.is_empty() {
+        return Found::default();
+    }
+    let reached = reached(ctx, read.begin);
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (row, seen) in committed {
+        let mut missing: Vec<(KeyId, Slot, Option<i64>)> = Vec::new();
+        ctx.index.for_each_write(row, |id, slot, offset| {
+            let key = ctx.index.key(id);
+            let is_behind = |last: &i64| match offset {
+                Some(offset) => offset < *last,
+                None => key.slot_at_offset(*last).is_some_and(|last| {
+                    !key.was_sent_again(last) && key.sent_at(last) > Some(seen.row)
+                }),
+            };
+            if !key.was_polled(slot) && reached.get(&id).is_some_and(is_behind) {
+                missing.push((id, slot, offset));
+            }
+        });
+        if !missing.is_empty() && !has_other_source(ctx, seen) {
+            for case in missing {
+                tally.add(true, 0, ctx.at(row, case.0), (row, seen, case));
+            }
+        }
+    }
+    Found::of(tally, |(row, seen, (id, slot, offset))| {
+        let (around, fault) = ctx.fault_around(row);
+        let text = format!(
+            "{} found offset {} of {}, which only {} had committed{around}; but the final read went past its output, {}, without it.",
+            capital(&ctx.op(seen.row)),
+            seen.offset.unwrap_or_default(),
+            seen.at.1,
+            ctx.op(row),
+            ctx.placed(id, slot, offset),
+        );
+        let mut example = ctx.example(id, slot, offset, [row, seen.row], text);
+        example.fault = fault;
+        example
+    })
+}
