@@ -5,6 +5,7 @@
 //!
 //! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
+mod aborted_skips;
 mod availability;
 mod commit_regression;
 mod corrupt_record;
@@ -28,6 +29,7 @@ mod lost_last_value;
 mod lost_tail;
 mod lost_write;
 mod misplaced_commit;
+mod missing_outputs;
 mod nonmonotonic_poll;
 mod nonmonotonic_send;
 pub(crate) mod observe;
