@@ -413,7 +413,7 @@ fn other_repeatable_read(options: &Options, refuted: &[String]) -> Option<String
 /// Which consistency models are refuted, and what is left.
 fn levels_note(not: &[&str], strongest: &[&str]) -> Option<String> {
     let left = match strongest {
-        [] => "No well-known model is known to hold".to_owned(),
+        [] => "No standard model is proved to hold".to_owned(),
         [one] => format!("The strongest model that is not refuted is {one}"),
         several => {
             format!("The strongest models that are not refuted are {}", words::list(several))

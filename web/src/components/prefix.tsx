@@ -15,7 +15,7 @@ export function LongestPrefix({ prefix, culprit }: { prefix: Prefix; culprit: nu
           "."
         ) : (
           <>
-            ; <OpLink op={culprit} /> is the first that fits nowhere.
+            ; <OpLink op={culprit} /> is the first that fits no order.
           </>
         )}
       </p>

@@ -168,7 +168,7 @@ pub(super) fn bank(history: &History, rows: &[Call<'_>], cases: &mut Cases) -> O
             let (sum, expected) = (money(sum), money(expected));
             cases.add("wrong-total", || {
                 let sentence = format!(
-                    "Operation {event} read balances of {sum} in all, operation {first} of {expected}."
+                    "Operation {event} read a total balance of {sum}, operation {first} of {expected}."
                 );
                 let mut ops = vec![first, *event];
                 ops.sort_unstable();

@@ -73,7 +73,7 @@ impl Workload {
             Workload::UniqueIds => Some(("the uniqueness of ids", "No id is given out twice.")),
             Workload::Set => Some((
                 "the durability of elements",
-                "What was added stays, and nothing else is there.",
+                "Added elements are never lost, and no others appear.",
             )),
             Workload::Counter => Some((
                 "the sum of what was added",

@@ -108,8 +108,8 @@ impl<'a> Context<'a> {
                 misnamed.retain(|case| case.key != id);
             }
         }
-        let mut index = Index::complete(history, tables, options.threads, peers);
-        index.shows_uncommitted |= promises.has_transactions && promises.reads_uncommitted();
+        let reads_uncommitted = promises.has_transactions && promises.reads_uncommitted();
+        let index = Index::complete(history, tables, reads_uncommitted, options.threads, peers);
         let overall = Overall::find(&index, peers);
         let mut observed = Observed::read(history, |row| index.taken_by(row));
         observed.forget(|key| around.is_recreated(key));

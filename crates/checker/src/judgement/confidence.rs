@@ -130,7 +130,7 @@ pub(crate) fn state(
     let per_kill = (leader_kills > 0).then(|| bound(leader_kills));
     let independent = "if losses are independent";
     let of_writes = match (per_write, per_kill) {
-        (None, _) => "too few to bound anything".to_owned(),
+        (None, _) => "too few for a statistical bound".to_owned(),
         (Some(_), Some(kill)) if kill < 1.0 => {
             let one_in = words::count(read / 3);
             format!("at most 1 write in {one_in} is lost ({independent})")

@@ -422,7 +422,7 @@ fn bitten(history: &History, around: &FaultTimeline, ok: OkOps, gate: &mut Cover
     if gate.coverage.faults_witnessed == 0 {
         let tried = words::counted_or_none(around.faults.len() as u64, "was tried", "were tried");
         let why = around.faults.iter().find_map(|f| f.why.as_deref());
-        let why = why.map_or_else(String::new, |w| format!(" The first said: {w}."));
+        let why = why.map_or_else(String::new, |w| format!(" The first witness reported: {w}."));
         gate.reason(
             "no-fault-witnessed",
             format!(

@@ -90,7 +90,7 @@ fn legal_under(report: &Report, legal_if: &str) -> String {
     let contract = &report.contract;
     let is_refuted = |model: &str| contract.refuted.iter().any(|refuted| refuted == model);
     match (contract.strongest.first(), legal_if) {
-        _ if is_refuted("read-uncommitted") => "No well-known model allows it.".to_owned(),
+        _ if is_refuted("read-uncommitted") => "No standard model allows it.".to_owned(),
         (Some(model), _) if !contract.refuted.is_empty() => format!(
             "It is legal under {model}: if the store promises no more, choose that with --consistency-model."
         ),

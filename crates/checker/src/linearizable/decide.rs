@@ -214,7 +214,7 @@ fn decide_kvs(history: &History, options: &Options, budget: &mut dyn Budget) -> 
             let again = decide(initial);
             if again.reach() > object.reach() {
                 object = again;
-                notes = vec!["Some keys held something before they were first written.".into()];
+                notes = vec!["Some keys had an initial value.".into()];
             }
         }
         objects.push(object);

@@ -59,7 +59,7 @@ pub fn explain(report: &Report, history: &History) -> String {
         violation(&mut out, n + 1, (name, anomaly), report, history);
     }
     if !other.is_empty() {
-        out.push_str("\nSeen, and no violation here:\n");
+        out.push_str("\nAnomalies that are not violations here:\n");
     }
     for (name, anomaly) in other {
         harmless(&mut out, name, anomaly);
@@ -147,8 +147,8 @@ fn violation(
 
 fn consequences(out: &mut String, advice: &Advice) {
     let legal = match advice.legal_if {
-        "" => "What would have made it legal: nothing; no configuration permits it.".to_owned(),
-        legal => format!("What would have made it legal: {legal}."),
+        "" => "Allowed with: no configuration.".to_owned(),
+        legal => format!("Allowed with: {legal}."),
     };
     para(out, "  ", &legal);
     para(out, "  ", "Usual causes, the most likely first:");
@@ -184,7 +184,7 @@ fn kept(out: &mut String, report: &Report, history: &History) {
         para(out, "  ", &format!("- every operation, against {models} ({}).", words::list(&names)));
     }
     if let Some(confidence) = &report.confidence {
-        para(out, "", &format!("How far this reaches: {}.", plain(&confidence.statement)));
+        para(out, "", &format!("Confidence: {}.", plain(&confidence.statement)));
     }
 }
 
@@ -241,7 +241,7 @@ fn checked(report: &Report, history: &History) -> Vec<(String, String)> {
 fn missing(out: &mut String, report: &Report) {
     let count = words::counted(report.reason_details.len() as u64, "reason", "reasons");
     let head = match report.verdict {
-        Verdict::Unknown => format!("Why nothing can be concluded ({count}):"),
+        Verdict::Unknown => format!("Why the verdict is unknown ({count}):"),
         _ => format!("What else is missing ({count}):"),
     };
     let _ = write!(out, "\n{head}\n");

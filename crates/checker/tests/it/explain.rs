@@ -11,7 +11,7 @@ fn every_history_has_a_story() {
         let story = render::explain(&report, &history);
         assert!(story.lines().all(|l| l.chars().count() <= 130), "{}:\n{story}", case.name);
         for (name, anomaly) in report.violations() {
-            let told = story.contains(name) && story.contains("What would have made it legal");
+            let told = story.contains(name) && story.contains("Allowed with");
             assert!(told, "{}: {name}", case.name);
             let ops = &anomaly.examples[0].ops;
             assert!(ops.iter().all(|op| story.contains(&format!("[{op}]"))), "{}", case.name);

@@ -41,7 +41,7 @@ fn without_a_file_the_small_history_is_part_of_the_text() {
     assert_eq!(done.status.code(), Some(0), "{}", stderr(&done));
     let text = stdout(&done);
     assert!(text.contains("none of them can be left out"), "{text}");
-    assert!(text.contains("What would have made it legal"), "{text}");
+    assert!(text.contains("Allowed with"), "{text}");
     let rows = text.lines().filter(|l| l.starts_with("{\"index\"")).count();
     assert!((2..=8).contains(&rows), "{text}");
 }

@@ -393,7 +393,7 @@ impl<'a, B: Bits> Engine<'a, B> {
         let more = states.len() - attempts.len();
         let more = if more > 0 { format!(", or one of {more} more") } else { String::new() };
         let sentence = format!(
-            "{x} {call}, but however the operations before its return are ordered, it finds {}{more}.",
+            "{x} {call}, but in every order of the operations before its return, it finds {}{more}.",
             shown.join(", or ")
         );
         let mut others: Vec<OpRef> =

@@ -73,7 +73,7 @@ pub enum Bug {
     ///
     /// Switch: the election that follows fencing in `control/image.rs`. The node with the highest id
     /// also fetches only every 3 s, so that there is a replica that lags.
-    #[strum(message = "lets a replica lead that is not in sync")]
+    #[strum(message = "elects an out-of-sync replica")]
     #[strum(
         detailed_message = "Kafka with unclean.leader.election.enable (KIP-106 turned it off by default); Raft without the rule that a leader's log must be up to date"
     )]
@@ -117,7 +117,7 @@ pub enum Bug {
     ///
     /// Switch: the sequence check in `log/producers.rs`.
     #[strum(
-        message = "takes every batch that crosses sequence 128 for a retry and does not write it"
+        message = "mistakes every batch that crosses sequence 128 for a retry and does not write it"
     )]
     #[strum(
         detailed_message = "sequence arithmetic that does not wrap after 2147483647, as KIP-98 requires"
@@ -232,7 +232,7 @@ pub enum Bug {
     /// Switch: the check in `Partition::latest_offset`. Followers also wait 50 ms before each fetch and
     /// learn of a high watermark one fetch late, as Kafka's do, and a new leader's moves only 1 s
     /// after its election.
-    #[strum(message = "a new leader tells an end offset below the one that was told before")]
+    #[strum(message = "a new leader reports a lower end offset than before")]
     #[strum(
         detailed_message = "KAFKA-2334 (KIP-207): the high watermark goes back during a failover"
     )]
@@ -370,7 +370,7 @@ pub enum Bug {
     ///
     /// Switch: the sequence check in `log/producers.rs`; the refusal is in `broker/produce.rs`.
     #[strum(
-        message = "takes a batch whose predecessor is missing, which clients then believe written"
+        message = "accepts a batch after a sequence gap, so clients believe the missing one was written"
     )]
     #[strum(
         detailed_message = "brokers that detect duplicates by their sequence numbers, but not gaps, against KIP-98"

@@ -131,7 +131,7 @@ impl RaftNetwork<TypeConfig> for Connection {
                 Ok(answer)
             }
             Reply::Append(Err(error)) => Err(peer_error(error)),
-            _ => Err(peer_error("an answer of another kind")),
+            _ => Err(peer_error("a response of an unexpected type")),
         }
     }
 
@@ -143,7 +143,7 @@ impl RaftNetwork<TypeConfig> for Connection {
         match self.call(Request::Snapshot(rpc), option.hard_ttl()).await? {
             Reply::Snapshot(Ok(vote)) => Ok(InstallSnapshotResponse { vote }),
             Reply::Snapshot(Err(error)) => Err(peer_error(error)),
-            _ => Err(peer_error("an answer of another kind")),
+            _ => Err(peer_error("a response of an unexpected type")),
         }
     }
 
@@ -156,7 +156,7 @@ impl RaftNetwork<TypeConfig> for Connection {
         match self.call(Request::Vote(rpc), timeout).await? {
             Reply::Vote(Ok(answer)) => Ok(answer),
             Reply::Vote(Err(error)) => Err(peer_error(error)),
-            _ => Err(peer_error("an answer of another kind")),
+            _ => Err(peer_error("a response of an unexpected type")),
         }
     }
 

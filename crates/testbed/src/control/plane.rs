@@ -261,7 +261,7 @@ impl ControlPlane {
         let mut client = Client::new(&self.config.cluster_id, self.config.node_id, target);
         match client.call(Request::Propose(command), PROPOSE_TIMEOUT).await {
             Ok(Reply::Propose(result)) => result,
-            Ok(_) => Err(ProposeError::Unknown("an answer of another kind".to_owned())),
+            Ok(_) => Err(ProposeError::Unknown("a response of an unexpected type".to_owned())),
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 Err(ProposeError::NotController)
             }

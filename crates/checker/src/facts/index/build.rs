@@ -22,10 +22,11 @@ pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
 pub(super) fn complete<'h>(
     history: &'h History,
     mut keys: Vec<KeyIndex>,
+    reads_uncommitted: bool,
     threads: usize,
     peers: &Peers<'_>,
 ) -> Index<'h> {
-    let shows_uncommitted = shows_uncommitted(history);
+    let shows_uncommitted = reads_uncommitted || shows_uncommitted(history);
     let proved = if shows_uncommitted { BTreeMap::new() } else { prove(history, &keys, peers) };
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))

@@ -71,7 +71,7 @@ pub(crate) struct Index<'h> {
 impl<'h> Index<'h> {
     /// Builds the tables with at most `threads` threads.
     pub(crate) fn build(history: &'h History, threads: usize) -> Self {
-        Self::complete(history, Self::tables(history, threads), threads, &Peers::default())
+        Self::complete(history, Self::tables(history, threads), false, threads, &Peers::default())
     }
 
     /// The tables by key, before their logs are ordered. Those of other shards are empty.
@@ -79,14 +79,15 @@ impl<'h> Index<'h> {
         build::tables(history, threads)
     }
 
-    /// The index from these tables.
+    /// The index from these tables. `reads_uncommitted` says that some consumer of transactions is known to be `read_uncommitted`.
     pub(crate) fn complete(
         history: &'h History,
         tables: Vec<KeyIndex>,
+        reads_uncommitted: bool,
         threads: usize,
         peers: &Peers<'_>,
     ) -> Self {
-        build::complete(history, tables, threads, peers)
+        build::complete(history, tables, reads_uncommitted, threads, peers)
     }
 
     /// Whether the records of this key are here and not in another shard.

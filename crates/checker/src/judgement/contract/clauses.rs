@@ -224,7 +224,7 @@ fn durability(p: &Promises) -> Rule {
             Violation,
             format!(
                 "With {} and no unclean election, an acknowledged record is on every in-sync replica, and only those \
-                 become leader: it must stay (Kafka producer configuration, acks; KIP-101).",
+                 become leader: it must not be lost (Kafka producer configuration, acks; KIP-101).",
                 acks(p)
             ),
         )
