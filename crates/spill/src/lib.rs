@@ -36,8 +36,6 @@ use tikv_jemalloc_sys::{extent_hooks_t, mallctl};
 const SPACE: usize = 1 << 43;
 /// Room on disk is claimed in steps of so many bytes, so that a full disk is noticed when memory is asked for and not when it is used.
 const STEP: usize = 1 << 28;
-/// From this limit on, pages are mapped 2 MiB at a time. Below it, too few of them would fit.
-const HUGE_FROM: usize = 1 << 30;
 /// The exit code of a program that failed itself.
 const FAILED: i32 = 255;
 /// After how much processor time the memory in use is looked at again.
@@ -105,10 +103,6 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     let flags = MapFlags::MAP_SHARED | MapFlags::MAP_NORESERVE;
     // SAFETY: the place is chosen by the system, and nobody else has the file.
     let base = unsafe { mmap(None, length, rights, flags, &file, 0) }.map_err(refused)?;
-    if limit >= HUGE_FROM {
-        // SAFETY: it changes no content. A system without huge pages refuses, and is merely slower.
-        let _ = unsafe { madvise(base, SPACE, MmapAdvise::MADV_HUGEPAGE) };
-    }
     let base = base.as_ptr() as usize;
     // A limit on the size of files is then an error that can be told, as a full disk is.
     // SAFETY: no code handles the signal.
