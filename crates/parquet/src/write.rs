@@ -387,10 +387,41 @@ mod tests {
             }
             let mut bytes = Vec::new();
             write_with(&before, &mut bytes, properties.build()).expect("memory takes it");
-            let source = bytes::Bytes::from(bytes);
+            let source = Bytes::from(bytes);
             let after = crate::read(source, "x", &ReadOptions::default());
             let after = after.unwrap_or_else(|e| panic!("{version:?}, {dictionary}, {rows}: {e}"));
             assert!(native(&after) == expected, "{version:?}, {dictionary}, {rows}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_item_is_named_by_its_row_and_its_place_in_it() {
+        let (key, value) = (Some(KeyId(0)), || Some(Scalar::Int(1)));
+        for (what, key, offset, value, why) in [
+            (9, None, None, None, "none of 0 to 6"),
+            (what::POLL, key, None, None, "a field that does not belong"),
+            (what::SEND, None, None, value(), "one of key and key_text"),
+            (what::SENT, key, Some(0), None, "one of value and value_text"),
+            (what::KEY, key, None, None, "outside a poll"),
+            (what::RECORD, None, Some(0), value(), "outside a key"),
+            (what::AGAIN, key, None, value(), "needs their offset"),
+        ] {
+            // The last row has one send, and gets the wrong item behind it.
+            let history = history(5);
+            let mut group = Group::new(&history);
+            (0..history.len()).for_each(|row| group.push(&history, row).expect("a row"));
+            group.item(what, key, offset, value, None);
+            let schema = Arc::new(message().expect("the schema"));
+            let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(properties()))
+                .expect("a file");
+            let header = json(&history.header).expect("a header");
+            file.append_key_value_metadata(KeyValue::new(HEADER.into(), header));
+            let mut writer = file.next_row_group().expect("a row group");
+            group.flush(&mut writer).and_then(|()| writer.close()).expect("memory takes it");
+            let bytes = Bytes::from(file.into_inner().expect("memory takes it"));
+            let error = crate::read(bytes, "x", &ReadOptions::default()).expect_err(why);
+            assert_eq!((error.line, error.column), (5, 2), "{error}");
+            assert!(error.to_string().contains(why), "{error}");
         }
     }
 }

@@ -20,6 +20,13 @@ pub(crate) fn target(profile: &str) -> PathBuf {
 pub(crate) fn command(program: &str, args: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(args).current_dir(root());
+    // `cargo run` describes this crate in the environment. Build scripts watch these names, so a cargo that inherited them would
+    // compile again what a cargo in a shell has compiled.
+    let describes =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes)) {
+        command.env_remove(name);
+    }
     command
 }
 

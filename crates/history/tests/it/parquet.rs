@@ -174,6 +174,39 @@ fn a_history_so_regular_that_it_takes_hardly_a_byte_is_read_again() {
     assert_eq!((after.len(), after.records_len()), (1, before.records_len()));
 }
 
+#[test]
+fn polls_that_repeat_records_and_continue_in_any_way_are_read_again() {
+    for seed in 0..200 {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let mut builder = HistoryBuilder::default();
+        let keys = [builder.int_key(0), builder.str_key("a")];
+        for row in 0..60 {
+            builder.begin_poll();
+            for _ in 0..random.random_range(0..3) {
+                builder.begin_group(keys[random.random_range(0..2)]);
+                let mut offset = random.random_range(0..=row) + 200 * i64::from(row % 7 == 0);
+                for _ in 0..random.random_range(0..8) {
+                    let luck = random.random_range(0..60);
+                    let value = builder.int_value(if luck == 0 { -1 } else { offset });
+                    let meta = RecordMeta { ts: Some(offset), ..RecordMeta::default() };
+                    let meta = Some(&meta).filter(|_| seed % 2 == 0 && offset % 3 == 0);
+                    builder.record(Some(offset).filter(|_| luck != 1), value, meta);
+                    offset += match luck {
+                        2 => 2,
+                        3 => 0,
+                        4 => 200,
+                        _ => 1,
+                    };
+                }
+            }
+            builder.end_poll();
+            builder.finish_row_shared(Some(row), None, Kind::Ok, &F::Poll, None);
+        }
+        let before = builder.finish();
+        assert_eq!(native(&read(written(&before)).unwrap()), native(&before), "seed {seed}");
+    }
+}
+
 /// The file without the metadata entry that makes it larger than its content.
 fn without_padding(bytes: &[u8]) -> Vec<u8> {
     let all = Bytes::copy_from_slice(bytes);
