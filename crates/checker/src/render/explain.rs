@@ -147,7 +147,7 @@ fn violation(
 
 fn consequences(out: &mut String, advice: &Advice) {
     let legal = match advice.legal_if {
-        "" => "Allowed with: no configuration.".to_owned(),
+        "" => "Allowed with: nothing; it is always a violation.".to_owned(),
         legal => format!("Allowed with: {legal}."),
     };
     para(out, "  ", &legal);
