@@ -14,5 +14,5 @@ class CarryProgram(BuildHookInterface):
             raise SystemExit("this package holds a compiled program: make it with `cargo xtask wheel`")
         build_data["force_include"][program] = "perjury/bin/perjury"
         build_data["pure_python"] = False
-        # Any Python 3, but this kind of machine alone.
+        # Any Python 3, but only this platform.
         build_data["tag"] = "py3-none-" + re.sub(r"\W", "_", sysconfig.get_platform())

@@ -1,11 +1,11 @@
-//! Columns in memory, as they are written and read: levels beside the values that are there.
+//! Columns in memory, as they are written and read: levels, and the values that are present.
 //!
-//! Definition levels count what is there on the way to a value: for a column of `item` 0 is a row without items, 1 an
-//! item without this field, 2 an item with it. A repetition level of 0 begins a row.
+//! A definition level counts the fields that are present on the path to a value. In a column of `item`, 0 is a row without items, 1
+//! an item without this field, and 2 an item with it. A repetition level of 0 begins a row.
 
 use std::borrow::Cow;
 
-/// A key or a value as a file has it.
+/// A key or a value as it is stored in a file.
 #[derive(Clone)]
 pub(crate) enum Spelled<T> {
     Int(i64),
@@ -21,7 +21,7 @@ pub(crate) struct Column<T> {
 }
 
 impl<T> Column<T> {
-    /// Appends a field of a row that may be absent.
+    /// Appends an optional field of a row.
     pub(crate) fn optional(&mut self, value: Option<T>) {
         self.def.push(i16::from(value.is_some()));
         self.values.extend(value);
@@ -50,7 +50,7 @@ impl<T> Column<T> {
         self.def.iter().enumerate().filter(|(_, def)| **def == 1).map(|(row, _)| row)
     }
 
-    /// One entry for each row of such a column: the next of `values` where it has a value, else `absent`.
+    /// One entry for each row of such a column: the next of `values` if the row has a value, otherwise `absent`.
     pub(crate) fn spread<'a, U: Copy>(&self, values: &'a [U], absent: U) -> Cow<'a, [U]> {
         if values.len() == self.def.len() {
             return Cow::Borrowed(values);
@@ -60,7 +60,7 @@ impl<T> Column<T> {
         Cow::Owned(all)
     }
 
-    /// Forgets everything, keeping the memory.
+    /// Empties the column and keeps its memory.
     pub(crate) fn clear(&mut self) {
         self.values.clear();
         self.def.clear();
@@ -68,7 +68,7 @@ impl<T> Column<T> {
     }
 }
 
-/// Converts every value, or says which is the first that cannot be converted.
+/// Converts every value, or reports the first that cannot be converted.
 #[inline]
 pub(crate) fn try_map<'a, T, U: Copy>(
     values: &'a [T],

@@ -1,4 +1,4 @@
-//! The items of some rows, which become micro-operations.
+//! Converts the items of a batch of rows to micro-operations.
 
 use crate::columns::{Spelled, try_map};
 use crate::read::Group;
@@ -6,7 +6,7 @@ use crate::schema::what;
 use parquet::data_type::ByteArray;
 use perjury_history::{HistoryBuilder, KeyId, RecordMeta, ValueId};
 
-// What a level has, one bit a field.
+// The fields that are present at a level, one bit per field.
 const KEY: u8 = 1;
 const KEY_TEXT: u8 = 1 << 1;
 const OFFSET: u8 = 1 << 2;
@@ -14,7 +14,7 @@ const VALUE: u8 = 1 << 3;
 const VALUE_TEXT: u8 = 1 << 4;
 const META: u8 = 1 << 5;
 const FIELDS: u8 = ITEM - 1;
-/// A row without items has one level, at which none is there.
+/// A row without items has one level, at which no item is present.
 const ITEM: u8 = 1 << 6;
 const ENDS_ROW: u8 = 1 << 7;
 
@@ -24,7 +24,7 @@ const ANY_VALUE: u8 = VALUE | VALUE_TEXT;
 /// What is wrong with an item.
 type Flaw = &'static str;
 
-/// Why an item that is `what` cannot have these fields, if it cannot.
+/// Why an item of the kind `what` cannot have these fields; `None` if it can.
 const fn misfit(what: i32, has: u8) -> Option<Flaw> {
     let allowed = match what {
         what::SEND => ANY_KEY | ANY_VALUE,
@@ -48,7 +48,7 @@ const fn misfit(what: i32, has: u8) -> Option<Flaw> {
     }
 }
 
-/// The same as a table: by what an item is, one bit for each set of fields that fits it.
+/// The same as a table: for each kind of item, one bit for each valid set of fields.
 const FITS: [u64; 7] = {
     let (mut fits, mut what) = ([0; 7], 0i32);
     while what <= what::AGAIN {
@@ -62,7 +62,7 @@ const FITS: [u64; 7] = {
     fits
 };
 
-/// Where the micro-operations of a row stand.
+/// The position within the micro-operations of a row.
 #[derive(PartialEq, Eq)]
 enum Place {
     Between,
@@ -70,7 +70,7 @@ enum Place {
     InGroup,
 }
 
-/// Appends the micro-operations of the rows that were read last, and takes what repeated records cost from what is `left` to spend.
+/// Appends the micro-operations of the current batch, and subtracts the cost of repeated records from the budget `left`.
 ///
 /// # Errors
 /// The row, counted from 0, the item in it, counted from 1, and what is wrong.
@@ -89,7 +89,7 @@ pub(crate) fn append(
     })
 }
 
-/// What each level has.
+/// The fields that are present at each level.
 fn levels(group: &Group) -> Vec<u8> {
     let what = group.what.rows();
     let mut levels = vec![0; what.rep.len()];
@@ -111,7 +111,7 @@ fn levels(group: &Group) -> Vec<u8> {
     levels
 }
 
-/// The fields of the items that have them, in order. Keys and values are numbered column by column, before any item is looked at.
+/// The fields of the items that have them, in order. Keys and values are interned column by column, before any item is read.
 struct Fields<'a> {
     what: &'a [i32],
     keys: Vec<KeyId>,
@@ -121,7 +121,7 @@ struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Those of the rows that were read last. An error names a level.
+    /// The fields of the current batch. An error names a level.
     fn of(
         group: &'a Group,
         levels: &[u8],
@@ -152,7 +152,7 @@ impl<'a> Fields<'a> {
         let (mut whats, mut keys) = (self.what.iter(), self.keys.iter());
         let (mut values, mut offsets) = (self.values.iter(), self.offsets.iter());
         let (mut metas, mut place) = (self.metas.iter(), Place::Between);
-        // The decoder returns as many values as levels say that there are.
+        // The decoder returns as many values as the levels declare.
         let mut key = || keys.next().copied().unwrap_or(KeyId(0));
         let mut value = || values.next().copied().unwrap_or(ValueId(0));
         for (at, has) in levels.iter().copied().enumerate() {
@@ -208,7 +208,7 @@ impl<'a> Fields<'a> {
 const UNKNOWN_RECORDS: Flaw =
     "it repeats records that no earlier item has, or more than its file size allows";
 
-/// The numbers of the keys or values in a column of integers and one of texts, in the order of their items. `number` fails on text that
+/// The ids of the keys or values in an integer column and a text column, in the order of their items. `number` fails on text that
 /// is not UTF-8.
 #[inline]
 fn merged<'a, T, Id: Copy>(

@@ -1,11 +1,11 @@
-//! The Parquet twin of the native format: the same history in columns, for tools that query columns.
+//! The native format as Parquet: the same history in columns, for tools that query columns.
 //!
 //! # Schema
-//! One row an event, in order; the position is the index. `time` and `process` are as in the native form, with −1 for the
-//! nemesis and −2 for the cluster. `type` and `f` are the same words. `extra` is a JSON object that holds what few rows
-//! have: `keys` or `json` (a value that is not made of micro-operations), `error`, `ext`.
+//! One row per event, in order; the position is the index. `time` and `process` are as in the native form, with −1 for the nemesis
+//! and −2 for the cluster. `type` and `f` use the same words. `extra` is a JSON object with the rare fields: `keys` or `json` (a
+//! value that is not made of micro-operations), `error`, `ext`.
 //!
-//! `item` spells the micro-operations out, one after the other. `what` says which field counts:
+//! `item` lists the micro-operations in order. `what` says which fields apply:
 //!
 //! | what | meaning | fields |
 //! |---|---|---|
@@ -17,12 +17,12 @@
 //! | 5 | a record | offset if known, value, `meta` (a JSON object) if it carried more |
 //! | 6 | the records of one key follow, and the first of them are those that polls of earlier rows returned | key, offset of the first, how many as value |
 //!
-//! An integer key or value stands in `key` or `value`, text in `key_text` or `value_text`. The header of the native form
-//! is the file's metadata entry `perjury`, and `perjury.torn` counts the bytes of a torn last line that was left out.
+//! An integer key or value is stored in `key` or `value`, text in `key_text` or `value_text`. The header of the native form is the
+//! file's metadata entry `perjury`, and `perjury.torn` counts the bytes of a torn last line that was dropped.
 //!
 //! # Bounds
-//! Files are written without compression, and only such files are read. How many rows and items a file may have follows from
-//! its size ([`room`]): whatever a hostile file promises, it costs memory in proportion to its own size.
+//! Files are written without compression, and only uncompressed files are read. The size of a file limits its number of rows and
+//! items ([`room`]), so a hostile file costs memory in proportion to its size, whatever it declares.
 
 mod columns;
 mod items;
@@ -39,7 +39,7 @@ const FREE: u64 = 1 << 21;
 /// How many more it may have for each of its bytes. Files of recorded runs have one for every five bytes.
 const PER_BYTE: u64 = 4;
 
-/// So many records that stand in earlier rows cost as much as an item.
+/// This many records repeated from earlier rows cost as much as one item.
 const AGAIN_PER_ITEM: u64 = 16;
 
 /// How many rows and items, counted together, a file of this many bytes may have.
@@ -47,7 +47,7 @@ fn room(bytes: u64) -> u64 {
     FREE.saturating_add(bytes.saturating_mul(PER_BYTE))
 }
 
-/// By how many bytes a file of this many bytes is too small for its rows and items.
+/// How many more bytes a file of this size needs for its rows and items.
 fn lacking(levels: u64, bytes: u64) -> u64 {
     levels.saturating_sub(FREE).div_ceil(PER_BYTE).saturating_sub(bytes)
 }

@@ -21,8 +21,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// How many rows are decoded at a time.
 const BATCH: usize = 4096;
 
-/// Reads a history that [`write`](crate::write) wrote. `name` is only for messages. The source is a file, or bytes in
-/// memory; never more than a batch of it is held decoded.
+/// Reads a history that [`write`](crate::write) wrote. `name` is only for messages. The source is a file, or bytes in memory. Only
+/// one decoded batch is held at a time.
 ///
 /// # Errors
 /// Names the row at which the content breaks the schema or the operation model, counted from 1; 0 when no row is to blame.
@@ -31,7 +31,7 @@ pub fn read(
     name: &str,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
-    // The decoder is not ours: whatever it makes of a hostile file must stay an error.
+    // The decoder is third-party code: a panic on a hostile file must become an error.
     let done = catch_unwind(AssertUnwindSafe(|| read_all(source, options)));
     let failed =
         |bad: Bad| ReadError { name: name.into(), line: bad.row, column: bad.item, kind: bad.kind };
@@ -41,7 +41,7 @@ pub fn read(
     }
 }
 
-/// A flaw and its place.
+/// An error and its location.
 pub(crate) struct Bad {
     row: u64,
     item: u64,
@@ -78,8 +78,8 @@ fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result
     Ok(state.builder.finish())
 }
 
-/// Checks what the metadata promises against the size of the file, before anything is reserved for it. Gives how many more rows and
-/// items it might have.
+/// Checks the metadata against the size of the file, before any memory is reserved. Returns how many more rows and items the file
+/// could have.
 fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
     let (mut bytes, mut levels) = (0u64, 0u64);
     for group in file.metadata().row_groups() {
@@ -118,9 +118,9 @@ fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
     Ok(room(size) - levels)
 }
 
-/// Checks that the pages of each column hold no more values than the column promises, and a dictionary no more than its bytes
-/// can: decoding reserves memory for as many as a page says. Gives of each column whether it has no value at all, as its empty
-/// dictionary says.
+/// Checks that the pages of each column hold no more values than the column declares, and a dictionary no more than fit into its
+/// bytes: the decoder reserves memory for as many as a page declares. Returns for each column whether its dictionary is empty,
+/// which means that it has no values.
 fn check_pages(group: &dyn RowGroupReader) -> Result<Vec<bool>, Bad> {
     let mut are_void = Vec::new();
     for (at, chunk) in group.metadata().columns().iter().enumerate() {
@@ -138,7 +138,7 @@ fn check_pages(group: &dyn RowGroupReader) -> Result<Vec<bool>, Bad> {
                 return Err(flaw(0, 0, message));
             }
             let promised = u64::from(page.num_values());
-            // An entry of a dictionary takes four bytes at least: a number, or the length of a text.
+            // A dictionary entry takes at least four bytes: a number, or the length of a text.
             let most = if page.is_data_page() { left } else { page.buffer().len() as u64 / 4 };
             if promised > most {
                 let message = format!("a page declares {promised} values, but at most {most} fit");
@@ -204,7 +204,7 @@ impl<T: DataType> Field<T> {
         Field { reader, is_void, rows: Column::default() }
     }
 
-    /// Reads the next rows in place of those before.
+    /// Replaces the current batch with the next rows.
     pub(crate) fn next(&mut self, count: usize) -> Result<(), Bad> {
         self.rows.clear();
         let Column { values, def, rep } = &mut self.rows;
@@ -212,8 +212,8 @@ impl<T: DataType> Field<T> {
         if read < count { Err(flaw(0, 0, "a column ends before the others")) } else { Ok(()) }
     }
 
-    /// Reads the next rows of a field of items, whose rows must begin at the same items as in the column `what`. Of one that no
-    /// item has there are no levels.
+    /// Reads the next rows of an item field. They must begin at the same items as in the column `what`. A field that no item has
+    /// gets no levels.
     fn next_like(&mut self, count: usize, what: &[i16]) -> Result<(), Bad> {
         if self.is_void {
             return Ok(());
@@ -225,7 +225,7 @@ impl<T: DataType> Field<T> {
         Ok(())
     }
 
-    /// The rows that were read last.
+    /// The current batch.
     pub(crate) fn rows(&self) -> &Column<T::T> {
         &self.rows
     }
@@ -283,11 +283,11 @@ impl Group {
     }
 }
 
-/// What is read so far.
+/// What has been read so far.
 struct State {
     builder: HistoryBuilder,
     extras: ExtraCache,
-    /// What repeated records may yet cost.
+    /// The remaining budget for repeated records.
     again_left: u64,
 }
 
@@ -304,7 +304,7 @@ impl State {
         Ok(())
     }
 
-    /// Appends the rows that were read last.
+    /// Appends the rows of the current batch.
     fn rows(&mut self, group: &Group, options: &ReadOptions) -> Result<(), Bad> {
         let State { builder, extras: cache, again_left } = self;
         let first = builder.len() as u64 + 1;
@@ -361,7 +361,7 @@ fn kind_of(word: &[u8]) -> Option<Kind> {
         .find(|k| k.as_str().as_bytes() == word)
 }
 
-/// What few rows have, as it stands in the file.
+/// The rare fields of a row, as they are stored in the file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Described {

@@ -25,10 +25,10 @@ pub(crate) const HEADER: &str = "perjury";
 /// The metadata entry that counts the bytes of a torn last line.
 pub(crate) const TORN: &str = "perjury.torn";
 
-/// The metadata entry that makes the file of a very regular history as large as its number of rows and items demands.
+/// The metadata entry that pads the file of a very regular history to the size that its number of rows and items requires.
 pub(crate) const PADDING: &str = "perjury.padding";
 
-/// The process codes that are no clients.
+/// The codes of the processes that are not clients.
 pub(crate) const NEMESIS: i64 = -1;
 /// See [`NEMESIS`].
 pub(crate) const CLUSTER: i64 = -2;
@@ -51,7 +51,7 @@ pub(crate) mod column {
     pub(in super::super) const COUNT: usize = 12;
 }
 
-/// What an item is.
+/// The kinds of items.
 pub(crate) mod what {
     pub(in super::super) const SEND: i32 = 0;
     pub(in super::super) const SENT: i32 = 1;

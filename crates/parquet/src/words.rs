@@ -1,7 +1,7 @@
-//! Texts that repeat, read as numbers: what a text means has to be found out once, not in each row.
+//! Reads repeated texts as numbers, so that each text is interpreted once and not in every row.
 //!
-//! The decoder is made to believe that the column holds numbers. Its pages are handed on as they are, but for the texts in
-//! them: the dictionary, and pages that hold texts themselves.
+//! The decoder treats the column as a column of numbers. It gets the pages unchanged, except that numbers replace the texts in the
+//! dictionary and in pages that hold texts directly.
 
 use crate::columns::Column;
 use crate::read::{Bad, Field};
@@ -18,7 +18,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
-/// A column of texts. Its numbers are positions in what the texts mean.
+/// A column of texts. Its numbers are indices into the interpreted texts.
 pub(crate) struct Words<T> {
     numbers: Field<Int32Type>,
     new: Receiver<Bytes>,
@@ -57,19 +57,19 @@ impl<T> Words<T> {
         Ok(())
     }
 
-    /// The rows that were read last.
+    /// The current batch.
     pub(crate) fn rows(&self) -> &Column<i32> {
         self.numbers.rows()
     }
 
-    /// What the text of this number means.
+    /// The meaning of the text with this number.
     #[inline]
     pub(crate) fn meaning(&self, number: i32) -> Option<&T> {
         self.meanings.get(usize::try_from(number).ok()?)
     }
 }
 
-/// The name of a key or a function, and its number in the history once a row had it.
+/// The name of a key or a function, and its id in the history once a row has used it.
 pub(crate) struct Name<T> {
     text: Option<Box<str>>,
     id: Cell<Option<T>>,
@@ -80,7 +80,7 @@ impl<T: Copy> Name<T> {
         Name { text: std::str::from_utf8(text).ok().map(Box::from), id: Cell::new(None) }
     }
 
-    /// Its number, which `number` gives the first time; `None` if it is not UTF-8.
+    /// Its id, which `number` assigns on first use; `None` if the name is not UTF-8.
     #[inline]
     pub(crate) fn id(&self, number: impl FnOnce(&str) -> T) -> Option<T> {
         self.id.get().or_else(|| self.first_id(number))
@@ -96,15 +96,15 @@ impl<T: Copy> Name<T> {
 /// Pages with numbers in place of texts.
 struct Numbered {
     pages: Box<dyn PageReader>,
-    /// How many kinds of levels stand before the values of a page.
+    /// How many kinds of levels precede the values of a page.
     levels: usize,
     numbers: FxHashMap<Bytes, i32>,
-    /// Takes each text when it gets its number.
+    /// Receives each text when it is numbered.
     words: Sender<Bytes>,
 }
 
 impl Numbered {
-    /// The number of each of these texts, as they stand one after the other.
+    /// The numbers of these consecutive texts.
     fn number(&mut self, mut texts: Bytes) -> Result<Vec<u8>> {
         let mut numbers = Vec::new();
         while let Some((len, rest)) = texts.split_first_chunk() {
@@ -117,7 +117,7 @@ impl Numbered {
             let next = i32::try_from(self.numbers.len()).unwrap_or(i32::MAX);
             let number = *self.numbers.entry(word.clone()).or_insert(next);
             if number == next {
-                // Whoever listens no more reads no more.
+                // If the receiver is gone, nothing reads the column any more.
                 let _ = self.words.send(word);
             }
             numbers.extend(number.to_le_bytes());
@@ -125,7 +125,7 @@ impl Numbered {
         Ok(numbers)
     }
 
-    /// The same page with numbers behind the first `levels` bytes.
+    /// The same page with numbers after the first `levels` bytes.
     fn behind(&mut self, page: &Bytes, levels: usize) -> Result<Bytes> {
         if levels > page.len() {
             return Err(ends("a level"));
@@ -134,7 +134,7 @@ impl Numbered {
         Ok([&page[..levels], &numbers].concat().into())
     }
 
-    /// How many bytes levels take at the beginning of a page of the first version, which has their length before them.
+    /// The size in bytes of the levels at the start of a version 1 page, where their length precedes them.
     fn levels_of(&self, page: &Bytes) -> Result<usize> {
         (0..self.levels).try_fold(0usize, |at, _| {
             let len =

@@ -16,14 +16,14 @@ use serde_json::{Map, Value};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-/// A row group ends with the row that reaches one of these.
+/// A row group ends with the row that reaches one of these limits.
 const ROWS: usize = 1 << 16;
 const ITEMS: usize = 1 << 20;
 
-/// Writes a history as Parquet. What [`read`](crate::read) gives of it equals it: header, events in order, torn end.
+/// Writes a history as Parquet. [`read`](crate::read) returns an equal history: header, events in order, torn end.
 ///
 /// # Errors
-/// Those of the sink.
+/// When the sink fails.
 pub fn write(history: &History, mut out: impl Write + Send) -> io::Result<()> {
     write_with(history, &mut out, properties()).map_err(|error| match error {
         ParquetError::External(inner) => match inner.downcast::<io::Error>() {
@@ -67,7 +67,7 @@ fn write_with(
     Ok(())
 }
 
-/// Numbers that ascend are stored as differences, words that repeat in a dictionary.
+/// Ascending numbers are stored as differences, and repeated words in a dictionary.
 fn properties() -> WriterProperties {
     let mut properties = WriterProperties::builder()
         .set_compression(Compression::UNCOMPRESSED)
@@ -100,13 +100,13 @@ struct Group {
     meta: Column<ByteArray>,
     /// The repetition level of the next item.
     rep: i16,
-    /// How many records of each stretch of a log stand in the rows so far.
+    /// How many records of each stretch of a log have been written so far.
     written: Vec<usize>,
-    /// Up to where the row under way continues which of them.
+    /// The stretches that the current row continues, and up to which position.
     continued: Vec<(u32, usize)>,
-    /// What the records cost that were not written again.
+    /// The cost of the repeated records that were not written again.
     again: u64,
-    /// The names of functions and of keys by their numbers, so that rows share them.
+    /// The names of functions and keys by id, so that rows share them.
     functions: Vec<ByteArray>,
     keys: Vec<Spelled<ByteArray>>,
 }
@@ -179,7 +179,7 @@ impl Group {
         Ok(())
     }
 
-    /// Begins the records of one key in a poll. Gives how many of them stand in earlier rows.
+    /// Begins the records of one key in a poll. Returns how many of them are stored in earlier rows.
     fn records(&mut self, group: RecordsRef<'_>) -> usize {
         let mut again = 0;
         if let Some(place) = group.place() {
@@ -210,7 +210,7 @@ impl Group {
     ) {
         let rep = self.rep;
         self.rep = 1;
-        // A required field of an item is there whenever the item is.
+        // A required field of an item is present whenever the item is.
         self.what.rep.push(rep);
         self.what.def.push(1);
         self.what.values.push(what);
@@ -255,7 +255,7 @@ fn spelled(scalar: Scalar) -> Spelled<ByteArray> {
     }
 }
 
-/// What goes into the column of integers, and what into that of texts.
+/// Splits a key or value between the integer column and the text column.
 fn apart(spelled: Option<Spelled<ByteArray>>) -> (Option<i64>, Option<ByteArray>) {
     match spelled {
         Some(Spelled::Int(int)) => (Some(int), None),
@@ -279,7 +279,7 @@ fn flush<T: DataType, W: Write + Send>(
     next.close()
 }
 
-/// What few rows have, as one JSON object.
+/// The rare fields of a row, as one JSON object.
 fn described(extra: &Extra) -> Value {
     let mut fields = Map::new();
     match &extra.payload {
@@ -293,7 +293,7 @@ fn described(extra: &Extra) -> Value {
         Payload::Json(value) => {
             fields.insert("json".into(), value.clone());
         }
-        // Micro-operations stand in columns of their own.
+        // Micro-operations are stored in their own columns.
         Payload::None | Payload::Mops(_) => {}
     }
     if let Some(error) = &extra.error {

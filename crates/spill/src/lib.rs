@@ -1,12 +1,12 @@
-//! Memory beyond a limit stands on disk.
+//! Spills memory beyond a limit to disk.
 //!
-//! Once [`start`] was called, the allocator takes all new memory from a file that is mapped into memory and has no name. Above the limit
-//! the process lets go of the mapped pages: the system keeps them as it keeps any file, writes them to disk when others need the
-//! memory, and brings them back when they are touched. So whatever works in memory works on disk, and as fast as it goes through its
-//! data in order.
+//! After [`start`], the allocator takes all new memory from an unnamed, memory-mapped file. Above the limit, the process releases
+//! the mapped pages. The kernel caches them like those of any file, writes them to disk when it needs the memory, and loads them
+//! again when they are touched. So any code that works in memory also works on disk, and the more sequential its accesses, the
+//! faster it runs.
 //!
-//! Whoever uses the processor is interrupted every few milliseconds, and lets go of the pages itself. A thread that watched from the
-//! side would fall behind: pages come back faster than they go.
+//! A timer interrupts the running thread every few milliseconds, and that thread releases the pages. A separate monitoring thread
+//! would fall behind: pages are loaded faster than they are released.
 
 #![expect(
     unsafe_code,
@@ -32,28 +32,28 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use tikv_jemalloc_sys::{extent_hooks_t, mallctl};
 
-/// The address space that is set aside: more than any disk of today's machines.
+/// The reserved address space: larger than any of today's disks.
 const SPACE: usize = 1 << 43;
-/// Room on disk is claimed in steps of so many bytes, so that a full disk is noticed when memory is asked for and not when it is used.
+/// Disk space is reserved in steps of this many bytes, so that a full disk is noticed on allocation and not on first use.
 const STEP: usize = 1 << 28;
-/// The exit code of a program that failed itself.
+/// The exit code for an internal failure.
 const FAILED: i32 = 255;
-/// After how much processor time the memory in use is looked at again.
+/// The CPU time between two checks of memory use.
 const EVERY: libc::timeval = libc::timeval { tv_sec: 0, tv_usec: 2_000 };
 
-/// Why memory cannot stand on disk.
+/// Why memory cannot be spilled to disk.
 #[derive(Debug, thiserror::Error)]
 pub enum SpillError {
-    /// The folder holds its files in memory, too.
+    /// The folder is on an in-memory file system.
     #[error("{0} is itself in memory: TMPDIR must name a folder on a disk")]
     InMemory(PathBuf),
-    /// The system refuses something.
+    /// A system call failed.
     #[error("{0}: {1}; TMPDIR names the folder")]
     Refused(PathBuf, io::Error),
-    /// The memory in use cannot be looked at.
+    /// Memory use cannot be monitored.
     #[error("the memory in use cannot be watched: {0}")]
     Unwatched(io::Error),
-    /// The allocator refuses.
+    /// The allocator returned an error.
     #[error("the allocator refuses ({0})")]
     Allocator(i32),
 }
@@ -62,13 +62,13 @@ pub enum SpillError {
 struct Space {
     file: OwnedFd,
     base: usize,
-    /// Up to where it is given out.
+    /// The end of the part that has been allocated.
     next: AtomicUsize,
-    /// How many of its bytes have room on disk.
+    /// How many of its bytes have disk space reserved.
     claimed: Mutex<usize>,
     /// How many bytes may be held in memory.
     limit: usize,
-    /// Says how many pages of so many bytes the process holds.
+    /// The file that reports how many pages the process holds, and the page size.
     statm: (File, usize),
 }
 
@@ -76,7 +76,7 @@ static SPILL: OnceLock<Space> = OnceLock::new();
 
 static HOOKS: extent_hooks_t = extent_hooks_t {
     alloc: Some(give),
-    // What was given stays with the allocator, which gives it out again; meanwhile its room on disk is free.
+    // The allocator keeps and reuses what it was given; meanwhile the disk space is free.
     dalloc: None,
     destroy: None,
     commit: Some(commit),
@@ -87,10 +87,10 @@ static HOOKS: extent_hooks_t = extent_hooks_t {
     merge: Some(merge),
 };
 
-/// From now on this process takes its memory from a file in `folder`, and holds about `limit` bytes of it at most.
+/// From now on this process takes its memory from a file in `folder`, and keeps at most about `limit` bytes of it resident.
 ///
 /// # Errors
-/// Those of the folder, which must be on a disk, and of the allocator. The process goes on in memory then.
+/// When the folder is unusable or not on a disk, or the allocator fails. The process then continues in memory.
 pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     let refused = |error: nix::Error| SpillError::Refused(folder.to_owned(), error.into());
     let flags = OFlag::O_TMPFILE | OFlag::O_RDWR | OFlag::O_CLOEXEC;
@@ -101,14 +101,14 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     let length = NonZeroUsize::MIN.saturating_add(SPACE - 1);
     let rights = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
     let flags = MapFlags::MAP_SHARED | MapFlags::MAP_NORESERVE;
-    // SAFETY: the place is chosen by the system, and nobody else has the file.
+    // SAFETY: the system chooses the address, and nobody else has the file.
     let base = unsafe { mmap(None, length, rights, flags, &file, 0) }.map_err(refused)?;
     let base = base.as_ptr() as usize;
-    // A limit on the size of files is then an error that can be told, as a full disk is.
+    // Reaching the file size limit is then an error that can be reported, like a full disk.
     // SAFETY: no code handles the signal.
     unsafe { signal(Signal::SIGXFSZ, SigHandler::SigIgn) }.map_err(refused)?;
     let statm = File::open("/proc/self/statm").map_err(SpillError::Unwatched)?;
-    // SAFETY: it only asks.
+    // SAFETY: the call only reads a value.
     let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
     let space = Space {
         file,
@@ -128,7 +128,7 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
 fn watch() -> nix::Result<()> {
     extern "C" fn look(_: libc::c_int) {
         let errno = Errno::last_raw();
-        // The other half is for what comes back until the next look.
+        // The other half is for the pages that are loaded before the next check.
         let is_full = |space: &&Space| space.resident().is_none_or(|bytes| bytes > space.limit / 2);
         SPILL.get().filter(is_full).into_iter().for_each(Space::let_go);
         Errno::set_raw(errno);
@@ -145,7 +145,7 @@ fn watch() -> nix::Result<()> {
 
 /// Makes all arenas take their memory from the file.
 fn take_over() -> Result<(), SpillError> {
-    // Large blocks have an arena of their own, which is made with the first of them.
+    // Large blocks have their own arena, which is created with the first of them.
     drop(std::hint::black_box(Vec::<u8>::with_capacity(1 << 25)));
     let mut arenas: c_uint = 0;
     let mut size = size_of::<c_uint>();
@@ -182,16 +182,16 @@ impl Space {
         Some(pages * self.statm.1)
     }
 
-    /// Lets go of all mapped pages. Whoever touches one gets it back as it was.
+    /// Releases all mapped pages. A page is loaded again, unchanged, when it is touched.
     fn let_go(&self) {
         let next = self.next.load(Ordering::Relaxed);
         if let Some(base) = NonNull::new(ptr::without_provenance_mut::<c_void>(self.base)) {
-            // SAFETY: the pages are those of a shared file, which keeps what they hold.
+            // SAFETY: the pages belong to a shared file, which keeps their contents.
             let _ = unsafe { madvise(base, next - self.base, MmapAdvise::MADV_DONTNEED) };
         }
     }
 
-    /// Gives out memory that nobody has, at this address if one is asked for.
+    /// Allocates unused memory, at this address if one is requested.
     fn give(&self, wanted: usize, size: usize, alignment: usize) -> Option<usize> {
         let place = |next: usize| {
             let first = if wanted == 0 { next.next_multiple_of(alignment) } else { wanted };
@@ -206,7 +206,7 @@ impl Space {
         self.claim(end - self.base).then_some(first)
     }
 
-    /// Claims room on disk for so many bytes.
+    /// Reserves disk space for this many bytes.
     fn claim(&self, bytes: usize) -> bool {
         let Ok(mut claimed) = self.claimed.lock() else { return false };
         while *claimed < bytes {
@@ -216,10 +216,10 @@ impl Space {
         true
     }
 
-    /// Makes room on disk for a part of the file. Where there is none the process says so and ends: nobody could go on.
+    /// Reserves disk space for a part of the file. If there is none, the process cannot continue: it prints an error and exits.
     fn make_room(&self, from: usize, length: usize) {
         let Err(error) = self.allocate(FallocateFlags::empty(), from, length) else { return };
-        // Nothing may be allocated here, so the message is made of what is there.
+        // Nothing may be allocated here, so the message is made of existing strings.
         let parts: [&[u8]; 3] = [
             b"perjury: what does not fit into --memory finds no room on disk (",
             error.desc().as_bytes(),
@@ -237,7 +237,7 @@ impl Space {
     }
 }
 
-/// The mapped file, and where a part of a block stands in it; nothing for memory that was there before.
+/// The mapped file, and the position of a part of a block in it; `None` for memory that was allocated before.
 fn part(block: *mut c_void, offset: usize) -> Option<(&'static Space, usize)> {
     let space = SPILL.get()?;
     let place = (block as usize + offset).checked_sub(space.base)?;
@@ -255,7 +255,7 @@ unsafe extern "C" fn give(
 ) -> *mut c_void {
     let given = SPILL.get().and_then(|space| space.give(wanted as usize, size, alignment));
     let Some(given) = given else { return ptr::null_mut() };
-    // SAFETY: jemalloc hands in places for both answers. A new part of the file reads as zeros.
+    // SAFETY: jemalloc passes valid pointers for both results. A new part of the file reads as zeros.
     unsafe {
         zero.write(true);
         commit.write(true);
@@ -263,7 +263,7 @@ unsafe extern "C" fn give(
     ptr::with_exposed_provenance_mut(given)
 }
 
-/// Memory that is in use again wants room on disk.
+/// Reserves disk space for memory that is in use again.
 unsafe extern "C" fn commit(
     _: *mut extent_hooks_t,
     block: *mut c_void,
@@ -277,7 +277,7 @@ unsafe extern "C" fn commit(
     false
 }
 
-/// Memory that is free wants none.
+/// Frees the disk space of unused memory.
 unsafe extern "C" fn decommit(
     _: *mut extent_hooks_t,
     block: *mut c_void,
@@ -314,7 +314,7 @@ unsafe extern "C" fn merge(
     false
 }
 
-/// The folder for files that are too large for memory: `TMPDIR`, else `/var/tmp`, which stands on disk where `/tmp` may not.
+/// The folder for files that are too large for memory: `TMPDIR`, or else `/var/tmp`, which is on disk even if `/tmp` is not.
 pub fn folder() -> PathBuf {
     std::env::var_os("TMPDIR").map_or_else(|| "/var/tmp".into(), PathBuf::from)
 }

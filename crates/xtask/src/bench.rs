@@ -5,22 +5,22 @@ use crate::process::{cargo, command, run as step};
 use crate::soak;
 use anyhow::Result;
 
-/// What is measured.
+/// What to measure.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Sizes in operations; 10 thousand to 10 million when absent. The largest writes about 6 GiB below the temporary
-    /// directory and removes them.
+    /// Sizes in operations; 10 thousand to 10 million by default. The largest writes about 6 GiB to the temporary directory, and
+    /// removes the files afterwards.
     sizes: Vec<u64>,
     /// Up to 100 thousand operations only.
     #[arg(long, conflicts_with = "sizes")]
     quick: bool,
-    /// Instead: how long the list of runs takes over a store of this many.
+    /// Instead, measure how long it takes to list a store of this many runs.
     #[arg(long, value_name = "RUNS", num_args = 0..=1, default_missing_value = "10000", conflicts_with_all = ["sizes", "quick"])]
     index: Option<u64>,
-    /// Instead: what recording costs, in sends a second against librdkafka alone, on this cluster.
+    /// Instead, measure the cost of recording on this cluster: sends per second, compared with librdkafka alone.
     #[arg(long, value_name = "CLUSTER", num_args = 0..=1, default_missing_value = "testbed", conflicts_with_all = ["sizes", "quick", "index"])]
     recorder: Option<String>,
-    /// Instead: whether the memory of a run grows over so many minutes.
+    /// Instead, measure whether the memory of a run grows over this many minutes.
     #[arg(long, value_name = "MINUTES", num_args = 0..=1, default_missing_value = "10", value_parser = clap::value_parser!(u32).range(2..), conflicts_with_all = ["sizes", "quick", "index", "recorder"])]
     soak: Option<u32>,
 }

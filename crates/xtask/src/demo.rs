@@ -4,7 +4,7 @@ use crate::process::{cargo, sh, target};
 use crate::web;
 use anyhow::Result;
 
-/// What the demo may be told.
+/// The options of the demo.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Exit after both runs instead of serving the reports.
@@ -24,7 +24,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         "building the pages (npm, Vite) and the program (cargo); the first time takes some minutes"
     );
     web::build()?;
-    // With a small test: cargo then selects the features that all tests have, and nothing is compiled twice.
+    // Also builds a small test: cargo then selects the same features as for the tests, and nothing is compiled twice.
     sh(&cargo(), &["build", "--workspace", "--bin", "perjury", "--test", "files"])?;
     let binary = target("debug").join("perjury");
     let seed = args.seed.to_string();

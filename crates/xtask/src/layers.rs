@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 /// The crates between whose top-level modules no cycle of imports is allowed.
 const WITHOUT_CYCLES: [&str; 4] = ["cluster", "sim", "store", "testbed"];
 
-/// Where the checker's sources are.
+/// The folder of the checker's sources.
 const SOURCES: &str = "crates/checker/src";
 
-/// The modules of each layer, from the ground up. A module imports from its own layer and from those before it.
+/// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
 const LAYERS: [(&str, &[&str]); 8] = [
     ("the catalogue", &["catalogue", "finding", "report", "par", "peers", "words"]),
     ("the algorithms", &["calls", "elle", "graph", "linearizable"]),
@@ -21,7 +21,7 @@ const LAYERS: [(&str, &[&str]); 8] = [
     ("the checks", &["check", "general", "judged", "render", "shrink", "stream"]),
 ];
 
-/// What is wrong with the imports of this file; nothing for files outside of the checker, and for its root, which names all.
+/// The forbidden imports of this file. Files outside the checker have none, nor has its root, which names all modules.
 pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
     let Some(module) = module(SOURCES, file) else { return Vec::new() };
     let Some(own) = layer(&module[0]) else {
@@ -44,7 +44,7 @@ pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
     breaches
 }
 
-/// The cycles between the top-level modules of the crates that may have none. `read` gives a file's text.
+/// The cycles between the top-level modules of the crates that must have none. `read` returns a file's text.
 pub(crate) fn cycles(files: &[PathBuf], read: impl Fn(&Path) -> String) -> Vec<String> {
     let mut breaches = Vec::new();
     for name in WITHOUT_CYCLES {
@@ -71,8 +71,8 @@ pub(crate) fn cycles(files: &[PathBuf], read: impl Fn(&Path) -> String) -> Vec<S
     breaches
 }
 
-/// The modules that are in a cycle or between two, ascending: what is left once all that import none of the others, or are
-/// imported by none, are taken away.
+/// The modules that are in a cycle or between two cycles, ascending. They remain after repeatedly removing every module that
+/// imports none of the others or is imported by none.
 fn in_cycles(mut imported: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
     loop {
         let before = imported.len();
@@ -89,8 +89,8 @@ fn in_cycles(mut imported: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
     }
 }
 
-/// The path of a source file's module below the crate's root: `["facts", "losses"]`. None for the root itself, and for files
-/// elsewhere than in `sources`.
+/// The path of a source file's module below the crate's root: `["facts", "losses"]`. `None` for the root itself, and for files
+/// outside `sources`.
 fn module(sources: &str, file: &Path) -> Option<Vec<String>> {
     let inside = file.strip_prefix(sources).ok()?.with_extension("");
     let mut parts: Vec<String> =
@@ -155,7 +155,7 @@ fn names(rest: &str) -> Vec<String> {
     names
 }
 
-/// The module at the crate's root that a path of this module leads into; none if it stays where it is.
+/// The top-level module that a path in this module refers to; `None` if the path stays within the module.
 fn root_module(module: &[String], path: &str) -> Option<String> {
     let supers = path.matches("super::").count();
     let name = path.rsplit("::").next()?.to_owned();

@@ -1,15 +1,15 @@
-//! `cargo xtask mutants`: with any one rule removed or changed, tests go red, and no damaged history is judged against reason.
+//! `cargo xtask mutants`: tests must fail when any one rule is removed or changed, and damaged histories must get sensible verdicts.
 
 use crate::process::{cargo, command, exists_as, run as step};
 use anyhow::Result;
 
-/// How deep to look.
+/// How thorough the command is.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// How many damaged copies of each history to judge.
     #[arg(long, default_value_t = 1000)]
     copies: u32,
-    /// Change the source of every rule with cargo-mutants as well, which takes an hour or two; it is installed if absent.
+    /// Also mutate the source of every rule with cargo-mutants, which is installed if it is missing. This takes an hour or two.
     #[arg(long)]
     deep: bool,
     /// With --deep: only files below crates/checker/src that match this glob.
@@ -35,7 +35,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         step(&mut command(&cargo(), &["install", "--locked", "cargo-mutants"]))?;
     }
     let file = format!("crates/checker/src/{}", args.file);
-    // The corpus and the mutants by hand see a changed rule at once; the simulator would take a minute for each.
+    // The corpus and the hand-written mutants detect a changed rule at once; the simulator would take a minute for each.
     step(&mut command(
         &cargo(),
         &[

@@ -1,4 +1,4 @@
-//! `cargo xtask compare-porcupine`: our linearizability checker beside others, on the same histories, in one run.
+//! `cargo xtask compare-porcupine`: compares our linearizability checker with others, on the same histories, in one run.
 
 use crate::process::{cargo, command, exists_as, root, run as step, target};
 use anyhow::Result;
@@ -7,7 +7,7 @@ use anyhow::Result;
 pub(crate) fn run() -> Result<()> {
     let folder = root().join("crates/linear/benches/others");
     let manifest = folder.join("Cargo.toml").to_string_lossy().into_owned();
-    // Its dependencies are those of no other crate here.
+    // It shares no dependencies with the other crates here.
     let built = target("checkers").to_string_lossy().into_owned();
     let mut args = vec!["run", "--release", "--quiet", "--locked", "--manifest-path", &manifest];
     args.extend(["--target-dir", &built, "--"]);

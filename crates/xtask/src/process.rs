@@ -1,4 +1,4 @@
-//! Child processes of the developer's commands.
+//! Child processes of the developer commands.
 
 use anyhow::{Context, Result, bail};
 use std::path::{Path, PathBuf};
@@ -16,21 +16,21 @@ pub(crate) fn target(profile: &str) -> PathBuf {
     target.join(profile)
 }
 
-/// A step: its command is shown, then run in the root of the workspace.
+/// A command that is printed and then run in the root of the workspace.
 pub(crate) fn command(program: &str, args: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(args).current_dir(root());
     command
 }
 
-/// Runs a command to its end and gives its exit code.
+/// Runs a command to completion and returns its exit code.
 pub(crate) fn code(command: &mut Command) -> Result<i32> {
     println!("→ {}", shown(command));
     let status = command.status().with_context(|| format!("cannot start {}", shown(command)))?;
     Ok(status.code().unwrap_or(-1))
 }
 
-/// Runs a command to its end; anything but success is an error that names it.
+/// Runs a command to completion. If it fails, the error names the command.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     match code(command)? {
         0 => Ok(()),
@@ -43,7 +43,7 @@ pub(crate) fn sh(program: &str, args: &[&str]) -> Result<()> {
     run(&mut command(program, args))
 }
 
-/// Installs a package of Debian's.
+/// Installs a Debian package.
 pub(crate) fn debian(package: &str) -> Result<()> {
     println!("installing Debian's package {package} with apt-get");
     sh("apt-get", &["update", "--quiet=2"])?;
@@ -55,12 +55,12 @@ pub(crate) fn cargo() -> String {
     std::env::var("CARGO").unwrap_or_else(|_| "cargo".into())
 }
 
-/// Whether a program answers to `--version`.
+/// Whether a program responds to `--version`.
 pub(crate) fn exists(program: &str) -> bool {
     exists_as(program, "--version")
 }
 
-/// Whether a program answers to this argument.
+/// Whether a program responds to this argument.
 pub(crate) fn exists_as(program: &str, argument: &str) -> bool {
     let quiet = std::process::Stdio::null;
     Command::new(program)
@@ -71,7 +71,7 @@ pub(crate) fn exists_as(program: &str, argument: &str) -> bool {
         .is_ok_and(|s| s.success())
 }
 
-/// A child that is ended when this is dropped, so that nothing is left running after a failure.
+/// A child process that is ended on drop, so that nothing is left running after a failure.
 pub(crate) struct Ended(pub(crate) Child);
 
 impl Drop for Ended {

@@ -8,7 +8,7 @@ use std::path::Path;
 /// The folders of the pure crates.
 const PURE: [&str; 7] = ["history", "isolation", "linear", "checker", "sim", "secrets", "view"];
 
-/// What must not be in their dependency trees, by what it brings.
+/// The crates that must not be in their dependency trees, grouped by the impurity that they bring.
 const IMPURE: [(&str, &[&str]); 3] = [
     ("I/O", &["tokio", "rdkafka", "rdkafka-sys", "axum", "hyper", "openraft", "mio", "rusqlite"]),
     ("a clock", &["chrono", "time", "jiff", "quanta", "web-time", "instant", "coarsetime"]),

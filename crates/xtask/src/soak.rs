@@ -7,15 +7,14 @@ use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// How often memory is looked at.
+/// How often memory is sampled.
 const EVERY: Duration = Duration::from_secs(1);
-/// How many minutes come before those that are measured, so that windows of fixed size are full: the longest, the running
-/// verdict's 65,536 values, takes five to six minutes at this rate, and has been filled again twice by then. What grows after
-/// that is in the slope.
+/// The minutes of warm-up before the measurement, so that fixed-size windows are full. The longest, the running verdict's 65,536
+/// values, fills in five to six minutes at this rate, and has been refilled twice by then. Any later growth shows in the slope.
 const WARM_UP: u32 = 15;
-/// How many averages the slope is fitted to. Samples of one second depend on each other; averages of a tenth of the time do so
-/// less, but not quite never: memory swings slowly with how many clients end and begin. The interval is rather too narrow than
-/// too wide, so that a line which is flat is sometimes called none.
+/// How many averages the slope is fitted to. One-second samples are correlated. Averages over a tenth of the time are less so, but
+/// not independent: memory varies slowly with the number of clients that end and start. So the interval tends to be too narrow, and
+/// a flat line is sometimes reported as not flat.
 const BLOCKS: usize = 10;
 /// Student's t at 97.5 % with eight degrees of freedom.
 const T_8: f64 = 2.306;
@@ -48,7 +47,7 @@ pub(crate) fn run(minutes: u32) -> Result<()> {
             eprintln!("{:>5} s  {:.1} MiB", began.elapsed().as_secs(), kib / 1024.0);
         }
     }
-    // Its final reads follow; then it ends its cluster itself.
+    // Its final reads follow; then it stops its own cluster.
     let patience = Instant::now() + Duration::from_secs(180);
     while run.0.try_wait()?.is_none() && Instant::now() < patience {
         sleep(EVERY);
@@ -63,7 +62,7 @@ pub(crate) fn run(minutes: u32) -> Result<()> {
     Ok(())
 }
 
-/// What a slope means whose 95 % interval is so wide in each direction.
+/// Interprets a slope whose 95 % interval has this half-width.
 fn verdict(slope: f64, half: f64) -> &'static str {
     if slope.abs() <= half {
         "the slope is indistinguishable from zero"
@@ -81,7 +80,7 @@ fn resident(pid: u32) -> Option<f64> {
     line.split_whitespace().nth(1)?.parse().ok()
 }
 
-/// The averages of equal parts of what comes after `from`.
+/// Splits the samples after `from` into equal parts and averages each.
 fn averages(samples: &[(f64, f64)], from: f64) -> Vec<(f64, f64)> {
     let warm: Vec<_> = samples.iter().filter(|s| s.0 >= from).copied().collect();
     let size = (warm.len() / BLOCKS).max(1);

@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-/// What may be left out while developing. CI leaves out nothing.
+/// What to skip during development. CI skips nothing.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Skip the tests of the pages in Chromium.
@@ -16,7 +16,7 @@ pub(crate) struct Args {
     skip_browser: bool,
 }
 
-/// Runs everything; the first failure ends it.
+/// Runs all tests and stops at the first failure.
 pub(crate) fn run(args: &Args) -> Result<()> {
     let chromium = if args.skip_browser { None } else { Some(chromium()?) };
     web::build()?;
@@ -69,8 +69,8 @@ fn browser(binary: &Path, chromium: &Path) -> Result<()> {
     step(npm(&["run", "e2e"]).env("PERJURY_URL", url).env("CHROMIUM", chromium))
 }
 
-/// A run with this name that ends as expected. One that a busy machine kept from a verdict is made again, twice as long and
-/// with another seed, and does not stay in the store.
+/// Makes a run with this name that ends as expected. If a busy machine prevents a verdict, the run is removed from the store and
+/// repeated, twice as long and with another seed.
 fn run_until(binary: &str, store: &str, name: &str, more: &[&str], expected: i32) -> Result<()> {
     let mut ended = 0;
     for (seed, limit) in [("7", "16s"), ("8", "32s"), ("9", "64s")] {
@@ -87,7 +87,7 @@ fn run_until(binary: &str, store: &str, name: &str, more: &[&str], expected: i32
     bail!("the run {name} never ended as expected, at last with exit code {ended}");
 }
 
-/// Whether the newest run has the chain that the tests of the pages follow. Not every loss has one.
+/// Whether the newest run has the causal chain that the browser tests follow. Not every loss has one.
 fn cause_is_proved(store: &str) -> Result<bool> {
     let report = std::fs::read_to_string(Path::new(store).join("latest/report.json"))?;
     Ok(report.contains("\"acknowledged-early\""))

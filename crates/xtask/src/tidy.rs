@@ -1,4 +1,4 @@
-//! `cargo xtask tidy`: the rules of the house that no compiler checks.
+//! `cargo xtask tidy`: the project's rules that no compiler checks.
 
 use crate::process::{cargo, root};
 use crate::{layers, purity};
@@ -8,15 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The longest source file, in lines.
+/// The maximum length of a source file, in lines.
 const LINES_MAX: usize = 600;
-/// The largest file of the golden corpus, in bytes: anything larger is a seed for the simulator.
+/// The maximum size of a file in the golden corpus, in bytes. Anything larger should be a seed for the simulator.
 const CORPUS_BYTES_MAX: u64 = 256 * 1024;
 
-/// On what tests that work with histories may depend besides: histories with a known truth, and their form in columns.
+/// The additional crates that tests may depend on: for histories with a known verdict, and for their columnar form.
 const FOR_TESTS: [&str; 2] = ["perjury-sim", "perjury-parquet"];
 
-/// What is at the top level; anything else needs a reason and a line here.
+/// The entries allowed at the top level; anything else needs a reason and a line here.
 const TOP: [&str; 15] = [
     ".cargo",
     ".ci",
@@ -35,7 +35,7 @@ const TOP: [&str; 15] = [
     "web",
 ];
 
-/// Checks everything and names each breach.
+/// Checks everything and reports each violation.
 pub(crate) fn run() -> Result<()> {
     let files = tracked()?;
     let mut breaches = Vec::new();
@@ -73,7 +73,7 @@ fn tracked() -> Result<Vec<PathBuf>> {
     Ok(files.into_iter().filter(|f| root().join(f).is_file()).collect())
 }
 
-/// Our crates depend on one another as the code map says.
+/// Checks that our crates depend on one another as the code map says.
 fn dependencies() -> Result<Vec<String>> {
     let output = Command::new(cargo())
         .args(["metadata", "--format-version", "1", "--no-deps"])
@@ -119,7 +119,7 @@ fn package(folder: &str) -> String {
     }
 }
 
-/// The packages of ours among these dependencies.
+/// Our own packages among these dependencies.
 fn ours<'m>(dependencies: impl Iterator<Item = &'m Value>) -> BTreeSet<String> {
     let names = dependencies.filter_map(|dependency| dependency["name"].as_str());
     names.filter(|name| name.starts_with("perjury")).map(ToString::to_string).collect()
@@ -141,7 +141,7 @@ fn code_map(readme: &str) -> BTreeMap<String, Option<BTreeSet<String>>> {
     rows.collect()
 }
 
-/// Where the manifest of a crate and the code map differ, in either direction. Tests may use [`FOR_TESTS`] besides.
+/// Where the manifest of a crate and the code map differ, in either direction. Tests may also use [`FOR_TESTS`].
 fn arrows(
     folder: &str,
     allowed: &Option<BTreeSet<String>>,
@@ -210,8 +210,8 @@ fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
         if lines > LINES_MAX {
             breaches.push(format!("{name} has {lines} lines, more than {LINES_MAX}"));
         }
-        // Spelled in halves, so that this file does not break its own rule. A test that is ignored for a stated reason needs
-        // what not every machine has.
+        // Written in halves, so that this file does not break its own rule. A test may be ignored with a stated reason: it needs
+        // something that not every machine has.
         for word in [
             concat!("TO", "DO"),
             concat!("FIX", "ME"),
@@ -237,7 +237,7 @@ fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
     breaches
 }
 
-/// Every history of the corpus is judged by hand.
+/// Checks that every history of the corpus has a hand-written verdict.
 fn corpus(files: &[PathBuf]) -> Vec<String> {
     let mut breaches = Vec::new();
     for file in files.iter().filter(|f| f.starts_with("histories") && is_history(f)) {

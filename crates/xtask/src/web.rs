@@ -4,14 +4,14 @@ use crate::process::{exists, root, run};
 use anyhow::{Result, bail};
 use std::process::Command;
 
-/// npm in `web/`.
+/// An npm command that runs in `web/`.
 pub(crate) fn npm(args: &[&str]) -> Command {
     let mut command = Command::new("npm");
     command.args(args).current_dir(root().join("web")).env("PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD", "1");
     command
 }
 
-/// Installs the locked packages if they are not those of the lock file.
+/// Installs the packages of the lock file, unless they are installed already.
 pub(crate) fn install() -> Result<()> {
     if !exists("npm") {
         bail!("npm is missing: install Node.js 20 or newer, then run this again");

@@ -1,5 +1,5 @@
-//! `cargo xtask wheel`: the program and its Python package in one file for pip. Hatchling packs a program that is built
-//! already; maturin would compile it again, with other features than the tests have.
+//! `cargo xtask wheel`: the program and its Python package in one file for pip. Hatchling packs the program as it is already built;
+//! maturin would compile it again, with different features from the tests.
 
 use crate::process::{cargo, command, debian, root, run as step, sh, target};
 use crate::web;
@@ -14,14 +14,14 @@ const PACKAGE: &str = "crates/cli/python";
 /// Builds the wheel that people install.
 pub(crate) fn build() -> Result<()> {
     web::build()?;
-    // With TLS: who installs the wheel cannot compile what is missing.
+    // With TLS, because users of the wheel cannot compile missing features.
     sh(&cargo(), &["build", "--release", "--package=perjury", "--features=tls-vendored"])?;
     let wheel = pack(&target("release").join("perjury"), &target("wheel"))?;
     println!("to install it: pip install {}", wheel.display());
     Ok(())
 }
 
-/// Installs this program as people do, runs its demo from there, and tests the Python package.
+/// Installs this program as users do, runs the installed demo, and tests the Python package.
 pub(crate) fn test(program: &Path) -> Result<()> {
     let place = tempfile::tempdir()?;
     let wheel = pack(program, &place.path().join("wheel"))?;
@@ -29,20 +29,20 @@ pub(crate) fn test(program: &Path) -> Result<()> {
     let bin =
         environment(&place.path().join("python"), &[with_spark.as_str(), "pytest"].map(Path::new))?;
     let mut demo = Command::new(bin.join("perjury"));
-    // Without PATH it finds no other program, and nothing of the repository from where it is.
+    // Without PATH it finds no other program, and in this folder it finds nothing of the repository.
     demo.args(["demo", "--no-serve"]).current_dir(place.path()).env_clear();
     let began = Instant::now();
     step(&mut demo)?;
     println!("perjury demo: {} s from the command to both verdicts", began.elapsed().as_secs());
     let mut tests = Command::new(bin.join("pytest"));
-    // With what was skipped, and why.
+    // Also lists the skipped tests, with reasons.
     tests
         .args(["-rs", "-p", "no:cacheprovider", "--doctest-glob=*.md"])
         .current_dir(root().join(PACKAGE));
     step(tests.env("PYTHONDONTWRITEBYTECODE", "1"))
 }
 
-/// Packs a program into a wheel, alone in the folder `out`, whose name says on which Linux it runs.
+/// Packs a program into a wheel, the only file in the folder `out`. The wheel's name says which Linux systems it runs on.
 fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
     let place = tempfile::tempdir()?;
     let tools = ["hatchling", "auditwheel"].map(Path::new);
@@ -60,7 +60,7 @@ fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
     only_file(out)
 }
 
-/// Makes a virtual environment with these packages and gives the folder of its programs.
+/// Creates a virtual environment with these packages and returns the folder of its programs.
 fn environment(at: &Path, packages: &[&Path]) -> Result<PathBuf> {
     // Debian's Python comes without the modules that make environments.
     let is_there = command("python3", &["-c", "import ensurepip, venv"]).output();

@@ -190,7 +190,7 @@ impl Live {
         self.at += 1;
     }
 
-    /// Leaves to the end what applications of other recorders may have caused themselves (see `facts::positions`).
+    /// Defers to the final check what the applications of other recorders may have caused (see `facts::positions`).
     fn doubt(&mut self, process: Option<u32>, event: &Event) {
         self.has_own_levels |= event.ext.contains_key("isolation_level");
         let may_move = (event.kind == Kind::Fail && event.f != F::Send)

@@ -1,4 +1,4 @@
-"""The installed package on Spark, which runs on two cores of this machine."""
+"""The installed package on Spark, which runs on two local cores."""
 
 import os
 import shutil
@@ -58,7 +58,7 @@ def test_a_run_in_segments_has_one_report_in_memory_on_disk_and_on_spark(spark, 
     expected = without_place(perjury.check(whole))
     assert without_place(perjury.check(tmp_path / "latest", memory="64MiB")) == expected
     assert without_place(perjury.spark.check(spark, f"{tmp_path}/latest", shards=2)) == expected
-    # Not the links to it, nor the file beside it.
+    # Not the links to it, nor the file next to it.
     assert [without_place(report) for report in perjury.spark.check_all(spark, str(tmp_path)).values()] == [expected]
 
 

@@ -13,9 +13,9 @@ use crate::intern::{KeyId, ValueId};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-/// Builds a [`History`] row by row, either from whole [`Event`]s or, without an allocation a row, micro-operation by
-/// micro-operation: `mop_*` calls first, then [`HistoryBuilder::finish_row`]. Readers of columns end each row with
-/// [`HistoryBuilder::end_mops`] instead, and finish many at once with [`HistoryBuilder::finish_rows`].
+/// Builds a [`History`] row by row, either from whole [`Event`]s or from single micro-operations, which needs no allocation per
+/// row: `mop_*` calls first, then [`HistoryBuilder::finish_row`]. Readers of columns end each row with [`HistoryBuilder::end_mops`]
+/// instead, and finish many at once with [`HistoryBuilder::finish_rows`].
 #[derive(Debug, Default)]
 pub struct HistoryBuilder {
     pub(super) history: History,
@@ -23,9 +23,9 @@ pub struct HistoryBuilder {
     /// Clients that have names instead of numbers.
     names: FxHashMap<Box<str>, u32>,
     pub(super) functions: FxHashMap<F, FunctionId>,
-    /// The same for the functions of most rows, by their classes.
+    /// The ids of the most common functions, by class.
     pub(super) common_functions: [Option<FunctionId>; OTHERS + 1],
-    /// For each extra whether its error says that a record was not written.
+    /// For each extra, whether its error says that a record was not written.
     pub(super) refusals: Vec<bool>,
     logs: Logs,
     polled: Polled,
@@ -33,14 +33,14 @@ pub struct HistoryBuilder {
     pub(super) full: bool,
 }
 
-/// What the polls of the row under way returned so far.
+/// What the polls of the current row have returned so far.
 #[derive(Debug, Default)]
 struct Polled {
     /// The key of each group and the position of its first record.
     groups: Vec<(KeyId, usize)>,
     offsets: Vec<i64>,
     values: Vec<i64>,
-    /// What records carried beside, by their positions.
+    /// The metadata of records, by position.
     metas: Vec<(u32, RecordMeta)>,
     /// Records of the log that come before those of the first group.
     again: Option<Group>,
@@ -56,7 +56,7 @@ impl Polled {
     }
 }
 
-/// How long the columns were when the row under way began.
+/// The lengths of the columns when the current row began.
 #[derive(Debug, Default)]
 struct Mark {
     mops: usize,
@@ -70,23 +70,23 @@ struct Mark {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ExtraId(pub(super) u32);
 
-/// Everything of a row but its micro-operations.
+/// A row without its micro-operations.
 #[derive(Debug, Clone)]
 pub struct Row {
     /// Monotonic nanoseconds since the start of the run.
     pub time: Option<i64>,
-    /// Who did it.
+    /// The process: a client, the nemesis or the cluster.
     pub process: Option<Process>,
-    /// Asked, or how it ended.
+    /// The event type: invoke, ok, fail or info.
     pub kind: Kind,
-    /// What was asked.
+    /// The function (Jepsen's `:f`).
     pub f: F,
-    /// What few rows have.
+    /// The fields that only few rows have.
     pub extra: Option<Box<Extra>>,
 }
 
 impl HistoryBuilder {
-    /// An empty history with this header; marks that it carries ([`History::marked_header`]) are taken over.
+    /// An empty history with this header, and with the flags that the header carries ([`History::marked_header`]).
     pub fn new(mut header: Header) -> Self {
         let torn = header.other.remove(TORN).and_then(|bytes| bytes.as_u64());
         let history = History { header, ..History::default() };
@@ -143,33 +143,33 @@ impl HistoryBuilder {
         }
     }
 
-    /// The number of this key.
+    /// The id of this key.
     pub fn key(&mut self, key: &Scalar) -> KeyId {
         KeyId(self.history.keys.intern(key))
     }
 
-    /// The number of this integer key.
+    /// The id of this integer key.
     pub fn int_key(&mut self, key: i64) -> KeyId {
         KeyId(self.history.keys.intern_int(key))
     }
 
-    /// The number of this text key; allocates only when it is new.
+    /// The id of this text key; allocates only when it is new.
     pub fn str_key(&mut self, key: &str) -> KeyId {
         KeyId(self.history.keys.intern_str(key))
     }
 
-    /// The code of this value.
+    /// The id of this value.
     pub fn value(&mut self, value: &Scalar) -> ValueId {
         self.history.value_table.intern(value)
     }
 
-    /// The code of this integer value.
+    /// The id of this integer value.
     #[inline]
     pub fn int_value(&mut self, value: i64) -> ValueId {
         self.history.value_table.intern_int(value)
     }
 
-    /// The code of this text value; allocates only when it is new.
+    /// The id of this text value; allocates only when it is new.
     pub fn str_value(&mut self, value: &str) -> ValueId {
         self.history.value_table.intern_str(value)
     }
@@ -188,13 +188,13 @@ impl HistoryBuilder {
         ExtraId(id)
     }
 
-    /// Appends an unanswered send to the row under way.
+    /// Appends an unanswered send to the current row.
     #[inline]
     pub fn mop_send_open(&mut self, key: KeyId, value: ValueId) {
         self.mop_row(SEND_OPEN, key, value.0.cast_unsigned());
     }
 
-    /// Appends an answered send to the row under way. A negative offset is how clients say that they were told none
+    /// Appends an answered send to the current row. Clients report a negative offset when they received none
     /// (`RecordMetadata.offset()` is -1, librdkafka's `OFFSET_INVALID` -1001).
     #[inline]
     pub fn mop_send_done(&mut self, key: KeyId, value: ValueId, offset: Option<i64>) {
@@ -204,7 +204,7 @@ impl HistoryBuilder {
         self.mop_row(SEND_DONE, key, at);
     }
 
-    /// Appends an unanswered poll to the row under way.
+    /// Appends an unanswered poll to the current row.
     #[inline]
     pub fn mop_poll_open(&mut self) {
         self.mop_row(POLL_OPEN, KeyId(0), 0);
@@ -230,7 +230,7 @@ impl HistoryBuilder {
         self.polled.groups.push((key, self.polled.values.len()));
     }
 
-    /// Appends a record to the group under way; without one it does nothing.
+    /// Appends a record to the current group; does nothing if there is no group.
     pub fn record(&mut self, offset: Option<i64>, value: ValueId, meta: Option<&RecordMeta>) {
         if self.polled.groups.is_empty() {
             if self.history.groups.len() == self.mark.groups {
@@ -247,7 +247,7 @@ impl HistoryBuilder {
         self.polled.values.push(value.0);
     }
 
-    /// Appends all records of one key to the poll under way.
+    /// Appends all records of one key to the current poll.
     pub(super) fn whole_group(&mut self, key: KeyId, records: Records<'_>) {
         self.full |= key.0 > KEY_MASK;
         self.keep_polled();
@@ -255,8 +255,8 @@ impl HistoryBuilder {
         self.history.groups.push(self.logs.keep(&mut self.history.stretches, key, records));
     }
 
-    /// Begins the records of one key within a poll with so many that were polled before, from this offset on. Gives what that
-    /// costs, counted in records; nothing when they are not known or cost more than `most`.
+    /// Begins the records of one key within a poll with `len` records that were polled before, from offset `first` on. Returns
+    /// their cost in records; `None` if they are not known or cost more than `most`.
     #[inline]
     pub fn begin_group_again(
         &mut self,
@@ -274,7 +274,7 @@ impl HistoryBuilder {
         })
     }
 
-    /// Ends the poll under way.
+    /// Ends the current poll.
     #[inline]
     pub fn end_poll(&mut self) {
         let at = self.groups_len();
@@ -285,13 +285,13 @@ impl HistoryBuilder {
         }
     }
 
-    /// How many groups there are, those of the row under way included.
+    /// How many groups there are, including those of the current row.
     #[inline]
     fn groups_len(&self) -> u64 {
         (self.history.groups.len() + self.polled.groups.len()) as u64
     }
 
-    /// Keeps what the polls of the row under way returned.
+    /// Stores what the polls of the current row returned.
     #[inline(always)]
     fn keep_polled(&mut self) {
         if !self.polled.groups.is_empty() {
@@ -323,8 +323,8 @@ impl HistoryBuilder {
         self.polled.clear();
     }
 
-    /// Drops the micro-operations of the row under way and the keys and values that only it named, as when the rest
-    /// of its line turns out to be bad.
+    /// Drops the micro-operations of the current row and the keys and values that only it used, for example when the rest of its
+    /// line is malformed.
     pub fn abandon_row(&mut self) {
         let (h, mark) = (&mut self.history, &self.mark);
         h.mops.truncate(mark.mops);
@@ -335,8 +335,8 @@ impl HistoryBuilder {
         self.polled.clear();
     }
 
-    /// The client of this name. It is numbered behind all clients that have numbers when the history is finished, and the
-    /// header's [`PROCESSES`] tells its name.
+    /// The client with this name. When the history is finished, it is numbered after all clients that have numbers, and the
+    /// header's [`PROCESSES`] records its name.
     pub fn named_client(&mut self, name: &str) -> Process {
         if let Some(number) = self.names.get(name) {
             return Process::Client(*number);
@@ -346,13 +346,13 @@ impl HistoryBuilder {
         Process::Client(number)
     }
 
-    /// Ends the row under way and gives its index. Pairs a completion with the open invocation of its process.
+    /// Ends the current row and returns its index. Pairs a completion with the open invocation of its process.
     pub fn finish_row(&mut self, row: Row) -> usize {
         let extra = row.extra.map(|e| self.share(*e));
         self.finish_row_shared(row.time, row.process, row.kind, &row.f, extra)
     }
 
-    /// Ends the row under way as [`finish_row`](Self::finish_row) does, with an extra that other rows may have too.
+    /// Ends the current row as [`finish_row`](Self::finish_row) does, with an extra that other rows may share.
     #[inline]
     pub fn finish_row_shared(
         &mut self,
@@ -376,14 +376,14 @@ impl HistoryBuilder {
         self.len() - 1
     }
 
-    /// Ends the micro-operations of one row. It is not a row of the history before [`finish_rows`](Self::finish_rows).
+    /// Ends the micro-operations of one row. The row joins the history only with [`finish_rows`](Self::finish_rows).
     #[inline]
     pub fn end_mops(&mut self) {
         self.keep_polled();
         self.history.mop_ends.push(self.history.mops.len());
     }
 
-    /// Remembers what [`abandon_row`](Self::abandon_row) goes back to.
+    /// Saves the state that [`abandon_row`](Self::abandon_row) restores.
     pub(super) fn begin_row(&mut self) {
         let h = &self.history;
         self.mark = Mark {
@@ -395,7 +395,7 @@ impl HistoryBuilder {
         };
     }
 
-    /// Makes room for so many more rows.
+    /// Reserves memory for this many more rows.
     pub fn reserve(&mut self, rows: usize) {
         let h = &mut self.history;
         h.times.reserve(rows);
@@ -427,20 +427,20 @@ impl HistoryBuilder {
         self.full || self.logs.full
     }
 
-    /// Says that the first event of this part of a history has this index.
+    /// Sets the index of the first event of this part of a history.
     pub(crate) fn begins_at(&mut self, first: u64) {
         if let Some(part) = &mut self.history.header.part {
             part.first = first;
         }
     }
 
-    /// Marks that the last line was torn: this many of its bytes were left out.
+    /// Records that the last line was torn, and that this many of its bytes were dropped.
     pub fn mark_torn(&mut self, bytes: u64) {
         self.history.torn = true;
         self.history.torn_bytes = bytes;
     }
 
-    /// The history, its columns shrunk to what they hold.
+    /// Returns the history, with its columns shrunk to fit.
     pub fn finish(mut self) -> History {
         self.number_names();
         let mut h = self.history;
@@ -461,7 +461,7 @@ impl HistoryBuilder {
         h
     }
 
-    /// Numbers the clients that have names behind all others, in order of their first rows.
+    /// Numbers the named clients after all others, in order of their first rows.
     fn number_names(&mut self) {
         if self.names.is_empty() {
             return;

@@ -7,7 +7,7 @@ use crate::intern::{KeyId, ValueId, ValueTable};
 use crate::parts::Part;
 use rustc_hash::FxHashMap;
 
-/// Appends rows, or pieces of them, to a history that has other numbers for keys, values and extras.
+/// Appends rows, or pieces of them, to a history that has different ids for keys, values and extras.
 pub(super) struct Copier<'a> {
     from: &'a History,
     pub(super) into: HistoryBuilder,
@@ -80,7 +80,7 @@ impl<'a> Copier<'a> {
 
 impl HistoryBuilder {
     /// Appends the rows of a history that was read separately, as if they had been read after those that are here:
-    /// completions find their invocations, and records that were polled before are kept once.
+    /// completions are paired with their invocations, and records that were polled before are stored once.
     pub(crate) fn append(&mut self, mut part: History) {
         let moved = std::mem::take(&mut part.extras).into_iter().map(|extra| self.share(extra));
         let extras = (0..).zip(moved).collect();

@@ -16,7 +16,7 @@ pub struct FunctionId {
     pub(super) class: u8,
 }
 
-/// The process of a row, or that it has none, in four bytes.
+/// The process of a row, or its absence, in four bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProcessCode(u32);
 
@@ -108,13 +108,13 @@ impl HistoryBuilder {
         self.begin_row();
     }
 
-    /// Whether a row sent one record, and its error says that this was not written.
+    /// Whether a row sent one record, and its error says that the record was not written.
     fn is_refused(&self, row: usize, ExtraId(extra): ExtraId) -> bool {
         let h = &self.history;
         *h.f(row) == F::Send && h.mops(row).len() == 1 && self.refusals[extra as usize]
     }
 
-    /// Enters the rows from `first` on into their blocks.
+    /// Adds the rows from `first` on to their blocks.
     fn mark_blocks(&mut self, first: usize, functions: &[FunctionId], extras: &[(usize, ExtraId)]) {
         let h = &mut self.history;
         let (mut from, mut extras) = (first, extras.iter().peekable());

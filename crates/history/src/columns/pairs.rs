@@ -1,4 +1,4 @@
-//! Completions find their invocations while a history is built.
+//! Pairs completions with their invocations while a history is built.
 
 use super::{History, NO_PAIR, PROCESS_MAX, PROCESS_NONE};
 use crate::event::Kind;
@@ -14,7 +14,7 @@ pub(super) struct Client {
     pub(super) last: u32,
     /// Its open invocation, or [`NO_PAIR`].
     open: u32,
-    /// The function of that.
+    /// The function of that invocation.
     f: u8,
     /// Whether its last row is of unknown outcome.
     is_retired: bool,
@@ -29,16 +29,16 @@ impl Client {
     }
 }
 
-/// What is open beside one invocation of each client.
+/// The pairing state, apart from the one open invocation of each client.
 #[derive(Debug, Default)]
 pub(super) struct Pairing {
-    /// The drain within which a process invoked something else, by process.
+    /// By process, the drain during which it invoked another operation.
     drains: FxHashMap<u32, u32>,
     /// Open invocations of rows that name no process.
     unnamed: Vec<u32>,
     /// The position of each process among the clients, or [`NO_PLACE`]. Most harnesses count their processes from 0.
     places: Vec<u32>,
-    /// The same for processes whose numbers were far beyond all others when they began.
+    /// The same for processes whose numbers were far above all others when they began.
     far_places: FxHashMap<u32, u32>,
 }
 
@@ -63,7 +63,7 @@ impl Pairing {
             } else {
                 NO_PAIR
             };
-            // Without a branch, which nobody could predict: a row without an invocation names itself for a moment.
+            // Avoids an unpredictable branch: a row without an invocation is briefly paired with itself.
             pairs[(pair as usize).min(at)] = row;
             pairs[at] = pair;
         }
@@ -71,10 +71,10 @@ impl Pairing {
         h.is_irregular |= is_irregular;
     }
 
-    /// Takes in the next row, which leaves its client as `now`. Returns the invocation that it answers, or [`NO_PAIR`].
+    /// Processes the next row, after which its client is in the state `now`. Returns the invocation that it answers, or [`NO_PAIR`].
     ///
-    /// While it drains a queue a client may dequeue, with or without saying so before: the drain stays open until it is answered
-    /// itself, as in Jepsen's tests of RabbitMQ and Disque.
+    /// While a client drains a queue it may dequeue, with or without an invocation. The drain stays open until its own completion,
+    /// as in Jepsen's tests of RabbitMQ and Disque.
     #[inline]
     fn of_client(
         &mut self,
@@ -100,7 +100,7 @@ impl Pairing {
         self.of_irregular(h, client, (before.open, before.f), invokes)
     }
 
-    /// The position of a client that the array does not have: one that is new, or far.
+    /// The position of a client that is not in the array, because it is new or its number is too high.
     #[inline(never)]
     fn place(&mut self, clients: &mut Vec<Client>, process: u32, row: u32) -> u32 {
         if let Some(place) = self.far_places.get(&process) {
@@ -119,8 +119,8 @@ impl Pairing {
         place
     }
 
-    /// The invocation that a row answers whose client does more than one thing at a time. Before it, the client had invoked the
-    /// function `asked` at the row `open`.
+    /// The invocation that a row answers, for a client with several operations at a time. Before this row, the client had invoked
+    /// the function `asked` at the row `open`.
     #[cold]
     fn of_irregular(
         &mut self,
@@ -181,7 +181,7 @@ impl Pairing {
     }
 }
 
-/// Whether this can be the answer to what was asked: the same, with something in place of nil.
+/// Whether `answered` can be the answer to `asked`: it is equal, except for values in place of nil.
 pub(crate) fn is_answer(asked: &Value, answered: &Value) -> bool {
     match (asked, answered) {
         (Value::Null, _) => true,

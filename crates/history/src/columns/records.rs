@@ -1,21 +1,21 @@
-//! Polled records, each kept once.
+//! Polled records, each stored once.
 //!
-//! Consumers are given the same log again and again, so that most of what a poll returned was returned before. What is known of
-//! a topic-partition's log stands in stretches: records in the order of their offsets. A poll that agrees with a stretch is a
-//! range of it. Whatever does not fit into the log (other values at known offsets, steps back, records without offsets) stands
-//! apart, word for word.
+//! Consumers read the same log again and again, so most of what a poll returns was returned before. The known part of a
+//! topic-partition's log is stored in *stretches*: records in offset order. A poll that agrees with a stretch is stored as a range
+//! of it. Records that do not fit into the log (other values at known offsets, steps back, records without offsets) are stored
+//! separately and verbatim.
 
 use super::NONE;
 use crate::event::RecordMeta;
 use crate::intern::KeyId;
 
-/// The upper bit of a group's head: its offsets are consecutive. The others are the key.
+/// The upper bit of a group's head: its offsets are consecutive. The other bits are the key.
 const CONSECUTIVE: u32 = 1 << 31;
-/// Holes up to this many offsets do not end a stretch: markers of transactions leave such.
+/// Holes of up to this many offsets do not end a stretch: transaction markers leave small holes.
 const HOLE_MAX: i64 = 64;
-/// So many bytes of text cost as much as a record.
+/// This many bytes of text cost as much as a record.
 const TEXT_PER_RECORD: u64 = 16;
-/// So many records at most stand in the stretch that takes what fits into no log; then another one begins.
+/// The maximum number of records in a stretch for records that fit into no log; then another one begins.
 const APART_MAX: usize = 1 << 31;
 
 /// The records of one key in one poll: a range of a stretch.
@@ -38,7 +38,7 @@ impl Group {
         self.len as usize
     }
 
-    /// All but the first `n`, or none.
+    /// All records but the first `n`; empty if there are fewer.
     pub(super) fn rest(self, n: usize) -> Group {
         let n = small(n).min(self.len);
         Group { at: self.at + n, len: self.len - n, ..self }
@@ -49,7 +49,7 @@ impl Group {
         &stretches[self.stretch as usize]
     }
 
-    /// What it costs to take its records once more.
+    /// The cost of processing its records again.
     #[inline]
     pub(super) fn cost(self, stretches: &[Stretch]) -> u64 {
         if self.stretch(stretches).metas.is_empty() {
@@ -64,7 +64,7 @@ impl Group {
         self.stretch(stretches).records(self.at as usize, self.len())
     }
 
-    /// Offsets and values of its records. What stands beside them has to be looked for.
+    /// The offsets and values of its records, without their metadata, which needs a search.
     #[inline]
     pub(super) fn plain(self, stretches: &[Stretch]) -> (Offsets<'_>, &[i64]) {
         self.stretch(stretches).plain(self.at as usize, self.len())
@@ -77,7 +77,7 @@ impl Group {
         is_consecutive.then(|| self.stretch(stretches).offset(self.at as usize))
     }
 
-    /// Where its records stand in the log.
+    /// The position of its records in the log.
     #[inline]
     pub(super) fn place(self, stretches: &[Stretch]) -> Option<Place> {
         let place = Place { stretch: self.stretch, at: self.at };
@@ -85,10 +85,10 @@ impl Group {
     }
 }
 
-/// What records carried beside offset and value, by their positions, ascending.
+/// The metadata of records, by ascending position.
 pub(super) type Metas = [(u32, RecordMeta)];
 
-/// Some records in a row. The details name positions that count from `base`.
+/// Consecutive records. The positions in their metadata count from `base`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Records<'a> {
     pub(super) offsets: Offsets<'a>,
@@ -114,7 +114,7 @@ impl Offsets<'_> {
         }
     }
 
-    /// The same ascending offsets, not listed where they are consecutive.
+    /// The same ascending offsets, without a list if they are consecutive.
     fn short(self) -> Self {
         match self {
             Offsets::Listed(offsets @ [first, ..]) if is_consecutive(offsets) => {
@@ -126,10 +126,10 @@ impl Offsets<'_> {
 }
 
 impl<'a> Records<'a> {
-    /// The details of record `i`, if it has any.
+    /// The metadata of record `i`, if it has any.
     pub(super) fn meta(&self, i: usize) -> Option<&'a RecordMeta> {
         let at = self.base + small(i);
-        // In most histories either all records have details or none.
+        // In most histories either all records have metadata or none has.
         let found = match self.metas.get(i) {
             Some((here, _)) if *here == at => i,
             _ => self.metas.binary_search_by_key(&at, |(at, _)| *at).ok()?,
@@ -137,7 +137,7 @@ impl<'a> Records<'a> {
         Some(&self.metas[found].1)
     }
 
-    /// What it costs to take them once more, counted in records: long texts beside them cost more.
+    /// The cost of processing them again, in records. Long texts in their metadata cost more.
     pub(super) fn cost(&self) -> u64 {
         let texts = self.metas.iter().flat_map(|(_, meta)| meta.key.iter().chain(&meta.corrupt));
         self.values.len() as u64
@@ -162,7 +162,7 @@ impl<'a> Records<'a> {
     }
 }
 
-/// Records one after the other.
+/// A sequence of records.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Stretch {
     /// Whether it is a part of a log: offsets ascend.
@@ -175,7 +175,7 @@ pub(super) struct Stretch {
     metas: Vec<(u32, RecordMeta)>,
 }
 
-/// Where records stand in what is known of their topic-partition's log: polls that returned the same records name the same place.
+/// The position of records in the known part of their topic-partition's log. Polls that returned the same records share it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Place {
     /// The stretch of the log: a number below [`History::stretches_len`](super::History::stretches_len).
@@ -185,12 +185,12 @@ pub struct Place {
 }
 
 impl Stretch {
-    /// What its records carried beside offset and value.
+    /// The metadata of its records.
     pub(super) fn metas(&self) -> impl Iterator<Item = &RecordMeta> {
         self.metas.iter().map(|(_, meta)| meta)
     }
 
-    /// Gives back the memory that is reserved and not used.
+    /// Frees the memory that is reserved but unused.
     pub(super) fn shrink_to_fit(&mut self) {
         self.offsets.shrink_to_fit();
         self.values.shrink_to_fit();
@@ -223,7 +223,7 @@ impl Stretch {
         self.offset(self.values.len().saturating_sub(1))
     }
 
-    /// Where the record with this offset stands in a log.
+    /// The position of the record with this offset in a log.
     fn find(&self, offset: i64) -> Option<usize> {
         if !self.offsets.is_empty() {
             return self.offsets.binary_search(&offset).ok();
@@ -232,7 +232,7 @@ impl Stretch {
         (at < self.values.len()).then_some(at)
     }
 
-    /// Whether a log has these records there.
+    /// Whether a log has these records at this position.
     fn holds(&self, at: usize, records: Records<'_>) -> bool {
         let known = self.records(at, records.values.len());
         let beside = |(a, b): (&(u32, RecordMeta), &(u32, RecordMeta))| {
@@ -244,7 +244,7 @@ impl Stretch {
             && known.metas.iter().zip(records.metas).all(beside)
     }
 
-    /// Appends records; to a log only such as stand behind its last one.
+    /// Appends records. In a log, they must come after its last record.
     fn extend(&mut self, records: Records<'_>) {
         let before = self.values.len();
         let next = self.first.saturating_add(position(before));
@@ -269,14 +269,14 @@ impl Stretch {
 pub(super) struct Logs {
     /// The stretches of each key's log, ascending.
     by_key: Vec<Vec<u32>>,
-    /// The stretch that takes what stands in no log.
+    /// The stretch for records that fit into no log.
     apart: Option<u32>,
     /// Whether a log has more records than positions.
     pub(super) full: bool,
 }
 
 impl Logs {
-    /// Keeps the records of one key that a poll returned, and says where.
+    /// Stores the records of one key that a poll returned, and returns their position.
     pub(super) fn keep(
         &mut self,
         stretches: &mut Vec<Stretch>,
@@ -302,7 +302,7 @@ impl Logs {
         Group { head: key.0 | flag, stretch, at: small(at), len: small(records.values.len()) }
     }
 
-    /// Keeps the records that a poll returned after those that it found in the log, and says where all of them are.
+    /// Stores the records that a poll returned after those that are already in the log, and returns the position of all of them.
     pub(super) fn keep_after(
         &mut self,
         stretches: &mut Vec<Stretch>,
@@ -370,7 +370,7 @@ impl Logs {
         Some((id, 0))
     }
 
-    /// Keeps records as they are.
+    /// Stores records verbatim.
     fn apart(&mut self, stretches: &mut Vec<Stretch>, records: Records<'_>) -> (u32, usize) {
         let has_room = |id: &u32| stretches[*id as usize].values.len() < APART_MAX;
         let id = self.apart.filter(has_room).unwrap_or_else(|| {
@@ -383,7 +383,7 @@ impl Logs {
         (id, stretch.values.len() - records.values.len())
     }
 
-    /// The records of a key from this offset on, as many as asked for, if all are known.
+    /// The requested number of records of a key from this offset on, if all are known.
     #[inline]
     pub(super) fn known(
         &self,
@@ -409,7 +409,7 @@ impl Logs {
     }
 }
 
-/// Whether ascending offsets leave none out.
+/// Whether ascending offsets have no holes.
 fn is_consecutive(offsets: &[i64]) -> bool {
     match (offsets.first(), offsets.last()) {
         (Some(first), Some(last)) => last.wrapping_sub(*first) == position(offsets.len()) - 1,
@@ -455,7 +455,7 @@ mod tests {
         builder.finish()
     }
 
-    /// Where the records of each poll stand, once it is sure that each is given back as it was.
+    /// Asserts that each record reads back unchanged, and returns the position of the records of each poll.
     fn places(polls: &[&[(i64, i64)]], history: &History) -> Vec<Option<Place>> {
         let place = |(row, records): (usize, &&[(i64, i64)])| {
             let Some(MopRef::Poll(Some(poll))) = history.mops(row).next() else {
@@ -475,7 +475,7 @@ mod tests {
         let polls: &[&[(i64, i64)]] = &[
             &[(0, 10), (1, 11), (2, 12)],
             &[(1, 11), (2, 12), (3, 13)],
-            // A marker of a transaction stands at 4.
+            // A transaction marker is at offset 4.
             &[(3, 13), (5, 15)],
             &[(2, 12), (3, 13), (5, 15), (6, 16)],
         ];

@@ -1,20 +1,20 @@
-//! Finding rows without looking at each.
+//! Finds rows without visiting each one.
 //!
-//! What a row is cannot be foreseen, and a processor that guesses wrongly loses more time than most analyses spend on a row. So rows
-//! are chosen 64 at a time, by arithmetic.
+//! The kind of the next row is unpredictable, and a mispredicted branch costs more time than most analyses spend on a row. So rows
+//! are selected 64 at a time, with bit masks.
 
 use super::{FunctionId, History, NO_PAIR, PROCESS_CLUSTER, PROCESS_NEMESIS};
 use crate::event::{F, Kind, Process};
 use std::ops::RangeInclusive;
 
-/// For 64 rows, one bit a row.
+/// Bit masks for 64 rows, one bit per row.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Block {
     /// By [`Kind`].
     kinds: [u64; 4],
     /// For each of the first functions of [`F`], and for all the others together.
     fs: [u64; 6],
-    /// Those of nemesis and cluster.
+    /// The rows of the nemesis and the cluster.
     notes: u64,
     pub(super) extras: u64,
     /// How many rows before these have an extra.
@@ -24,7 +24,7 @@ pub(super) struct Block {
 const KINDS: [Kind; 4] = [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info];
 pub(super) const OTHERS: usize = 5;
 
-/// Where a function stands in a [`Block`].
+/// The index of a function in a [`Block`].
 #[inline]
 pub(super) fn class(f: &F) -> usize {
     match f {
@@ -42,7 +42,7 @@ impl Block {
         Block { extras_before, ..Block::default() }
     }
 
-    /// Enters rows, one for each of these processes, from row `first` on. Returns how many of them are invocations of clients.
+    /// Adds one row for each of these processes, from row `first` on. Returns how many of them are invocations of clients.
     #[inline]
     pub(super) fn mark(
         &mut self,
@@ -80,13 +80,13 @@ fn union<const N: usize>(all: [u64; N], meant: [bool; N]) -> u64 {
     all.into_iter().zip(meant).fold(0, |rows, (of_one, is)| rows | (of_one * u64::from(is)))
 }
 
-/// The rows that `choose` names of each block. Nested iterators would cost more than most analyses spend on a row.
+/// The rows that `choose` selects in each block. Nested iterators would cost more than most analyses spend on a row.
 struct Chosen<'a, C> {
     blocks: &'a [Block],
     choose: C,
-    /// How many blocks were looked at.
+    /// How many blocks were visited.
     taken: usize,
-    /// What is left of the last of them.
+    /// The remaining rows of the last visited block.
     bits: u64,
 }
 
@@ -112,13 +112,13 @@ impl<C: Fn(usize, &Block) -> u64> Iterator for Chosen<'_, C> {
 }
 
 impl History {
-    /// The rows that `choose` names of each block, which begins with the row that it is given.
+    /// The rows that `choose` selects in each block. Its first argument is the first row of the block.
     #[inline]
     fn chosen(&self, choose: impl Fn(usize, &Block) -> u64) -> impl Iterator<Item = usize> {
         Chosen { blocks: &self.blocks, choose, taken: 0, bits: 0 }
     }
 
-    /// Chooses the rows of such functions.
+    /// Selects the rows whose function satisfies the predicate.
     fn of_functions(&self, is_meant: impl Fn(&F) -> bool) -> impl Fn(usize, &Block) -> u64 {
         let meant: Vec<bool> = self.f_table.iter().map(is_meant).collect();
         let mut classes = [false; OTHERS + 1];
@@ -131,12 +131,12 @@ impl History {
         }
     }
 
-    /// The rows of such functions, in order.
+    /// The rows whose function satisfies the predicate, in order.
     pub fn rows_of(&self, is_meant: impl Fn(&F) -> bool) -> impl Iterator<Item = usize> {
         self.chosen(self.of_functions(is_meant))
     }
 
-    /// The rows of clients with such functions and of such kinds, in order. Rows that name no process are those of clients.
+    /// The rows of clients whose function and kind match, in order. Rows that name no process count as rows of clients.
     pub fn client_rows(
         &self,
         fs: impl Fn(&F) -> bool,
@@ -148,7 +148,7 @@ impl History {
         })
     }
 
-    /// Chooses the invocations of clients that never completed.
+    /// Selects the invocations of clients that never completed.
     #[inline]
     fn open(&self, first: usize, block: &Block) -> u64 {
         let pairs = &self.pairs[first..self.pairs.len().min(first + 64)];
@@ -164,7 +164,7 @@ impl History {
         self.chosen(|first, block| self.open(first, block))
     }
 
-    /// The last row of each operation of a client with such a function, in order: its completion, or else its invocation.
+    /// The last row of each client operation whose function matches, in order: its completion, or else its invocation.
     pub fn last_rows(&self, fs: impl Fn(&F) -> bool) -> impl Iterator<Item = usize> {
         let of_functions = self.of_functions(fs);
         self.chosen(move |first, block| {
@@ -178,23 +178,23 @@ impl History {
         self.chosen(|_, block| block.extras)
     }
 
-    /// The same, but none where no row has a field of one of these names.
+    /// The same, but empty if no row has a field with one of these names.
     pub fn rows_that_may_have(&self, fields: &[&str]) -> impl Iterator<Item = usize> {
         let has_any = fields.iter().any(|name| self.has_field(name));
         has_any.then(|| self.rows_with_extra()).into_iter().flatten()
     }
 
-    /// The rows of nemesis and cluster, and those of clients that neither send, poll, assign nor subscribe, in order.
+    /// The rows of the nemesis and the cluster, and the rows of clients that neither send, poll, assign nor subscribe, in order.
     pub fn other_rows(&self) -> impl Iterator<Item = usize> {
         self.chosen(|_, block| block.notes | block.fs[OTHERS])
     }
 
-    /// Whether any row has a field of this name beside its value.
+    /// Whether any row has an extension field with this name.
     pub fn has_field(&self, name: &str) -> bool {
         self.fields.contains(name)
     }
 
-    /// Every client with the rows from its first to its last, in no order.
+    /// Every client with the range from its first row to its last, in no particular order.
     pub fn lifetimes(&self) -> impl Iterator<Item = (Process, RangeInclusive<usize>)> {
         self.clients.iter().map(|client| {
             (Process::Client(client.process), client.first as usize..=client.last as usize)

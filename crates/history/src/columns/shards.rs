@@ -71,9 +71,9 @@ struct Dealer<'a> {
     from: &'a History,
     shards: Vec<Copier<'a>>,
     owners: Vec<usize>,
-    /// For each key the last rows that sent to it without an answer, without an offset, and with one.
+    /// For each key, the last rows that sent to it without an answer, without an offset, and with one.
     sent: Vec<[Option<usize>; 3]>,
-    /// For each key whether a poll named it.
+    /// For each key, whether a poll named it.
     polled: Vec<bool>,
 }
 
@@ -82,14 +82,14 @@ impl Dealer<'_> {
         let mops = || self.from.mops(row).enumerate();
         let unplaced = mops().filter(|(_, mop)| matches!(mop, MopRef::Send { offset: None, .. }));
         let last_unplaced = unplaced.last().map(|(n, _)| n);
-        // The shard of each answered send, or none for all of them.
+        // The shard of each answered send; `None` if all shards have it.
         let mut answered = Vec::new();
         for (n, mop) in mops() {
             let only = match mop {
                 MopRef::Send { key, done, offset, .. } => {
                     let answer = usize::from(done) + usize::from(offset.is_some());
                     let is_first = self.sent[key.index()][answer].replace(row) != Some(row);
-                    // Several sends are not one, and the last without an offset hides those before it from the lag.
+                    // Several sends must not look like one, and the last without an offset hides those before it from the lag.
                     let is_shape = is_first || n < 2 || Some(n) == last_unplaced;
                     let only = (!is_shape).then(|| self.owners[key.index()]);
                     answered.extend(done.then_some(only));
@@ -131,7 +131,7 @@ impl Dealer<'_> {
         self.shards.iter_mut().for_each(|shard| shard.into.end_poll());
     }
 
-    /// Times of answers count the sends that a shard has.
+    /// Finishes a row. In each shard, the answer times count only the sends that it has.
     fn finish_row(&mut self, row: usize, answered: &[Option<usize>]) {
         let timed = self.from.answered_at(row).zip(self.from.extra(row));
         for (number, shard) in self.shards.iter_mut().enumerate() {

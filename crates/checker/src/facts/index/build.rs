@@ -9,7 +9,7 @@ use perjury_history::{F, History, IsolationLevel, KeyId, Kind, MopRef, RecordsRe
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// For each key whether the history has its records.
+/// For each key, whether the history has its records.
 pub(crate) fn own(history: &History) -> Vec<bool> {
     let keys = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)));
     keys.map(|key| history.header.shard.is_none_or(|shard| shard.owns(key))).collect()
@@ -37,7 +37,7 @@ pub(super) fn complete<'h>(
 /// Fills the tables of the keys of one thread.
 fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
     let mut keys: Vec<KeyIndex> = mine.ids().map(|_| KeyIndex::default()).collect();
-    // Up to where each stretch of a log was read by ok operations: doing so again changes nothing.
+    // How far ok operations have read each stretch of a log. Reading those records again changes nothing.
     let mut known = vec![0; history.stretches_len()];
     for i in history.last_rows(has_data) {
         let Ok(row) = u32::try_from(i) else { break };
@@ -76,7 +76,7 @@ fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
     keys
 }
 
-/// The keys that assignments and subscriptions name, ascending, by the number of their extra.
+/// The keys that assignments and subscriptions name, ascending, by the id of their extra.
 fn named(history: &History) -> FxHashMap<u32, Vec<KeyId>> {
     let mut all = FxHashMap::default();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
@@ -91,7 +91,7 @@ fn named(history: &History) -> FxHashMap<u32, Vec<KeyId>> {
     all
 }
 
-/// How many of these records ok operations had read before, one after the other from the beginning of what is known of the log.
+/// How many of these records ok operations had already read, without a gap from the start of the known log.
 fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
     let Some(place) = group.place() else { return 0 };
     let (known, at) = (&mut known[place.stretch as usize], place.at as usize);
@@ -102,16 +102,15 @@ fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
     skip
 }
 
-/// Whether the operation that completed at row `i` handed several records over, of which some were acknowledged and others
-/// not: their outcome is unknown. Recorders that write no answers at all leave none of them open.
+/// Whether the operation that completed at row `i` sent several records, and only some were acknowledged. The outcome of the others
+/// is unknown. This does not apply to recorders that write no answers at all.
 fn is_partly_answered(history: &History, i: usize) -> bool {
     let is_done = |mop| matches!(mop, MopRef::Send { done: true, .. });
     let several = history.mops(i).len() > 1 && *history.f(i) == F::Send;
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)
 }
 
-/// Whether consumers may be shown records of transactions that are aborted, as is the default of Java's client: then a read proves no
-/// commit.
+/// Whether consumers may see records of aborted transactions, as Java's client does by default. Then a read proves no commit.
 fn shows_uncommitted(history: &History) -> bool {
     let config = &history.header.config;
     let is_uncommitted = |level: &IsolationLevel| *level == IsolationLevel::ReadUncommitted;
@@ -120,8 +119,8 @@ fn shows_uncommitted(history: &History) -> bool {
             || isolation_levels(history).values().any(is_uncommitted))
 }
 
-/// The info completions of which an ok operation read at least one send, each with the row of the first that did. A value that others
-/// sent as well proves nothing: an application that does its work again makes the same outputs.
+/// The info completions with at least one send that an ok operation read, each with the row of the first such read. A value that
+/// other operations sent too proves nothing: an application that repeats its work produces the same outputs.
 fn prove(history: &History, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<usize, usize> {
     let first_read = |mop| {
         let MopRef::Send { key, value, .. } = mop else { return None };

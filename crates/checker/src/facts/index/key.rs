@@ -23,7 +23,7 @@ const SENT_INFO: u8 = 1 << 2;
 const SENT_OPEN: u8 = 1 << 3;
 const SENT_AGAIN: u8 = 1 << 4;
 const POLLED: u8 = 1 << 5;
-/// The value stands at several places, or at one where another value was picked: see `KeyIndex::odd`.
+/// The value is at several places, or at one where another value was picked: see `KeyIndex::odd`.
 const ODD: u8 = 1 << 6;
 
 /// What is known of one key.
@@ -33,7 +33,7 @@ pub(crate) struct KeyIndex {
     by_value: NumberMap,
     values: Vec<i64>,
     writers: Vec<u32>,
-    /// The invocations of the writers: here, so that rules which go through a key need not jump through all rows.
+    /// The invocations of the writers. They are stored here so that rules that scan a key need no random access to the rows.
     invocations: Vec<u32>,
     first_reads: Vec<u32>,
     indices: Vec<u32>,
@@ -45,7 +45,7 @@ pub(crate) struct KeyIndex {
     odd: FxHashMap<u32, Vec<u32>>,
     /// Places with several values, ascending by place; the values ascend by slot.
     conflicts: Vec<(u32, Vec<u32>)>,
-    /// Further values at offsets that `by_offset` gives another value for. Emptied by `finish`.
+    /// Additional values at offsets for which `by_offset` has another value. Emptied by `finish`.
     extra: FxHashSet<(i64, u32)>,
     /// The values that are known at several offsets. Emptied by `finish`.
     twice: FxHashSet<u32>,
@@ -67,7 +67,7 @@ impl KeyIndex {
         some(self.by_value.get(value.0)).map(Slot)
     }
 
-    /// The slot of a polled record; the offset makes it quick.
+    /// The slot of a polled record. The offset speeds up the lookup.
     pub(crate) fn slot_of_record(&self, offset: Option<i64>, value: ValueId) -> Option<Slot> {
         if let Some(offset) = offset {
             let slot = self.by_offset.get(offset);
@@ -130,7 +130,7 @@ impl KeyIndex {
         self.flags[slot.at()] & SENT_AGAIN != 0
     }
 
-    /// Whether every offset holds one value and every value stands at one offset at most. Then what was polled at
+    /// Whether every offset holds one value and every value is at no more than one offset. Then what was polled at
     /// consecutive offsets has consecutive indices.
     pub(crate) fn is_plain(&self) -> bool {
         self.conflicts.is_empty() && self.odd.is_empty()
@@ -141,7 +141,7 @@ impl KeyIndex {
         some(self.by_offset.get(offset)).map(Slot)
     }
 
-    /// The offset that the acknowledgement of this value named, where it is its own.
+    /// The offset that the acknowledgement of this value named, unless it was wrong.
     pub(crate) fn own_offset(&self, slot: Slot, named: Option<i64>) -> Option<i64> {
         named.filter(|_| !self.misnamed.contains(&slot.0))
     }
@@ -188,7 +188,7 @@ impl KeyIndex {
         }
     }
 
-    /// The values that stand at more than one place, ascending.
+    /// The values that are at more than one place, ascending.
     pub(crate) fn duplicated(&self) -> Vec<Slot> {
         let several = self.odd.iter().filter(|(_, places)| places.len() > 1);
         let mut slots: Vec<Slot> = several.map(|(slot, _)| Slot(*slot)).collect();
@@ -201,7 +201,7 @@ impl KeyIndex {
         self.conflicts.iter().map(|(index, slots)| (*index, slots.as_slice()))
     }
 
-    /// All values that stand at a place, ascending by slot.
+    /// All values at a place, ascending by slot.
     pub(crate) fn values_at(&self, index: u32) -> Vec<Slot> {
         match self.conflicts.binary_search_by_key(&index, |(i, _)| *i) {
             Ok(at) => self.conflicts[at].1.iter().map(|s| Slot(*s)).collect(),
@@ -215,7 +215,7 @@ impl KeyIndex {
     }
 }
 
-/// Building.
+/// Methods that build the tables.
 impl KeyIndex {
     fn intern(&mut self, value: ValueId) -> u32 {
         let known = self.by_value.get(value.0);
@@ -233,7 +233,7 @@ impl KeyIndex {
         slot
     }
 
-    /// Takes in a send of an invocation that never completes.
+    /// Adds a send of an invocation that never completes.
     pub(super) fn send_open(&mut self, row: u32, value: ValueId) {
         let slot = self.intern(value);
         if self.writers[slot as usize] == NONE {
@@ -245,7 +245,7 @@ impl KeyIndex {
         }
     }
 
-    /// Takes in a send of a completion.
+    /// Adds a send of a completion.
     pub(super) fn send(
         &mut self,
         (invoked, row): (Option<u32>, u32),
@@ -273,7 +273,7 @@ impl KeyIndex {
         }
     }
 
-    /// Takes in a polled record of a completion.
+    /// Adds a polled record of a completion.
     pub(super) fn record(&mut self, row: u32, ok: bool, offset: Option<i64>, value: ValueId) {
         let slot = match offset {
             None => self.intern(value),
@@ -308,7 +308,7 @@ impl KeyIndex {
         }
     }
 
-    /// Whether more offsets right before this one are nobody's than there are values without a place, before the log is ordered.
+    /// Whether the hole right before this offset is too large for the unplaced values to fill. Call it before the log is ordered.
     pub(super) fn is_apart(&self, offset: i64) -> bool {
         let unplaced = self.indices.iter().filter(|index| **index == NONE).count();
         let hole = i64::try_from(unplaced).unwrap_or(i64::MAX).saturating_add(1);
@@ -322,7 +322,7 @@ impl KeyIndex {
         slots
     }
 
-    /// The offsets of which several values are known, ascending.
+    /// The offsets at which several values are known, ascending.
     pub(super) fn doubtful(&self) -> Vec<i64> {
         let mut offsets: Vec<i64> = self.extra.iter().map(|(offset, _)| *offset).collect();
         offsets.sort_unstable();
@@ -330,7 +330,7 @@ impl KeyIndex {
         offsets
     }
 
-    /// The value does not stand at this offset, which an acknowledgement named; `instead` does, or nothing.
+    /// Removes the value from this offset, which an acknowledgement named wrongly, and puts `instead` there, if any.
     pub(super) fn take_back(&mut self, offset: i64, slot: Slot, instead: Option<Slot>) {
         self.misnamed.insert(slot.0);
         if self.extra.remove(&(offset, slot.0)) {
@@ -382,7 +382,7 @@ impl KeyIndex {
         self.values.shrink_to_fit();
     }
 
-    /// Notes that a value stands at a place. Places come in ascending order.
+    /// Records that a value is at a place. Places come in ascending order.
     fn stand(&mut self, slot: u32, index: u32, picked: bool) {
         let at = slot as usize;
         let before = self.indices[at];

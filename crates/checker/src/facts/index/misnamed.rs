@@ -1,11 +1,11 @@
-//! Acknowledgements that name an offset at which the record does not stand.
+//! Acknowledgements that name a wrong offset for their record.
 //!
-//! Such an offset is nobody's place: left in the log, it would show a record that stands twice, two records at one offset,
-//! and an order that nobody wrote. So it is taken out before the log is ordered. One operation alone must have sent the record, and
-//! polls must have returned it elsewhere and never there. That it does not stand there as well is known if
-//! - polls returned another record at that offset, or went past it within one answer;
-//! - the log was said to end before it, or a final read found it to;
-//! - or nothing may stand twice, and the offset lies further behind all others than there are records to fill what is between,
+//! If such an offset stayed in the log, it would show a duplicate, two records at one offset, and an order that nobody wrote. So it
+//! is removed before the log is ordered. Exactly one operation must have sent the record, and polls must have returned it elsewhere
+//! and never at the named offset. The record is known not to be at the named offset as well if
+//! - polls returned another record at that offset, or skipped it within one answer;
+//! - the cluster reported that the log ends before it, or a final read ended before it;
+//! - or duplicates are forbidden, and either the hole before the offset is larger than the unplaced records can fill,
 //!   or other acknowledgements of the same log named wrong offsets.
 
 use super::key::{KeyIndex, Slot};
@@ -42,13 +42,13 @@ type Named = BTreeMap<(KeyId, Slot), (i64, usize)>;
 struct Polled {
     /// The offsets that were named.
     asked: FxHashSet<(KeyId, i64)>,
-    /// What stands at these offsets.
+    /// The values at these offsets.
     there: FxHashMap<(KeyId, i64), Slot>,
     /// The first other offset of each value, and the poll that returned it there.
     elsewhere: FxHashMap<(KeyId, Slot), (i64, usize)>,
-    /// The values that stand where their acknowledgement says.
+    /// The values that are where their acknowledgement says.
     kept: FxHashSet<(KeyId, Slot)>,
-    /// Those whose named offset an answer went past.
+    /// The values whose named offset an answer skipped.
     passed: FxHashSet<(KeyId, Slot)>,
 }
 
@@ -104,7 +104,7 @@ fn named(history: &History, tables: &[KeyIndex]) -> Named {
     named
 }
 
-/// Whether the log was said to end at or below this offset after it had been named, by no former leader.
+/// Whether the log was reported to end at or below this offset after the acknowledgement, and not by a former leader.
 fn is_beyond(
     history: &History,
     around: &FaultTimeline,
@@ -127,7 +127,7 @@ fn is_beyond(
     reached.is_some_and(|reached| *reached <= offset) || answers.any(is_told)
 }
 
-/// Finds them all and takes their offsets out of the tables, which are not ordered yet.
+/// Finds all of them and removes their offsets from the tables, which are not ordered yet.
 pub(crate) fn take_out(
     history: &History,
     around: &FaultTimeline,

@@ -31,9 +31,8 @@
 //! [`Index::for_each_read`] and [`Index::for_each_write`] do this.
 //!
 //! # Cost
-//! One walk over the rows; three loads a polled record. About 45 bytes for each distinct value, nothing for each
-//! record. Keys are dealt out to threads; every key is built by one thread in row order, so the tables do not depend on
-//! the number of threads.
+//! One pass over the rows; three loads per polled record. About 45 bytes for each distinct value, nothing for each record. Keys are
+//! distributed among threads. One thread builds each key in row order, so the tables do not depend on the number of threads.
 
 mod build;
 mod key;
@@ -50,7 +49,7 @@ use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// Stands for "no slot", "no row", "no index" in the arrays.
+/// Means "no slot", "no row" or "no index" in the arrays.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// The shared tables of one history.
@@ -59,12 +58,12 @@ pub(crate) struct Index<'h> {
     /// The history that was indexed.
     pub(crate) history: &'h History,
     keys: Vec<KeyIndex>,
-    /// For each key whether its records are here and not in another shard.
+    /// For each key, whether its records are here and not in another shard.
     pub(super) own: Vec<bool>,
     named: FxHashMap<u32, Vec<KeyId>>,
     /// The info completions that must have committed, each with the first read of one of its sends.
     proved: BTreeMap<usize, usize>,
-    /// Whether consumers may be shown records of transactions that are aborted, so that a read proves no commit.
+    /// Whether consumers may see records of aborted transactions, so that a read proves no commit.
     pub(crate) shows_uncommitted: bool,
 }
 
@@ -96,7 +95,7 @@ impl<'h> Index<'h> {
         self.own[key.index()]
     }
 
-    /// The keys that the assignment or subscription names which completed at row `i`, ascending.
+    /// The keys of the assignment or subscription that completed at row `i`, ascending.
     pub(crate) fn named(&self, i: usize) -> &[KeyId] {
         self.history.extra_id(i).and_then(|id| self.named.get(&id)).map_or(&[], Vec::as_slice)
     }
@@ -150,7 +149,7 @@ impl<'h> Index<'h> {
         self.proved.get(&i).copied()
     }
 
-    /// A record that the operation at row `i` sent and an ok operation read, with the row of that: the first of the least key.
+    /// A record that the operation at row `i` sent and an ok operation read, with the row of the read: the first of the lowest key.
     pub(crate) fn read_of(&self, i: usize) -> Option<(KeyId, Slot, usize)> {
         let mut found = None;
         self.for_each_write(i, |key, slot, _| {
@@ -160,8 +159,8 @@ impl<'h> Index<'h> {
         found
     }
 
-    /// Calls `each` with key, slot and offset for every record that the operation at row `i` polled, in order. A row
-    /// whose polls do not count gives nothing.
+    /// Calls `each` with key, slot and offset for every record that the operation at row `i` polled, in order. Does nothing for a
+    /// row whose polls do not count.
     pub(crate) fn for_each_read(&self, i: usize, mut each: impl FnMut(KeyId, Slot, Option<i64>)) {
         if !reads_count(self.history.f(i)) || !self.is_data_completion(i) {
             return;
@@ -176,8 +175,8 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// Calls `each` with key, slot and acknowledged offset for every send of the operation at row `i`, in order. A row
-    /// whose sends do not count gives nothing.
+    /// Calls `each` with key, slot and acknowledged offset for every send of the operation at row `i`, in order. Does nothing for a
+    /// row whose sends do not count.
     pub(crate) fn for_each_write(&self, i: usize, mut each: impl FnMut(KeyId, Slot, Option<i64>)) {
         if !writes_count(self.history.f(i)) || !self.is_data_completion(i) {
             return;
@@ -202,7 +201,7 @@ impl<'h> Index<'h> {
     }
 }
 
-/// Whether row `i` belongs to a client. Foreign rows without a process are clients' rows.
+/// Whether row `i` belongs to a client. Imported rows without a process count as rows of clients.
 pub(crate) fn is_client(history: &History, i: usize) -> bool {
     history.process(i).is_none_or(Process::is_client)
 }

@@ -1,22 +1,22 @@
-//! Maps from offsets and values to slots: an array where the numbers are dense, a tree where they are not. Numbers come
-//! about in order, so that both touch few pages at a time, which may stand on disk.
+//! Maps from offsets and values to slots: an array where the numbers are dense, a tree where they are not. Numbers arrive roughly
+//! in order, so both touch few pages at a time. That matters when the pages are on disk.
 
 use super::NONE;
 use std::collections::BTreeMap;
 
-/// From numbers to slots.
+/// A map from numbers to slots.
 #[derive(Debug, Default)]
 pub(super) struct NumberMap {
     base: i64,
     direct: Vec<u32>,
-    /// Those that the array did not reach when they came.
+    /// The numbers that were outside the array when they arrived.
     sparse: BTreeMap<i64, u32>,
     count: usize,
 }
 
 /// The array grows as long as one in this many of its entries is used.
 const ENTRIES_PER_NUMBER_MAX: usize = 16;
-/// It begins so far below the first number: neighbours overtake each other.
+/// The array begins this far below the first number, because numbers arrive slightly out of order.
 const ENTRIES_BELOW: u8 = 64;
 
 impl NumberMap {
@@ -50,7 +50,7 @@ impl NumberMap {
         }
     }
 
-    /// Takes the slot of this number away.
+    /// Removes the slot of this number.
     pub(super) fn remove(&mut self, n: i64) {
         let at = self.place(n);
         self.direct.get_mut(at).into_iter().for_each(|entry| *entry = NONE);
@@ -59,7 +59,7 @@ impl NumberMap {
 
     /// All numbers that have a slot, ascending.
     pub(super) fn sorted(&self) -> Vec<(i64, u32)> {
-        // An inclusive range ends with the last number, where an open one would go beyond the greatest there is.
+        // An inclusive range ends with the last number; an open one would overflow.
         let direct = (self.base..=i64::MAX).zip(&self.direct).filter(|(_, slot)| **slot != NONE);
         let mut all: Vec<(i64, u32)> = direct.map(|(n, slot)| (n, *slot)).collect();
         if !self.sparse.is_empty() {

@@ -1,4 +1,4 @@
-//! Single answers and places, as the walk looks at them.
+//! Helpers of the walk for single answers and places.
 
 use super::Keep;
 use super::key::{At, Moved};
@@ -6,8 +6,8 @@ use crate::facts::index::{KeyIndex, NONE, Slot};
 use crate::facts::observed::{moves, rebalance_log};
 use perjury_history::{History, KeyId, Kind, RecordsRef};
 
-/// The first and the last record of an answer whose records are neighbours in the version order, as far as that can be
-/// told without looking at each of them.
+/// The first and the last record of an answer whose records are consecutive in the version order, if that is known without visiting
+/// each of them.
 #[inline]
 pub(super) fn run(table: &KeyIndex, group: RecordsRef<'_>) -> Option<(At, At)> {
     let first = group.consecutive_from().filter(|_| table.is_plain() && !group.is_empty())?;
@@ -23,8 +23,8 @@ pub(super) fn delta(table: &KeyIndex, from: Slot, to: Slot) -> i64 {
     }
 }
 
-/// The places strictly between two reads, if there are any. Where some consumers are shown what may be aborted, one of them at
-/// least must hold a record that was committed.
+/// The places strictly between two reads, if there are any. If some consumers can see aborted records, at least one of the places
+/// must hold a committed record.
 pub(super) fn passed_over(
     shows_uncommitted: bool,
     table: &KeyIndex,
@@ -51,9 +51,9 @@ pub(super) fn goes_back(table: &KeyIndex, from: At, to: At) -> bool {
     }
 }
 
-/// Whether the second of two records that were handed over together overtook the first for certain. Without sequence numbers a record
-/// that was given up may be written at any later time, and of one that was written twice the first copy counts. Where
-/// acknowledgements do not last, only what was read shows the order.
+/// Whether the second of two records that were sent together certainly overtook the first. Without sequence numbers, a record that
+/// the producer gave up on may be written at any later time, and if a record was written twice, the first copy counts. If
+/// acknowledgements are not durable, only reads show the order.
 pub(super) fn is_overtaken(keep: Keep, table: &KeyIndex, from: At, to: At) -> bool {
     let is_answered = from.1.is_some() || table.was_sent(from.0, Kind::Ok);
     let stands = |(slot, offset): At| {
@@ -67,7 +67,7 @@ pub(super) fn is_overtaken(keep: Keep, table: &KeyIndex, from: At, to: At) -> bo
         && (keep.is_durable || (stands(from) && stands(to)))
 }
 
-/// What the operation's rebalance log says of the key.
+/// What the operation's rebalance log says about the key.
 pub(super) fn moved(history: &History, i: usize, key: KeyId) -> Moved {
     if rebalance_log(history, i).is_none() {
         return Moved::Not;

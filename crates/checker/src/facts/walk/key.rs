@@ -20,7 +20,7 @@ impl Run {
     const EMPTY: Run = Run { row: NONE, first: (Slot(NONE), None), last: (Slot(NONE), None) };
 }
 
-/// Where a process stood after its last operation on a key.
+/// The position of a process after its last operation on a key.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Stand {
     pub(super) row: u32,
@@ -34,7 +34,7 @@ pub(super) struct Stand {
 pub(super) enum Moved {
     /// Nothing.
     Not,
-    /// It gave the key to the member: all that the operation returned of it was read from there on.
+    /// It assigned the key to the member, and the operation read all its records of that key after that.
     Given,
     /// Something else, so that the operation may have read from two places.
     Otherwise,
@@ -51,10 +51,10 @@ pub(super) struct KeyState {
     gaps: Vec<Gap>,
     passages: Vec<Gap>,
     bridges: Vec<bool>,
-    /// The last operation that polled the key out of order: what it passed over it may have returned later.
+    /// The last operation that polled the key out of order: it may have returned skipped records later.
     disordered: u32,
     pub(super) reach: Reach,
-    /// The last operation that showed an offset, and the highest that it did.
+    /// The last operation that showed an offset, and the highest offset that it showed.
     pub(super) shown: (u32, i64),
 }
 
@@ -86,7 +86,7 @@ impl KeyState {
         }
     }
 
-    /// One send of the operation at this row.
+    /// Processes one send of the operation at this row.
     #[inline]
     pub(super) fn send(&mut self, row: u32, table: &KeyIndex, at: At) {
         if self.sends.row != row {
@@ -115,7 +115,7 @@ impl KeyState {
         self.reach.show(offset, time);
     }
 
-    /// Takes in the records of one answer of the operation at a row, and gives their highest offset.
+    /// Processes the records of one answer of the operation at a row, and returns their highest offset.
     #[inline]
     pub(super) fn group(
         &mut self,
@@ -157,7 +157,7 @@ impl KeyState {
         group.highest()
     }
 
-    /// One polled record of the operation in progress; `in_group` if the record before it came with the same answer.
+    /// Processes one polled record of the operation in progress; `in_group` if the previous record came in the same answer.
     #[inline(always)]
     fn read(&mut self, history: &History, table: &KeyIndex, at: At, in_group: bool) {
         if self.polls.first.0.0 == NONE {
@@ -211,7 +211,7 @@ impl KeyState {
         }
     }
 
-    /// Whether the operation in progress certainly continues right behind the process's last ok poll.
+    /// Whether the operation in progress certainly continues right after the process's last ok poll.
     #[inline]
     pub(super) fn follows(&self, table: &KeyIndex, stand: &Stand) -> bool {
         let offsets = stand.last.1.zip(self.polls.first.1);
@@ -219,7 +219,7 @@ impl KeyState {
     }
 
     /// Compares the first record of the operation in progress with the last one of the process's last ok poll.
-    /// `moved` says what its group did meanwhile, and whether that may be more than the history says.
+    /// `moved` says what its group did meanwhile, and whether the group may have done more than the history records.
     pub(super) fn continue_polls(
         &mut self,
         table: &KeyIndex,
@@ -252,7 +252,7 @@ impl KeyState {
         }
     }
 
-    /// The operation in progress begins at the beginning of the log: it went past everything before its first record.
+    /// The operation in progress starts at the beginning of the log, so it skipped everything before its first record.
     pub(super) fn begin_polls(&mut self, table: &KeyIndex) {
         match place(table, self.polls.first) {
             None => {}
@@ -269,8 +269,8 @@ impl KeyState {
         }
     }
 
-    /// Compares the first send of the operation in progress with the last one of the process's operation before. An
-    /// operation of unknown outcome may take effect at any later time.
+    /// Compares the first send of the operation in progress with the last send of the process's previous operation. An operation of
+    /// unknown outcome may take effect at any later time.
     pub(super) fn continue_sends(&mut self, history: &History, table: &KeyIndex, before: Stand) {
         let (from, to) = (before.last, self.sends.first);
         let delta = delta(table, from.0, to.0);

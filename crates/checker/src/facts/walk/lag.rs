@@ -1,4 +1,4 @@
-//! Real-time lag: for how long, at least, the newest record that a consumer had polled had not been the newest.
+//! Real-time lag: a lower bound on how long a newer record had existed than the newest that a consumer had polled.
 //!
 //! # Definition (Jepsen `tests.kafka`)
 //! For every key, the first completion (ok or info) that shows an offset of at least `i` proves that offset `i - 1` was
@@ -7,8 +7,8 @@
 //! the lag of each key that the process follows is the time from that proof to the poll's invocation, or 0.
 //!
 //! # How it is measured
-//! While an offset does not change, the lag only grows with the time of the poll, so that it is enough to look at the
-//! last poll before each change.
+//! While an offset does not change, the lag only grows with the time of the poll. So it is enough to look at the last poll before
+//! each change.
 
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use std::cell::Cell;
 /// The lag of one process for one key at one poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lag {
-    /// How long, in nanoseconds.
+    /// The lag, in nanoseconds.
     pub(crate) ns: i64,
     /// When the poll was invoked.
     pub(crate) time: i64,
@@ -28,7 +28,7 @@ pub(crate) struct Lag {
 }
 
 impl Lag {
-    /// The longer of both; of equal ones the earlier, then that of the smaller process and key.
+    /// The longer of the two. Ties go to the earlier one, then to the lower process and key.
     pub(crate) fn longer(a: Option<Lag>, b: Option<Lag>) -> Option<Lag> {
         let rank = |l: &Lag| {
             (
@@ -42,11 +42,11 @@ impl Lag {
     }
 }
 
-/// From when on it was known that the log of a key reaches an offset: ascending in both.
+/// When the log of a key was first known to reach each offset. Both offsets and times ascend.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     steps: Vec<(i64, i64)>,
-    /// An offset and a time: all higher offsets were reached at that time or later. It spares most searches.
+    /// An offset and a time: all higher offsets were reached at that time or later. This avoids most searches.
     floor: Cell<Option<(i64, i64)>>,
 }
 
@@ -106,7 +106,7 @@ impl Polls {
         *self = Polls { count: self.count + 1, last: time };
     }
 
-    /// The process knows a key up to this offset from now on; -1 stands for the beginning.
+    /// From now on the process knows a key up to this offset; -1 means the beginning.
     pub(super) fn follow(self, offset: i64) -> Followed {
         Followed { offset, since: self.count }
     }
@@ -117,7 +117,7 @@ impl Polls {
 pub(super) struct Longest(pub(super) Option<Lag>);
 
 impl Longest {
-    /// A process knows a key further, or does not follow it any more: the lag that it felt at its last poll is a case.
+    /// Measures the lag at the last poll of a process, when it advances in a key or stops following it.
     #[inline]
     pub(super) fn end(&mut self, old: Followed, polls: Polls, reach: &Reach, whose: (u32, KeyId)) {
         let is_short = |(offset, time): (i64, i64)| {

@@ -2,19 +2,18 @@
 //!
 //! One pass in row order serves seven analyses (`poll-skip`, `nonmonotonic-poll`, their internal forms,
 //! `nonmonotonic-send`, `int-nonmonotonic-send`, `int-send-skip`), collects the [`Gap`]s from which the analyses of
-//! vanished and resurrected records start, and measures the real-time lag. Keys are dealt out to threads; each thread
-//! walks all rows and looks at its own keys.
+//! vanished and resurrected records start, and measures the real-time lag. Keys are distributed among threads; each thread walks
+//! all rows and looks at its own keys.
 //!
 //! # Jumps as Jepsen counts them
 //! A jump's *delta* is the difference of the two values' indices in the version order, and 1 if either is unknown. Above
 //! 1 is a skip, under 1 a step back (0: the same record again).
 //!
 //! # Sound jumps
-//! The version order places a value that is at several offsets at the last of them, so that a legal duplicate makes
-//! other jumps appear. A jump is *sound* if the offsets say so as well: for reads, a place lies strictly between the two
-//! offsets, or the second offset is not above the first; nothing moved the consumer meanwhile (a seek, a rebalance).
-//! For sends the acknowledged offsets decide, or every place of the later value is at or below every place of the
-//! earlier. Our own contract judges sound jumps alone.
+//! The version order places a value that is at several offsets at the last of them, so a legal duplicate causes spurious jumps. A
+//! jump is *sound* if the offsets confirm it. For reads, a place lies strictly between the two offsets, or the second offset is not
+//! above the first; and nothing moved the consumer meanwhile (a seek, a rebalance). For sends, the acknowledged offsets decide, or
+//! every place of the later value is at or below every place of the earlier. Perjury's own contract judges only sound jumps.
 
 mod answers;
 mod key;
@@ -46,45 +45,45 @@ pub(crate) struct Jump {
 }
 
 impl Jump {
-    /// Where it is.
+    /// Where the jump is.
     pub(crate) fn at(&self) -> At {
         Some((self.row as usize, Some(self.key)))
     }
 }
 
-/// Two records next to each other in what one poll returned, between whose offsets there are places: the poll saw that
-/// nothing stands there. Operations that polled the key out of order give none.
+/// Two adjacent records in the result of one poll, with places between their offsets: the poll saw nothing at those places.
+/// Operations that polled the key out of order have no gaps.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Gap {
     /// The completion of the poll.
     pub(crate) row: u32,
-    /// The first place that was passed over.
+    /// The first skipped place.
     pub(crate) first: u32,
-    /// The first place after those passed over.
+    /// The first place after the skipped ones.
     pub(crate) end: u32,
 }
 
-/// What the walk is to keep.
+/// The settings of the walk.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Keep {
-    /// How many examples of most kinds.
+    /// How many examples to keep of most kinds.
     pub(crate) examples: usize,
-    /// How many examples of skips: all of them where records may be gone legally, since each is then looked at.
+    /// How many examples of skips to keep: all if records may be removed legally, since each skip is then examined.
     pub(crate) skips: usize,
-    /// Whether consumers of which nothing says how they came by their partitions began at the beginnings of their logs.
+    /// Whether consumers without a recorded assignment or subscription started at the beginning of their logs.
     pub(crate) from_beginning: bool,
-    /// Whether records may go from logs legally.
+    /// Whether records may be removed from logs legally.
     pub(crate) is_removing: bool,
-    /// Whether logs may be cut beyond consumers, which continue elsewhere than at the new beginning then.
+    /// Whether logs may be truncated past a consumer, which then continues somewhere other than the new beginning.
     pub(crate) may_be_moved: bool,
-    /// Whether brokers hold the batches of producers against their sequence numbers.
+    /// Whether brokers check the sequence numbers of producers' batches.
     pub(crate) is_idempotent: bool,
-    /// Whether acknowledged records stay where they were said to stand.
+    /// Whether acknowledged records stay at their acknowledged offsets.
     pub(crate) is_durable: bool,
     /// Whether groups may have moved their members without the history saying so.
     pub(crate) silent_groups: bool,
-    /// Whether who read the history has looked for members that are missing in it, as is done with the logs of Kafka's tools.
-    /// Otherwise what such a group passed over may have been given to somebody else.
+    /// Whether the importer has checked for members that are missing from the history, as it does for the logs of Kafka's tools.
+    /// Otherwise another member may have received the records that such a group skipped.
     pub(crate) has_all_members: bool,
     /// Whether every rebalance excuses what is read in the same operation, as in Jepsen's definitions.
     pub(crate) as_reference: bool,
@@ -107,13 +106,13 @@ pub(crate) struct Walk {
     pub(crate) int_send_back: Tally<Jump>,
     /// Steps back from one operation's sends to the next operation's.
     pub(crate) send_back: Tally<Jump>,
-    /// What single polls passed over, by key.
+    /// What single polls skipped, by key.
     pub(crate) gaps: Vec<Vec<Gap>>,
-    /// What consumers went past on their way through the log, by key: within a poll, between two polls, or from where they
-    /// began to their first record.
+    /// What consumers skipped as they read the log, by key: within a poll, between two polls, or between their start and their
+    /// first record.
     pub(crate) passages: Vec<Vec<Gap>>,
-    /// By key and place whether a consumer came to it straight from the place before, or from the beginning of the log, over
-    /// offsets at which it was shown nothing. Empty where nobody did.
+    /// By key and place, whether a consumer reached it directly from the previous place, or from the beginning of the log, across
+    /// offsets at which it saw nothing. Empty if no consumer did.
     pub(crate) bridges: Vec<Vec<bool>>,
     /// The longest lag.
     pub(crate) lag: Option<Lag>,

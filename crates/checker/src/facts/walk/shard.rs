@@ -26,15 +26,15 @@ struct Past {
 struct Client {
     keys: FxHashMap<u32, Past>,
     polls: Polls,
-    /// Whether the history says how it came to its topic-partitions.
+    /// Whether the history records how it got its topic-partitions.
     came: bool,
     /// Whether it was assigned what it reads, and is in no group.
     alone: bool,
-    /// Whether it says when its group moves topic-partitions, whatever others do.
+    /// Whether it records its own rebalances, whether or not other clients do.
     tells: bool,
-    /// Keys that it was moved to the beginning of, and of which it has read nothing since.
+    /// The keys in which it was moved to the beginning and has read nothing since.
     sought: FxHashSet<u32>,
-    /// Whether it has polled since and was not given all of them.
+    /// Whether it has polled since without getting records of all of these keys.
     waited: bool,
 }
 
@@ -44,19 +44,19 @@ struct Shard<'a, 'h> {
     mine: &'a par::Keys,
     keys: Vec<KeyState>,
     clients: FxHashMap<u32, Client>,
-    /// The tables of clients that have ended, for those that begin: a long run has millions, and few at a time.
+    /// The tables of clients that have ended, for reuse by new ones: a long run has millions of clients, but few at a time.
     spare: Vec<Client>,
     lag: Longest,
     /// Whether any operation has a rebalance log.
     has_rebalance_logs: bool,
-    /// Whether a poll that ended with an error moved its consumer, by the number of its extra: rows share their errors.
+    /// Whether a poll that ended with an error moved its consumer, by the id of its extra: rows share their errors.
     unsettling: FxHashMap<u32, bool>,
     /// Keys of this shard that the operation in progress polled, and those that it sent to.
     polled: Vec<u32>,
     sent: Vec<u32>,
 }
 
-/// Walks all rows and gives one [`Walk`] for each key of the shard, in order.
+/// Walks all rows and returns one [`Walk`] for each key of the shard, in order.
 pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk> {
     let keys = mine.ids().map(|id| KeyState::new(id, keep, index.shows_uncommitted));
     let mut state = Shard {
@@ -115,7 +115,7 @@ impl Shard<'_, '_> {
         if self.unsettles(i) {
             self.moved(i, |_| true);
         }
-        // Whoever gives up a transaction goes back to what its group had committed.
+        // A client that aborts a transaction goes back to its group's committed offsets.
         if kind == Kind::Fail && *self.history.f(i) == F::Txn {
             self.moved_to(i, extension(self.history, i, "offsets"));
         }
@@ -180,7 +180,7 @@ impl Shard<'_, '_> {
         }
     }
 
-    /// Compares the operation with the earlier ones of its process, and moves the process on.
+    /// Compares the operation with the earlier ones of its process, and advances the process.
     #[inline(never)]
     fn process(&mut self, row: u32, i: usize, kind: Kind) {
         let is_rebalanced = self.is_rebalanced(i);
@@ -199,12 +199,12 @@ impl Shard<'_, '_> {
                     state.continue_polls(table, stand, (moved, is_silent));
                 }
                 if moved != Moved::Not || stand.is_none_or(|stand| stand.moved) {
-                    // Meanwhile the log may have been cut beyond it.
+                    // Meanwhile the log may have been truncated past it.
                     let sought = !client.sought.is_empty()
                         && client.sought.remove(local)
                         && !(client.waited && state.keep.may_be_moved);
-                    // Otherwise it may have begun anywhere: where its group had committed, at the end that the log had by
-                    // then, or where it was told to.
+                    // Otherwise it may have started anywhere: at its group's committed offset, at the end of the log at that time,
+                    // or at a requested offset.
                     let began_there = !client.came
                         && state.keep.from_beginning
                         && extension(self.history, i, "group").is_none();
@@ -243,7 +243,7 @@ impl Shard<'_, '_> {
                 for (local, stand) in client.polled() {
                     stand.moved |= match moved(history, i, keys[local as usize].id) {
                         Moved::Not => false,
-                        // What was returned after an assignment stands behind it.
+                        // Records that were returned after an assignment are already past it.
                         Moved::Given => stand.row != row,
                         Moved::Otherwise => true,
                     };
@@ -268,7 +268,7 @@ impl Shard<'_, '_> {
         }
     }
 
-    /// Something else than its polls moved the process of row `i` in these keys.
+    /// Something other than its polls moved the process of row `i` in these keys.
     fn moved(&mut self, i: usize, is_moved: impl Fn(&str) -> bool) {
         let Some(Process::Client(process)) = self.history.process(i) else { return };
         let client =
@@ -323,7 +323,7 @@ impl Shard<'_, '_> {
         }
     }
 
-    /// The process does nothing more.
+    /// Retires a process that has ended.
     fn retire(&mut self, process: Process) {
         let Process::Client(process) = process else { return };
         let Some(Client { mut keys, polls, .. }) = self.clients.remove(&process) else { return };
@@ -343,7 +343,7 @@ impl Shard<'_, '_> {
 }
 
 impl Client {
-    /// Where it stood after its last poll of each key.
+    /// Its position after its last poll of each key.
     fn polled(&mut self) -> impl Iterator<Item = (u32, &mut Stand)> {
         self.keys.iter_mut().filter_map(|(local, past)| Some((*local, past.polled.as_mut()?)))
     }

@@ -14,7 +14,7 @@ from typing import Any, Literal, TextIO
 
 __all__ = ["PROGRAM", "CheckError", "InputError", "Report", "check"]
 
-#: The program that this package carries.
+#: The program that is bundled with this package.
 PROGRAM = Path(__file__).parent / "bin" / "perjury"
 
 
@@ -28,19 +28,19 @@ class InputError(CheckError, ValueError):
 
 @dataclass(frozen=True, repr=False)
 class Report:
-    """What a check says. It is true, as in ``assert report``, if the history is valid: *unknown* is not."""
+    """The result of a check. It is true, as in ``assert report``, only if the history is valid; *unknown* is false."""
 
     #: The whole report, as ``perjury check --output json`` prints it.
     data: dict[str, Any]
 
     @property
     def verdict(self) -> Literal["valid", "invalid", "unknown"]:
-        """*valid*: every promise was kept; *invalid*: one was broken; *unknown*: too little was seen to say."""
+        """*valid*: every promise was kept; *invalid*: one was broken; *unknown*: too little was observed to decide."""
         return self.data["verdict"]
 
     @property
     def valid(self) -> bool:
-        """Whether every promise was kept, and enough was seen to say so."""
+        """Whether every promise was kept, and enough was observed to say so."""
         return self.verdict == "valid"
 
     @property
@@ -50,12 +50,12 @@ class Report:
 
     @property
     def anomalies(self) -> dict[str, dict[str, Any]]:
-        """What was found, by name: how often, examples, and whether the configuration allows it."""
+        """The anomalies by name, each with its count, examples, and whether the configuration allows it."""
         return self.data["anomalies"]
 
     @property
     def findings(self) -> list[dict[str, Any]]:
-        """The violations by their causes, the worst first."""
+        """The violations grouped by cause, worst first."""
         return self.data.get("findings", [])
 
     def to_json(self) -> str:
@@ -105,7 +105,7 @@ def check(
 
 
 def _report(code: int, stdout: str, stderr: str) -> Report:
-    """What the program said, with this exit code."""
+    """Turns the program's exit code and output into a report, or raises an error."""
     if code in (0, 1, 2):
         return Report(json.loads(stdout))
     message = stderr.strip().removeprefix("perjury: ") or f"the program ended with {code}"
@@ -117,24 +117,24 @@ def _items(sentences: list[dict[str, Any]]) -> str:
 
 
 def _paths(history: Any, events: TextIO) -> list[str]:
-    """What the program is to read: paths as they are, and events through its standard input."""
+    """The program's inputs: paths are passed unchanged, and events through its standard input."""
     paths = []
     for item in [history] if isinstance(history, str | os.PathLike) else history:
         if isinstance(item, str | os.PathLike):
             paths.append(os.fspath(item))
         else:
-            # A row of pandas has NaN where an event lacks a field.
+            # A pandas row has NaN where an event lacks a field.
             event = {name: value for name, value in item.items() if value == value}
             events.write(json.dumps(event) + "\n")
     return paths if paths and not events.tell() else [*paths, "-"]
 
 
 def _arguments(options: Mapping[str, Any]) -> Iterator[str]:
-    """Options as the command line has them: an iterable gives the option once for each of its items."""
+    """Converts options to command-line arguments. An iterable repeats the option for each of its items."""
     for name, value in options.items():
         flag = "--" + name.replace("_", "-")
         if isinstance(value, Mapping):
-            # Kafka writes its switches in lower case.
+            # Kafka writes its booleans in lower case.
             value = [f"{key}={str(v).lower() if isinstance(v, bool) else v}" for key, v in value.items()]
         if value is True:
             yield flag

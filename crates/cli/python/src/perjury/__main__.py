@@ -1,4 +1,4 @@
-"""The command `perjury`: this process becomes the program."""
+"""The command `perjury`: replaces this process with the program."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""What Spark's tasks do. This module is sent to them as a whole, so that executors need no package of ours."""
+"""The code of Spark's tasks. The whole module is sent to them, so executors do not need this package."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from pyspark import BarrierTaskContext, SparkFiles
 
 Batches = Iterator[pyarrow.RecordBatch]
 
-#: The rows of `deal`: a file of a shard, or with an exit code other than 0 why there is none.
+#: The rows of `deal`: a file of a shard, or a non-zero exit code and the error message.
 DEALT = "shard long, path string, content binary, code long"
-#: The row of `judge`: what the program said.
+#: The row of `judge`: the program's exit code and output.
 SAID = "shard long, code long, stdout string, stderr string"
-#: So many characters go through the driver at a time, of all tasks together; it refuses messages of 128 MiB.
+#: How many characters go through the driver at a time, from all tasks together; it refuses messages of 128 MiB.
 _GATHERED = 16 << 20
 
 
 def deal(shards: int, arguments: list[str], files: Batches) -> Batches:
-    """Makes so many files of each, one for every shard."""
+    """Splits each file into one file per shard."""
     for file in _rows(files):
         with _scratch() as place:
             _keep(place, file)
@@ -39,20 +39,20 @@ def deal(shards: int, arguments: list[str], files: Batches) -> Batches:
 
 
 def judge(history: str, shards: int, arguments: list[str], files: Batches) -> Batches:
-    """Checks the history that these files make, or its shard together with the other tasks of this stage."""
+    """Checks the history in these files, or its shard together with the other tasks of this stage."""
     shard = BarrierTaskContext.get().partitionId() if shards > 1 else 0
     with _scratch() as place, tempfile.TemporaryFile("w+", encoding="utf-8", dir=place) as stderr:
         flaw = None
         for file in _rows(files):
             _keep(place, file)
             flaw = file if file.get("code") else flaw
-        # Every shard has been told of it.
+        # Every shard received this error.
         if flaw:
             yield _row(shard=shard, code=flaw["code"], stdout="", stderr=flaw["content"].decode())
             return
         together = ["--exchange"] if shards > 1 else []
         with _start(place, ["check", *together, *arguments, "--", history], stderr) as program:
-            # A program that has ended, or has its report, says an empty line.
+            # A program that has ended, or has its report, yields an empty line.
             while together and all(lines := _all_gather(program.stdout.readline().removesuffix("\n"), shards)):
                 print(*lines, "", sep="\n", file=program.stdin, flush=True)
             program.stdin.close()
@@ -83,7 +83,7 @@ def _scratch() -> tempfile.TemporaryDirectory[str]:
 
 
 def _keep(place: str, file: dict[str, Any]) -> None:
-    """Copies a file to below this directory: a path of Spark begins with its scheme."""
+    """Copies a file into this directory: a Spark path begins with its scheme."""
     copy = Path(place, file["path"])
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_bytes(file["content"])

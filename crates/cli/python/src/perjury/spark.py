@@ -1,7 +1,7 @@
-"""Checks histories on Apache Spark, which reads them from wherever its connectors reach.
+"""Checks histories on Apache Spark, which reads them through its own connectors.
 
-The files of a long history are dealt out by topic-partition and shuffled, and one task checks each shard. These tasks run at
-the same time, in a barrier stage, and tell each other what one topic-partition shows of another.
+The files of a long history are split by topic-partition and shuffled, and one task checks each shard. These tasks run at
+the same time, in a barrier stage, and exchange the facts that span topic-partitions.
 
 As a program, `spark-submit …/perjury/spark.py PATH --explain` is `perjury check PATH --explain` on the cluster.
 """
@@ -26,11 +26,11 @@ from perjury import PROGRAM, InputError, Report, _arguments, _report, _tasks
 
 __all__ = ["check", "check_all"]
 
-#: What the files of a run's history are called below its directory.
+#: The names of the history files in a run directory.
 _OF_RUN = r"/(history\.(jsonl|parquet|edn|txt)|segments/[0-9]+\.(jsonl|parquet))$"
-#: Spark is asked to judge at most so many histories at a time.
+#: The maximum number of histories that Spark is asked to check at a time.
 _JOBS = 256
-#: A shard pays off for so many bytes of files.
+#: A shard pays off for this many bytes of files.
 _SHARD_BYTES = 64 << 20
 _SENDING = threading.Lock()
 
@@ -43,20 +43,20 @@ _Said = tuple[int, str, str]
 def check(spark: SparkSession, path: str, **options: Any) -> Report:
     """Checks the history at ``path``, a file or a run directory, on the cluster.
 
-    ``shards`` says how many tasks share its topic-partitions. Spark must be able to run them at the same time. Without it
-    there is one for 64 MiB of files, and one for each core at most.
+    ``shards`` says how many tasks share its topic-partitions. Spark must be able to run them at the same time. By default
+    there is one per 64 MiB of files, and at most one per core.
 
-    Options and errors are those of `perjury.check`, but ``memory`` is 1 GiB if it is not given. What Spark cannot do,
-    such as reading the files, is an exception of Spark.
+    Options and errors are those of `perjury.check`, but ``memory`` defaults to 1 GiB. If Spark itself fails,
+    for example to read the files, it raises its own exception.
     """
     return _report(*_check(spark, path, ["--output=json", *_arguments(options)]))
 
 
 def check_all(spark: SparkSession, path: str, **options: Any) -> dict[str, Report | Exception]:
-    """Checks many histories at once, each in one task, and gives their reports by path.
+    """Checks many histories at once, each in one task, and returns their reports by path.
 
-    They are all run directories below ``path``, or all files where there are none. A history without a verdict has the
-    exception that `check` raises in place of a report.
+    The histories are all run directories below ``path``, or all files if there are none. For a history without a verdict,
+    the result is the exception that `check` would raise.
     """
     histories = _histories(spark, path)
     arguments = ["--output=json", *_arguments({"shards": 1, **options})]
@@ -84,12 +84,12 @@ def _histories(spark: SparkSession, path: str) -> dict[str, dict[str, int]]:
     below = spark.read.format("binaryFile").option("recursiveFileLookup", True).load(path)
     files = dict(sorted(below.select("path", "length").collect()))
     histories = defaultdict(dict)
-    # A part of a run that is named itself is judged alone.
+    # If the path names one part of a run, only that part is checked.
     if not re.search(_OF_RUN, path):
         for file in files:
             if name := re.search(_OF_RUN, file):
                 histories[file[: name.start()]][file] = files[file]
-    # Beside its run, `latest` is a link to it.
+    # `latest` is a link to a run, which is usually listed too.
     runs = {run: parts for run, parts in histories.items() if not run.endswith("/latest")}
     return runs or histories or {file: {file: size} for file, size in files.items()}
 
@@ -108,8 +108,8 @@ def _take(arguments: list[str], *names: str) -> tuple[argparse.Namespace, list[s
 
 
 def _shards(spark: SparkSession, asked: str | None, size: int, explains: bool) -> int:
-    """How many tasks check a history of so many bytes."""
-    # Barrier stages need executors that stay. Spark Connect does not tell how many cores there are.
+    """How many tasks check a history of this size in bytes."""
+    # Barrier stages need a fixed set of executors. Spark Connect does not report how many cores there are.
     is_fixed = spark.conf.get("spark.dynamicAllocation.enabled", "false").lower() != "true"
     context = getattr(spark, "_sc", None) if is_fixed else None
     if asked is None:
@@ -124,7 +124,7 @@ def _shards(spark: SparkSession, asked: str | None, size: int, explains: bool) -
 
 
 def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: list[str]) -> _Said:
-    """Runs the program on the history that these files make."""
+    """Runs the program on the history in these files."""
     if kept := {"--save", "--keep"}.intersection(argument.partition("=")[0] for argument in arguments):
         raise InputError(f"{kept.pop()} writes into a store, and there is none on a cluster; keep what is returned")
     own, arguments = _take(arguments, "shards", "format", "memory", "threads")
@@ -133,7 +133,7 @@ def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: 
     shards = _shards(spark, own.shards, sum(files.values()), "--explain" in arguments)
     with _SENDING:
         _send_program(spark)
-    # Spark takes names for patterns.
+    # Spark treats names as glob patterns.
     names = [re.sub(r"([\\*?\[\]{}])", r"\\\1", file) for file in files]
     rows = spark.read.format("binaryFile").load(names).select("path", "content")
     if shards > 1:
@@ -143,14 +143,14 @@ def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: 
         rows, arguments = rows.coalesce(1), arguments + reading
     judge = functools.partial(_tasks.judge, history, shards, arguments)
     said = sorted(rows.mapInArrow(judge, _tasks.SAID, barrier=shards > 1).collect())
-    # A shard that fails ends the others, which can only say that.
+    # A shard that fails ends the others, whose errors report only that.
     failed = [one for one in said if one.code not in (0, 1, 2)]
     return tuple(min(failed, key=lambda one: "another one has ended" in one.stderr, default=said[0])[1:])
 
 
 def main() -> None:
-    """Prints the report on a history, and ends with the exit code of `perjury check`."""
-    # spark-submit puts what stands on stderr here into stdout, where the report belongs alone.
+    """Prints the report on a history, and exits with the exit code of `perjury check`."""
+    # spark-submit redirects this process's stderr to stdout, which must hold only the report.
     warnings.simplefilter("ignore")
     try:
         if len(sys.argv) < 2:
