@@ -46,7 +46,8 @@ fn in_namespaces(network: &Result<Network, String>) -> Result<(), String> {
 
 /// A folder for a trial. It is recorded in an undo journal, like everything that is tried.
 fn trial() -> Result<Scratch, String> {
-    Scratch::new("trial").map_err(|error| format!("nothing can be tried: {error}"))
+    Scratch::new("trial")
+        .map_err(|error| format!("cannot create a folder to test privileges in: {error}"))
 }
 
 fn tried_network() -> Result<Network, String> {

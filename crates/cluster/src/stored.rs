@@ -28,7 +28,7 @@ pub fn epochs(data: &Path, topic: &str, partitions: i32) -> Vec<StoredEpoch> {
         let mut found = BTreeMap::new();
         for file in files.iter().filter(|_| bytes <= LOG_BYTES_MAX) {
             if let Err(error) = read(file, (topic, partition), &mut found) {
-                tracing::debug!(%error, file = %file.display(), "a segment is not read");
+                tracing::debug!(%error, file = %file.display(), "cannot read a segment");
             }
         }
         all.extend(found.into_values());

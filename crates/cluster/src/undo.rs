@@ -288,10 +288,10 @@ impl UndoLog {
         match action.undo_resource() {
             Ok(_) => {
                 if let Err(error) = self.journal.undone(seq) {
-                    tracing::error!(%error, "the undo journal keeps an entry that is undone");
+                    tracing::error!(%error, "cannot mark an undo journal entry as undone");
                 }
             }
-            Err(error) => tracing::error!(%action, %error, "cannot be taken back"),
+            Err(error) => tracing::error!(%action, %error, "cannot undo an action"),
         }
     }
 

@@ -153,7 +153,7 @@ impl ReadErrorKind {
                 "Split the history by topic-partition and check the parts"
             }
             ReadErrorKind::UnknownFormat(_) => {
-                "Write one event a line, such as {\"process\": 0, \"type\": \"invoke\", \"f\": \"read\", \"value\": null}, or name the \
+                "Write one event per line, such as {\"process\": 0, \"type\": \"invoke\", \"f\": \"read\", \"value\": null}, or name the \
                  format with --format"
             }
             ReadErrorKind::Metadata => {

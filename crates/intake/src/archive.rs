@@ -72,7 +72,7 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
     }
     if let Some(status) = names.iter().find(|name| name.rsplit('/').next() == Some("status.json")) {
         return Err(refuse(format!(
-            "is a run that recorded no history; {status} in it says how the run ended, and the logs below nodes/ what the cluster printed"
+            "is a run that recorded no history; {status} in it says how the run ended, and the cluster's logs are in nodes/"
         )));
     }
     // ducktape keeps one such file for each test, next to the logs of its clients.

@@ -33,7 +33,7 @@ const fn misfit(what: i32, has: u8) -> Option<Flaw> {
         what::KEY => ANY_KEY,
         what::RECORD => ANY_VALUE | OFFSET | META,
         what::AGAIN => ANY_KEY | OFFSET | VALUE,
-        _ => return Some("an item is none of 0 to 6, which are known"),
+        _ => return Some("the kind of an item must be 0 to 6"),
     };
     if has & !allowed != 0 {
         Some("an item has a field that does not belong to it")

@@ -94,7 +94,7 @@ fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
                 return Err(flaw(
                     0,
                     0,
-                    "a column has a negative place, length or number of values",
+                    "a column has a negative position, length or number of values",
                 ));
             }
             bytes = bytes.saturating_add(chunk.compressed_size().cast_unsigned());
@@ -220,7 +220,7 @@ impl<T: DataType> Field<T> {
         }
         self.next(count)?;
         if self.rows.rep != what {
-            return Err(flaw(0, 0, "the fields of its items do not belong together"));
+            return Err(flaw(0, 0, "the columns of its items do not line up"));
         }
         Ok(())
     }

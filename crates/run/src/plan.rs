@@ -242,7 +242,7 @@ mod tests {
     fn what_would_have_no_effect_or_no_end_is_refused() {
         for (toml, words) in [
             ("own_disk = 999999999", "65536 MiB"),
-            ("fault_set = { flips = 4000000000 }", "flips is 10000 at most"),
+            ("fault_set = { flips = 4000000000 }", "flips must be at most 10000"),
             ("cluster_set = { 'num.io.threads' = 4 }", "does not take num.io.threads=4"),
             (
                 "workload = 'compacted'\ncluster_set = { 'log.cleanup.policy' = 'delete' }",

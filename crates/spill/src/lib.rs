@@ -10,7 +10,7 @@
 
 #![expect(
     unsafe_code,
-    reason = "jemalloc is given functions that make its memory, and a timer one that lets go of it"
+    reason = "installs jemalloc hooks that map memory, and a timer handler that releases it"
 )]
 
 use nix::errno::Errno;
@@ -51,10 +51,10 @@ pub enum SpillError {
     #[error("{0}: {1}; TMPDIR names the folder")]
     Refused(PathBuf, io::Error),
     /// Memory use cannot be monitored.
-    #[error("the memory in use cannot be watched: {0}")]
+    #[error("cannot monitor memory use: {0}")]
     Unwatched(io::Error),
     /// The allocator returned an error.
-    #[error("the allocator refuses ({0})")]
+    #[error("the allocator failed ({0})")]
     Allocator(i32),
 }
 
@@ -221,7 +221,7 @@ impl Space {
         let Err(error) = self.allocate(FallocateFlags::empty(), from, length) else { return };
         // Nothing may be allocated here, so the message is made of existing strings.
         let parts: [&[u8]; 3] = [
-            b"perjury: what does not fit into --memory finds no room on disk (",
+            b"perjury: no room on disk for the data that exceeds --memory (",
             error.desc().as_bytes(),
             b"); TMPDIR names the folder\n",
         ];

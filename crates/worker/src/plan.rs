@@ -312,9 +312,9 @@ impl WorkerPlan {
             ("auto_commit", given(true)),
             ("max_in_flight", "librdkafka's default"),
             ("retries", "librdkafka's default"),
-            ("replication_factor", "asked for the topic"),
-            ("min_insync_replicas", "asked for the topic"),
-            ("unclean_leader_election", "asked for the topic"),
+            ("replication_factor", "requested for the topic"),
+            ("min_insync_replicas", "requested for the topic"),
+            ("unclean_leader_election", "requested for the topic"),
             ("transactional", "the workload"),
             ("sub_via", "the workload"),
         ];

@@ -217,7 +217,7 @@ pub(crate) fn validate(plan: &WorkerPlan) -> Result<(), String> {
         }
         let spec = fault.spec(&plan.fault_settings).map_err(|why| format!("{named}: {why}"))?;
         if spec.is_some_and(|spec| spec.settings.flips > FLIPS_MAX) {
-            return Err(format!("{named}: flips is {FLIPS_MAX} at most"));
+            return Err(format!("{named}: flips must be at most {FLIPS_MAX}"));
         }
     }
     Ok(())

@@ -328,7 +328,7 @@ impl Session {
     pub async fn close(mut self) {
         if let Err(error) = self.in_flight.settle(0).await {
             // A failed recorder also fails its next caller.
-            tracing::error!(%error, "an answer is not in the history");
+            tracing::error!(%error, "a response is missing from the history");
         }
         self.client.close().await;
     }

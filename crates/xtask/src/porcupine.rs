@@ -18,7 +18,7 @@ pub(crate) fn run() -> Result<()> {
         step(build.current_dir(folder.join("porcupine")))?;
         args.push(&porcupine);
     } else {
-        println!("without Porcupine: go is not installed");
+        println!("skipping Porcupine: go is not installed");
     }
     step(&mut command(&cargo(), &args))
 }

@@ -45,7 +45,7 @@ pub(crate) fn sh(program: &str, args: &[&str]) -> Result<()> {
 
 /// Installs a Debian package.
 pub(crate) fn debian(package: &str) -> Result<()> {
-    println!("installing Debian's package {package} with apt-get");
+    println!("installing the Debian package {package} with apt-get");
     sh("apt-get", &["update", "--quiet=2"])?;
     sh("apt-get", &["install", "--yes", "--quiet=2", "--no-install-recommends", package])
 }

@@ -30,7 +30,7 @@ pub(crate) fn run(minutes: u32) -> Result<()> {
     let args = ["run", "--time-limit", &time, "--rate", "400", "--nemesis-interval", "10s"];
     perjury.args(args).arg("--seed").arg("1").arg("--store").arg(store.path());
     perjury.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let mut run = Ended(perjury.spawn().context("perjury does not start")?);
+    let mut run = Ended(perjury.spawn().context("cannot start perjury")?);
     let length = Duration::from_secs(u64::from(all) * 60);
     let began = Instant::now();
     let mut samples: Vec<(f64, f64)> = Vec::new();

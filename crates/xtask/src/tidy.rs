@@ -52,13 +52,13 @@ pub(crate) fn run() -> Result<()> {
     let text = |file: &Path| std::fs::read_to_string(root().join(file)).unwrap_or_default();
     breaches.extend(layers::cycles(&files, text));
     if breaches.is_empty() {
-        println!("tidy: {} files, nothing to complain about", files.len());
+        println!("tidy: {} files, no problems", files.len());
         return Ok(());
     }
     for breach in &breaches {
         println!("tidy: {breach}");
     }
-    bail!("{} breaches of the rules of the house", breaches.len())
+    bail!("{} violations of the project's rules", breaches.len())
 }
 
 /// The files that git tracks or would track, relative to the root.
@@ -80,7 +80,7 @@ fn dependencies() -> Result<Vec<String>> {
         .current_dir(root())
         .output()?;
     let metadata: Value =
-        serde_json::from_slice(&output.stdout).context("cargo metadata gave no JSON")?;
+        serde_json::from_slice(&output.stdout).context("cargo metadata printed no JSON")?;
     let map = code_map(&read(Path::new("crates/README.md"))?);
     let mut breaches = Vec::new();
     for member in metadata["packages"].as_array().context("no packages")? {
@@ -167,7 +167,7 @@ fn manifests(files: &[PathBuf]) -> Result<Vec<String>> {
     let mut breaches = Vec::new();
     for file in files.iter().filter(|f| f.starts_with("crates") && f.ends_with("Cargo.toml")) {
         if !read(file)?.contains("[lints]\nworkspace = true") {
-            breaches.push(format!("{} does not take the workspace's lints", file.display()));
+            breaches.push(format!("{} does not inherit the workspace's lints", file.display()));
         }
     }
     Ok(breaches)
@@ -243,7 +243,7 @@ fn corpus(files: &[PathBuf]) -> Vec<String> {
     for file in files.iter().filter(|f| f.starts_with("histories") && is_history(f)) {
         if !files.contains(&file.with_extension("expected.json")) {
             breaches
-                .push(format!("{} has no hand-judged .expected.json beside it", file.display()));
+                .push(format!("{} has no hand-judged .expected.json next to it", file.display()));
         }
     }
     breaches
@@ -296,7 +296,10 @@ mod tests {
             "histories/b.edn",
         ]);
         assert_eq!(top_level(&files), ["notes.txt does not belong at the top level"]);
-        assert_eq!(corpus(&files), ["histories/b.edn has no hand-judged .expected.json beside it"]);
+        assert_eq!(
+            corpus(&files),
+            ["histories/b.edn has no hand-judged .expected.json next to it"]
+        );
     }
 
     #[test]

@@ -65,5 +65,5 @@ fn a_disk_without_room_for_the_rest_is_named_and_is_no_verdict() {
     let script = "ulimit -f 1000 && exec \"$0\" generate --operations 40000 --memory 32MiB";
     let output = ended(Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_perjury")]));
     assert_eq!(output.status.code(), Some(255), "{}", stderr(&output));
-    assert!(stderr(&output).contains("finds no room on disk"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("no room on disk"), "{}", stderr(&output));
 }

@@ -177,7 +177,7 @@ pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, Strin
     let output = tokio::time::timeout(COMMAND_LIMIT, running)
         .await
         .map_err(|_| format!("the command did not end within {} s", COMMAND_LIMIT.as_secs()))?
-        .map_err(|error| format!("sh does not run: {error}"))?;
+        .map_err(|error| format!("cannot run sh: {error}"))?;
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said).trim().to_owned();
     if output.status.success() {

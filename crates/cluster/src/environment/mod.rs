@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 /// What an error is about.
 pub(crate) const NETWORK: &str = "the nodes' network";
-pub(crate) const PROXY: &str = "the proxy before the nodes";
+pub(crate) const PROXY: &str = "the proxy in front of the nodes";
 pub(crate) const DISK: &str = "a node's disk";
 pub(crate) const CLOCK: &str = "a node's clock";
 

@@ -53,7 +53,7 @@ impl LocalProcesses {
         let after =
             seen.map_or("nothing was logged".to_owned(), |ms| format!("it jumped by {ms} ms"));
         let shows = seen.is_some_and(|seen| went(seen, moved));
-        let (what, at_ns) = (format!("what node {node} logs of its clock"), self.now_ns());
+        let (what, at_ns) = (format!("the clock in the log of node {node}"), self.now_ns());
         Ok(vec![FaultObservation { what, before: None, after, at_ns, shows }])
     }
 
@@ -87,7 +87,7 @@ impl LocalProcesses {
         let what = format!("libfaketime in the memory map of node {node}");
         let map =
             FaultObservation { what, before: None, after: loaded.to_owned(), at_ns, shows: worn };
-        let what = format!("the clock of a process started beside node {node}");
+        let what = format!("the clock of a process started next to node {node}");
         Ok(vec![sight(what, before, after, at_ns, shows), map])
     }
 }

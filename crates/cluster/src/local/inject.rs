@@ -72,7 +72,7 @@ impl LocalProcesses {
             }
             FaultDomain::Clock => witness.sights = self.set_clock(&environment, node, 0).await?,
             FaultDomain::Files | FaultDomain::Process | FaultDomain::Network => {
-                return Err(unsupported(fault.kind, "a start heals it".to_owned()));
+                return Err(unsupported(fault.kind, "starting the node heals it".to_owned()));
             }
         }
         Ok(witness.judge())
@@ -139,7 +139,7 @@ impl LocalProcesses {
             FaultKind::DiskFull => before.is_ok() && is(&after, io::ErrorKind::StorageFull),
             _ => before.is_ok() && after.is_err() && !is(&after, io::ErrorKind::StorageFull),
         };
-        let what = format!("a write of 64 KiB to the disk of node {node}, forced");
+        let what = format!("a synced write of 64 KiB to the disk of node {node}");
         let at_ns = self.now_ns();
         let mut sights = vec![sight(what, outcome(&before), outcome(&after), at_ns, shows)];
         if kind == FaultKind::DiskFull {
@@ -174,7 +174,7 @@ impl LocalProcesses {
         })
         .await
         .map_err(about(DISK))?;
-        let what = format!("a write of 64 KiB to the disk of node {node}, forced");
+        let what = format!("a synced write of 64 KiB to the disk of node {node}");
         let seen = FaultObservation {
             what,
             before: None,

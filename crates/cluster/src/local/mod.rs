@@ -245,6 +245,6 @@ impl LocalProcesses {
 
 fn mark_undone(journal: &UndoJournal, seq: u64) {
     if let Err(error) = journal.undone(seq) {
-        tracing::error!(%error, "the undo journal keeps an entry that is undone");
+        tracing::error!(%error, "cannot mark an undo journal entry as undone");
     }
 }

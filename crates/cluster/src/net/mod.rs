@@ -218,7 +218,7 @@ impl Namespaces {
                         *all.entry(name).or_default() += packets;
                     }
                 }
-                Err(error) => tracing::warn!(%node, %error, "the counters of rules are not known"),
+                Err(error) => tracing::warn!(%node, %error, "cannot read the packet rule counters"),
             }
         }
         all

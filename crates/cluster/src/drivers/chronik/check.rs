@@ -37,7 +37,7 @@ fn variables(node: &NodeSettings, findings: &mut Vec<Finding>) {
             continue;
         }
         let (near, fix) = not_read(name);
-        let near = near.map(|near| format!("; the nearest that it reads is {near}"));
+        let near = near.map(|near| format!("; the closest one that it reads is {near}"));
         let text = format!(
             "node {}: the server does not read the variable {name}{}",
             node.node,
@@ -66,7 +66,7 @@ fn peers_variable(node: &NodeSettings, findings: &mut Vec<Finding>) {
         findings.push(error("peers-entry", text, fix));
     } else if node.path.is_none() {
         let text = format!(
-            "node {}: its cluster is given by variables alone, which leave its WAL address unset",
+            "node {}: its cluster is set only by variables, which leave its WAL address unset",
             node.node
         );
         let fix = "write a file for each node with [bind] and [[peers]] and start it with `start --config FILE`";
@@ -100,7 +100,7 @@ fn file(node: &NodeSettings, cluster: usize, findings: &mut Vec<Finding>) {
         Ok(config) => config,
         Err(why) => {
             let text = format!("node {}: {shown} cannot be used: {why}", node.node);
-            findings.push(error("file-unusable", text, "correct the file that is named"));
+            findings.push(error("file-unusable", text, "correct the named file"));
             return;
         }
     };
@@ -211,7 +211,7 @@ fn ports(nodes: &[NodeSettings], findings: &mut Vec<Finding>) {
         kafka.extend(port_of(&addresses.kafka));
         if let Some(id) = node.own_id().and_then(|id| u16::try_from(id).ok()) {
             for (name, base) in super::layout::FIXED {
-                let what = format!("node {}'s {name} port (which follows from its id)", node.node);
+                let what = format!("node {}'s {name} port (derived from its id)", node.node);
                 uses.entry(base.saturating_add(id)).or_default().push(what);
             }
         }

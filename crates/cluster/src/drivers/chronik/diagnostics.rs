@@ -129,7 +129,7 @@ pub(super) fn explain(symptoms: &Symptoms<'_>, cluster: usize) -> Option<LikelyC
         return Some(LikelyCause::known("unknown-option", text, START));
     }
     if symptoms.line("WAL bind address not configured").is_some() {
-        let text = "the cluster is given by variables alone, which leave the WAL address unset";
+        let text = "the cluster is set only by variables, which leave the WAL address unset";
         return Some(LikelyCause::known("wal-address-missing", text, START));
     }
     if let Some(line) = symptoms.line("Duplicate node ID") {
@@ -145,7 +145,7 @@ pub(super) fn explain(symptoms: &Symptoms<'_>, cluster: usize) -> Option<LikelyC
     }
     if let Some(line) = symptoms.line("missing field") {
         let text = format!("the configuration file lacks a field: {}", tail(line));
-        return Some(LikelyCause::known("field-missing", text, "add the field that is named"));
+        return Some(LikelyCause::known("field-missing", text, "add the named field"));
     }
     if cluster > 1 && symptoms.line("Starting in SINGLE-NODE mode").is_some() {
         let text = "the server ignored its cluster settings and runs alone on port 9092; it does so silently if the peers variable is not \
@@ -169,7 +169,7 @@ fn fixed_port(symptoms: &Symptoms<'_>) -> Option<LikelyCause> {
     let rule =
         if owner.name.starts_with("chronik") { "two-processes-one-id" } else { "port-taken" };
     let text = format!(
-        "the {name} port {port}, which follows from the id {number}, is held by {owner}: no second process of this id \
+        "the {name} port {port}, which is derived from the id {number}, is held by {owner}: no second process of this id \
          can run on this host"
     );
     let fix = format!(
@@ -237,7 +237,7 @@ pub(super) fn complaints(node: NodeId, log: &[String]) -> Vec<Finding> {
     }
     lost.sort_unstable();
     for group in lost.chunk_by(|a, b| a == b).filter(|group| group.len() >= 3) {
-        let text = format!("it gave up {} Raft messages to peer {}", group.len(), group[0]);
+        let text = format!("it dropped {} Raft messages to peer {}", group.len(), group[0]);
         let fix = "compare that peer's raft address in this node's peers list with the peer's own";
         report("peer-raft-port", text, fix);
     }

@@ -177,7 +177,8 @@ impl Chronik {
         });
         let explain = |(node, name, port): (NodeId, &str, u16)| {
             let held = doctor::check_port(port)?;
-            let text = format!("node {node}'s {name} port follows from its id, and {}", held.what);
+            let text =
+                format!("node {node}'s {name} port is derived from its id, and {}", held.what);
             let fix =
                 "end that process; two clusters of chronik-server need a network namespace each";
             let cause = LikelyCause::known("fixed-port-taken", text, fix);
