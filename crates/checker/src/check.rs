@@ -72,9 +72,10 @@ fn check_among(
     let around = FaultTimeline::read(history);
     let promises = Promises::new(history, &around, options).strongest();
     let model = general::model_of(history, options);
-    let unknown = general::unknown_functions(history, model);
+    let unfollowed = general::unfollowed(history, &around).filter(|_| model == Model::Kafka);
     // Sends and polls are checked regardless; nothing else can be checked if an unknown operation may have had an effect.
-    let is_apart = model == Model::Kafka && history.mops_len() > 0;
+    let is_apart = model == Model::Kafka && history.mops_len() > 0 && unfollowed.is_none();
+    let unknown = unfollowed.or_else(|| general::unknown_functions(history, model));
     let judged = unknown.is_none() || (is_apart && !general::reconfigures(history, &around));
     let lone = coverage::lone_shard(history).filter(|_| peers.is_alone());
     let (judged, unknown) = (judged && lone.is_none(), lone.or(unknown));

@@ -171,6 +171,18 @@ pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<Reaso
     Some(ReasonDetail { code: "unknown-function".into(), message })
 }
 
+/// Why nothing can be judged if records, topics or offsets were removed in a way that is not known.
+pub(crate) fn unfollowed(history: &History, around: &FaultTimeline) -> Option<ReasonDetail> {
+    let row = around.unfollowed.filter(|_| history.header.workload.is_none())?;
+    let message = format!(
+        "`{}` (event {}) may have removed records, topics or offsets, and Perjury cannot tell which. Record it as a client's \
+         `delete-records` with {{key: offset}}, or as `delete-topics` or `delete-groups` with a list of names.",
+        history.f(row).as_str(),
+        history.first() + row as u64
+    );
+    Some(ReasonDetail { code: "unknown-function".into(), message })
+}
+
 /// Whether a client may have changed settings that promises depend on, and the cluster never described what they are.
 pub(crate) fn reconfigures(history: &History, around: &FaultTimeline) -> bool {
     let alters = |f: &F| f.as_str().contains("alter") && f.as_str().contains("config");

@@ -1,6 +1,6 @@
 //! What polls returned to the members of each group.
 
-use super::observed::{text, unsettles};
+use super::observed::{group_of, unsettles};
 use perjury_history::{F, History, KeyId, Kind, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -76,8 +76,8 @@ impl Deliveries {
             if history.kind(row) == Kind::Invoke {
                 continue;
             }
-            if let Some(group) = text(history, row, "group") {
-                groups.insert(process, group.to_owned());
+            if let Some(group) = group_of(history, row) {
+                groups.insert(process, group);
             }
             match history.f(row) {
                 F::Poll | F::Txn => {}

@@ -5,7 +5,7 @@
 //! `offsets.retention.minutes`; KIP-211).
 
 use super::Context;
-use super::observed::{Observed, asked_offsets, has_failed, keys, seeks, sought, text};
+use super::observed::{Observed, asked_offsets, group_of, has_failed, keys, seeks, sought};
 use super::tally::Excuse;
 use perjury_history::{F, IsolationLevel, Kind, Process, Scalar, SubVia};
 use serde_json::Value;
@@ -125,8 +125,8 @@ pub(crate) fn deletion(ctx: &Context<'_>, group: &str, before: usize) -> Option<
 /// Whether what an administrator does in this row may be about this group. One without a name may be any.
 fn concerns(ctx: &Context<'_>, row: usize, group: &str) -> bool {
     let names_groups = !ctx.history.f(row).as_str().contains("offsets");
-    let named = match text(ctx.history, row, "group") {
-        Some(named) => vec![named.to_owned()],
+    let named = match group_of(ctx.history, row) {
+        Some(named) => vec![named],
         None if names_groups => keys(ctx.history, row),
         None => Vec::new(),
     };
@@ -189,8 +189,8 @@ fn is_silent(
         let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
         let (of, subscribes) =
             members.entry(process).or_insert_with(|| (String::new(), may_subscribe));
-        if let Some(named) = text(history, row, "group") {
-            named.clone_into(of);
+        if let Some(named) = group_of(history, row) {
+            *of = named;
         }
         match (history.f(row), history.kind(row)) {
             (F::Subscribe, Kind::Ok) => {

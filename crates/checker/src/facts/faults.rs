@@ -1,7 +1,9 @@
 //! Faults and cluster observations: the rows that are not from clients.
 
 use super::expiry::topic_of;
-use super::index::writes_count;
+use super::foreign::{ForeignFault, elects_unclean, removes};
+use super::index::{is_client, writes_count};
+use super::observed::is_known;
 use super::replicas::Nodes;
 use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
 use perjury_history::{F, History, Kind, MopRef, Note, OpError, Process, Scalar};
@@ -151,8 +153,12 @@ pub(crate) struct FaultTimeline {
     pub(crate) faults: Vec<Fault>,
     /// The time span in which another tool's nemesis was active. Its rows have only a function.
     others: Option<(i64, i64)>,
-    /// Whether one of these faults may have destroyed stored data.
-    pub(crate) others_take_data: bool,
+    /// These rows.
+    pub(crate) foreign: Vec<ForeignFault>,
+    /// Whether somebody requested an unclean election.
+    pub(crate) elects_unclean: bool,
+    /// The first row that may have removed records, topics or offsets, and does not say which in a known form.
+    pub(crate) unfollowed: Option<usize>,
     /// The changes of leaders, in order: when it was seen, and the topic-partition.
     pub(crate) leaders: Vec<(Option<i64>, String)>,
     /// When responses about log ends had a newer leader epoch than before.
@@ -192,7 +198,9 @@ impl FaultTimeline {
         for i in history.other_rows() {
             let time = history.time(i);
             let outcome = (history.kind(i), history.error(i));
-            all.administered(i, history.f(i), outcome, history.json(i));
+            // A completion need not repeat what was asked.
+            let value = history.json(i).or_else(|| history.json(history.pair(i)?));
+            all.administered(i, history.f(i), outcome, value);
             let answer = history.json(i).filter(|_| history.f(i).as_str() == "list-offsets");
             for (key, answer) in answer.and_then(Value::as_object).into_iter().flatten() {
                 let Some(epoch) = answer.get("leader_epoch").and_then(Value::as_i64) else {
@@ -210,8 +218,9 @@ impl FaultTimeline {
                     all.cluster((i, time), note.seen, &mut leading);
                 }
                 None if history.process(i) == Some(Process::Nemesis) => {
-                    all.other_fault(history.f(i).as_str(), time);
+                    all.other_fault(i, history.f(i).as_str(), time, value);
                 }
+                None if is_client(history, i) => all.altered(i, history.f(i), outcome, value),
                 None => {}
             }
         }
@@ -244,16 +253,23 @@ impl FaultTimeline {
     }
 
     /// Applies a row of another tool's nemesis. Its fault lasts until a row undoes it.
-    pub(crate) fn other_fault(&mut self, f: &str, time: Option<i64>) {
+    pub(crate) fn other_fault(
+        &mut self,
+        row: usize,
+        f: &str,
+        time: Option<i64>,
+        value: Option<&Value>,
+    ) {
         const ENDS: [&str; 3] = ["stop", "heal", "resume"];
-        const TAKES_DATA: [&str; 7] =
-            ["power", "wipe", "corrupt", "truncate", "bitflip", "lose-", "lazyfs"];
-        let f = f.trim_start_matches(':').to_lowercase();
+        let fault = ForeignFault::new(row, f, value);
         let from = self.others.map_or(time.unwrap_or(i64::MIN), |(from, _)| from);
-        let until = time.filter(|_| ENDS.iter().any(|end| f.starts_with(end)));
+        let until = time.filter(|_| ENDS.iter().any(|end| fault.name.starts_with(end)));
         self.others = Some((from, until.unwrap_or(i64::MAX)));
-        let has_word = |word: &&str| f.split_inclusive('-').any(|own| own.starts_with(word));
-        self.others_take_data |= TAKES_DATA.iter().any(has_word);
+        self.elects_unclean |= elects_unclean(f, value);
+        if removes(f) && !fault.name.starts_with("delete-topic") {
+            self.unfollowed.get_or_insert(row);
+        }
+        self.foreign.push(fault);
     }
 
     fn cluster(
@@ -291,6 +307,26 @@ impl FaultTimeline {
         }
     }
 
+    /// Notes what a client did that changes the promises: an unclean election, or a removal in an unknown form.
+    pub(crate) fn altered(
+        &mut self,
+        row: usize,
+        f: &F,
+        (kind, error): (Kind, Option<&OpError>),
+        value: Option<&Value>,
+    ) {
+        let may_be_done = kind != Kind::Fail || error.is_some_and(OpError::leaves_open);
+        if !(matches!(f, F::Other(_)) && kind.is_completion() && may_be_done) {
+            return;
+        }
+        let name = f.as_str();
+        self.elects_unclean |= elects_unclean(name, value);
+        let has_fields = name == "delete-records" && value.is_some_and(|v| v["topic"].is_string());
+        if has_fields || (!is_known(f) && removes(name)) {
+            self.unfollowed.get_or_insert(row);
+        }
+    }
+
     /// Follows topics that a client deletes and recreates.
     pub(crate) fn administered(
         &mut self,
@@ -301,14 +337,15 @@ impl FaultTimeline {
     ) {
         let F::Other(f) = f else { return };
         let f = f.trim_start_matches(':');
+        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !error.leaves_open());
         let (deletes, creates) = (f.starts_with("delete-topic"), f.starts_with("create-topic"));
         if !(deletes || creates) {
             return;
         }
-        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !error.leaves_open());
-        let names = value.map(|value| match value {
+        let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
+        let names = value.map(|value| match named(value).unwrap_or(value) {
             Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
-            other => Vec::from_iter(other.as_str().or_else(|| other.get("topic")?.as_str())),
+            other => Vec::from_iter(other.as_str()),
         });
         for name in names.into_iter().flatten() {
             if creates {

@@ -2,11 +2,13 @@
 //! sentences are built from.
 
 pub(crate) mod availability;
+pub(crate) mod clients;
 pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
 pub(crate) mod expiry;
 pub(crate) mod faults;
+pub(crate) mod foreign;
 pub(crate) mod in_force;
 pub(crate) mod index;
 pub(crate) mod losses;
@@ -38,7 +40,9 @@ use crate::options::{Contract, Options};
 use crate::peers::Peers;
 use crate::report::{Availability, Example};
 use crate::words;
-use perjury_history::{Acks, F, History, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId};
+use perjury_history::{
+    Acks, F, History, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
+};
 use serde_json::Map;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -109,10 +113,11 @@ impl<'a> Context<'a> {
             }
         }
         let reads_uncommitted = promises.has_transactions && promises.reads_uncommitted();
-        let index = Index::complete(history, tables, reads_uncommitted, options.threads, peers);
+        let mut index = Index::complete(history, tables, reads_uncommitted, options.threads, peers);
         let overall = Overall::find(&index, peers);
         let mut observed = Observed::read(history, |row| index.taken_by(row));
         observed.forget(|key| around.is_recreated(key));
+        index.mark_older(&observed, options.contract);
         let may_be_compacted = options.contract == Contract::Kafka
             && promises.says_nothing_of_topics()
             && overall.names_keys;
@@ -248,7 +253,15 @@ impl<'a> Context<'a> {
         // A producer that is not in the history leaves holes.
         let is_whole = key.offset_at(last).saturating_sub(key.offset_at(0)) == i64::from(last);
         let writes_once = !self.promises.has_transactions && config.idempotence != Some(false);
-        let is_known = is_whole && writes_once && !key.slots().any(is_open);
+        // Only a recorded producer shows where the log ends: a consumer may lag.
+        let is_last_sent = key.writer(key.picked_at(last)).is_some();
+        // Records whose partition was left to the client may be here.
+        let topic = expiry::topic_of(self.history.key(id));
+        let has_unplaced = [topic.to_owned(), format!("{topic}--1")]
+            .into_iter()
+            .any(|name| self.history.key_id(&name.into()).is_some_and(|other| other != id));
+        let is_known =
+            is_whole && writes_once && is_last_sent && !has_unplaced && !key.slots().any(is_open);
         let marker = i64::from(config.transactional.is_none());
         is_known.then(|| key.offset_at(last).saturating_add(1 + marker))
     }
@@ -277,7 +290,9 @@ impl<'a> Context<'a> {
             let read = key.first_read(slot);
             read.zip(key.sent_at(slot)).is_some_and(|(read, sent)| read < sent)
         };
-        key.was_sent_again(slot) || (!is_known && stands_twice() && was_there())
+        key.was_sent_again(slot)
+            || key.has_older(slot)
+            || (!is_known && stands_twice() && was_there())
     }
 
     /// Whether the record must have been in its log: it was committed, and somebody read it or its acknowledgement is durable.
@@ -295,8 +310,12 @@ impl<'a> Context<'a> {
         let sent = key.writer(slot).is_some_and(|sent| {
             sent < by && self.is_ok(sent) && self.promises.durable(self.acks(sent))
         });
-        (sent && !self.promises.hides_uncommitted)
-            || key.first_read(slot).is_some_and(|read| read < by)
+        let hides = self.promises.hides_uncommitted;
+        let is_stable = |read: usize| {
+            self.promises.isolation(self.history, read) != Some(IsolationLevel::ReadUncommitted)
+        };
+        (sent && !hides)
+            || key.first_read(slot).is_some_and(|read| read < by && (!hides || is_stable(read)))
     }
 
     /// Whether the record may have been gone by the row `by`, or ever, without being lost: compaction, a deletion or retention

@@ -4,7 +4,7 @@
 //! applications need not, so that a jump between two of their polls may say nothing of the cluster.
 
 use super::index::{Index, reads_count};
-use super::observed::{Observed, extension, is_known, text};
+use super::observed::{Observed, extension, group_of, is_known};
 use super::promises::is_librdkafka;
 use super::tally::{Excuse, Tally};
 use super::walk::{Jump, Keep, Walk};
@@ -129,11 +129,13 @@ impl Positions {
 /// The assignments and subscriptions after which a consumer does not keep its position in what it had.
 fn reassignments(history: &History) -> Vec<(usize, Event)> {
     let always = history.header.versions.keys().any(|name| is_librdkafka(name));
-    let mut last: BTreeMap<Option<Process>, (&F, Option<&str>)> = BTreeMap::new();
+    let mut last: BTreeMap<Option<Process>, (&F, Option<String>)> = BTreeMap::new();
     let mut all = Vec::new();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
-        let (f, group) = (history.f(row), text(history, row, "group"));
-        let Some((was, of)) = last.insert(history.process(row), (f, group)) else { continue };
+        let (f, group) = (history.f(row), group_of(history, row));
+        let Some((was, of)) = last.insert(history.process(row), (f, group.clone())) else {
+            continue;
+        };
         let changes_group = of.zip(group).is_some_and(|(of, group)| of != group);
         if changes_group || (*f == F::Assign && (always || *was == F::Subscribe)) {
             all.push((row, Event::Reassignment));

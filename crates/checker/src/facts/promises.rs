@@ -15,6 +15,7 @@
 //! ([`perjury_history::FaultKind::takes_data`]). A fault of another tool may have destroyed data unless its name rules that out
 //! ([`may_take_data`]).
 
+use super::clients::{Levels, take_defaults};
 use super::expiry::topic;
 use super::faults::{Described, Fault, FaultTimeline};
 use super::in_force::InForce;
@@ -30,8 +31,8 @@ use perjury_history::{
     Acks, Configuration, F, Format, Header, History, IsolationLevel, KeyId, Kind, OpError, Process,
     Scalar, SubVia, may_take_data,
 };
-use serde_json::{Map, Value};
-use std::collections::{BTreeMap, BTreeSet};
+use serde_json::Value;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The configuration, and what else decides which promises were made.
@@ -59,6 +60,8 @@ pub(crate) struct Promises {
     pub(crate) asks_for_all: bool,
     /// Whether some operation asked for less by itself.
     pub(crate) asks_for_less: bool,
+    /// Whether somebody requested an unclean election, which the settings of topics do not prevent.
+    pub(crate) elects_unclean: bool,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
     /// Whether clients abort transactions in operations of their own, so that nobody knows which sends were undone.
@@ -66,7 +69,7 @@ pub(crate) struct Promises {
     /// Whether there are transactions, and consumers are not shown what may be aborted.
     pub(crate) hides_uncommitted: bool,
     /// The `isolation.level` of the consumers that say it by themselves, and that of all others.
-    isolation: (BTreeMap<Process, IsolationLevel>, Option<IsolationLevel>),
+    isolation: (Arc<Levels>, Option<IsolationLevel>),
     storage_faults: StorageFaults,
 }
 
@@ -83,26 +86,45 @@ enum StorageFaults {
     None,
     /// Unsynced data of some replicas.
     Some,
-    /// Unsynced data of all replicas at once.
+    /// Unsynced data of all in-sync replicas at once.
     OfAll,
 }
 
 impl StorageFaults {
     /// Those that the header or the rows name.
-    fn of(header: &Header, around: &FaultTimeline, replicas: Option<u32>) -> Self {
+    fn of(header: &Header, around: &FaultTimeline, config: &Configuration) -> Self {
         let taking = || around.faults.iter().filter(|fault| may_take_data(&fault.f));
-        let is_named = around.others_take_data || header.nemesis.iter().any(|f| may_take_data(f));
+        let by_others = around.foreign.iter().filter(|f| f.takes_data()).map(|f| f.nodes).max();
+        let is_named = by_others.is_some() || header.nemesis.iter().any(|f| may_take_data(f));
         if taking().next().is_none() && !is_named {
             return StorageFaults::None;
         }
         // Faults that began while this one lasted hit their nodes at the same time.
         let together = |one: &Fault| -> BTreeSet<i32> {
             let end = around.end_of(one);
-            let meanwhile = taking().filter(|other| other.start >= one.start && other.start <= end);
+            let meanwhile = taking()
+                .filter(|other| other.start >= one.start && (end.is_none() || other.start <= end));
             meanwhile.flat_map(|other| other.nodes.iter().copied()).collect()
         };
-        let is_all = |hit: usize| replicas.is_some_and(|all| hit >= all as usize);
-        if taking().any(|one| is_all(together(one).len())) {
+        let is_all = |hit: usize| {
+            hit == usize::MAX || config.replication_factor.is_some_and(|all| hit >= all as usize)
+        };
+        // The replicas that had another fault then may have been out of sync.
+        let is_all_in_sync = |one: &Fault| {
+            let mut hit = together(one);
+            let is_enough = hit.len() >= config.min_insync_replicas.unwrap_or(1).max(2) as usize;
+            let is_on = |other: &&Fault| {
+                other.start <= one.start
+                    && around.end_of(other).is_none_or(|end| Some(end) >= one.start)
+            };
+            hit.extend(
+                around.faults.iter().filter(is_on).flat_map(|other| other.nodes.iter().copied()),
+            );
+            is_enough && is_all(hit.len())
+        };
+        if by_others.is_some_and(is_all)
+            || taking().any(|one| is_all(together(one).len()) || is_all_in_sync(one))
+        {
             StorageFaults::OfAll
         } else {
             StorageFaults::Some
@@ -143,8 +165,8 @@ impl Promises {
             config.sources.insert("transactional".into(), IDS.into());
         }
         take_defaults(&mut config, &header.versions);
-        let isolation = (isolation_levels(history), config.isolation_level);
-        if isolation.0.values().any(|level| *level == IsolationLevel::ReadCommitted) {
+        let isolation = (Arc::new(Levels::of(history)), config.isolation_level);
+        if isolation.0.has(IsolationLevel::ReadCommitted) {
             config.isolation_level = Some(IsolationLevel::ReadCommitted);
         }
         let has_transactions =
@@ -152,7 +174,7 @@ impl Promises {
         let is_weak = matches!(config.acks, Some(Acks::None | Acks::Leader));
         let asks_for_all = |row: usize| is_weak && asked_acks(history, row) == Some(Acks::All);
         let asks_for_less = |row: usize| !is_weak && is_plain(history, row);
-        let storage_faults = StorageFaults::of(header, around, config.replication_factor);
+        let storage_faults = StorageFaults::of(header, around, &config);
         let retention = Retention::of(&config);
         Promises {
             in_force: Arc::new(in_force),
@@ -160,6 +182,7 @@ impl Promises {
             expires: retention.is_at_work(around.end),
             asks_for_all: history.rows_that_may_have(&["acks"]).any(asks_for_all),
             asks_for_less: history.rows_that_may_have(&["acks", "idempotence"]).any(asks_for_less),
+            elects_unclean: around.elects_unclean,
             has_transactions,
             aborts_apart: history.has(aborts),
             hides_uncommitted: has_transactions
@@ -255,16 +278,16 @@ impl Promises {
         acks == Acks::All && !self.unclean() && !self.storage_at_risk()
     }
 
-    /// Whether a consumer is shown committed records alone, or all; nothing where the history does not say.
-    pub(crate) fn isolation(&self, process: Option<Process>) -> Option<IsolationLevel> {
+    /// Whether the consumer of this row is shown committed records alone, or all; nothing where the history does not say.
+    pub(crate) fn isolation(&self, history: &History, row: usize) -> Option<IsolationLevel> {
         let (own, others) = &self.isolation;
-        process.and_then(|process| own.get(&process).copied()).or(*others)
+        own.at(history, row).or(*others)
     }
 
     /// Whether any consumer is said to be shown records that are not committed.
     pub(crate) fn reads_uncommitted(&self) -> bool {
         let (own, others) = &self.isolation;
-        own.values().chain(others).any(|level| *level == IsolationLevel::ReadUncommitted)
+        own.has(IsolationLevel::ReadUncommitted) || *others == Some(IsolationLevel::ReadUncommitted)
     }
 
     /// Whether such an operation takes effect as a whole or not at all. A `txn` counts as a transaction if the history does not
@@ -311,7 +334,7 @@ impl Promises {
 
     /// Whether a replica that is not in sync may become leader.
     pub(crate) fn unclean(&self) -> bool {
-        self.config.unclean_leader_election == Some(true)
+        self.config.unclean_leader_election == Some(true) || self.elects_unclean
     }
 
     /// Whether a fault destroyed storage that held the only copy.
@@ -337,44 +360,6 @@ pub(crate) fn is_librdkafka(name: &str) -> bool {
     name.contains("rdkafka") || name.starts_with("confluent-kafka") || name == "kcat"
 }
 
-/// Applies the clients' defaults for the versions in the header (Kafka producer configuration; KIP-679; librdkafka, configuration
-/// properties).
-fn take_defaults(config: &mut Configuration, versions: &Map<String, Value>) {
-    let client = versions.iter().find(|(name, _)| is_librdkafka(name) || *name == "kafka-clients");
-    let Some((name, version)) = client.map(|(name, version)| (name, to_text(version))) else {
-        return;
-    };
-    let parts: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
-    let (acks, idempotence, isolation) = match parts[..] {
-        _ if is_librdkafka(name) => (Acks::All, false, IsolationLevel::ReadCommitted),
-        // Two releases left idempotence off by mistake (KAFKA-13598).
-        [3, 0 | 1, 0] => (Acks::All, false, IsolationLevel::ReadUncommitted),
-        [major, ..] if major < 3 => (Acks::Leader, false, IsolationLevel::ReadUncommitted),
-        [_, ..] => (Acks::All, true, IsolationLevel::ReadUncommitted),
-        [] => return,
-    };
-    let is_idempotent = config.idempotence == Some(true) || config.transactional == Some(true);
-    let is_open =
-        [config.acks.is_none(), config.idempotence.is_none(), config.isolation_level.is_none()];
-    let fields = ["acks", "idempotence", "isolation_level"].into_iter().zip(is_open);
-    let source = format!("default of {name} {version}");
-    config.sources.extend(
-        fields.filter(|(_, is_open)| *is_open).map(|(field, _)| (field.into(), source.clone())),
-    );
-    config.acks.get_or_insert(if is_idempotent { Acks::All } else { acks });
-    config.idempotence.get_or_insert(is_idempotent || idempotence);
-    config.isolation_level.get_or_insert(isolation);
-}
-
-/// The `isolation.level` of each consumer that records it on its operations.
-pub(crate) fn isolation_levels(history: &History) -> BTreeMap<Process, IsolationLevel> {
-    let said = |row: usize| {
-        let level = history.extra(row)?.ext.get("isolation_level")?.as_str()?.parse().ok()?;
-        Some((history.process(row)?, level))
-    };
-    history.rows_that_may_have(&["isolation_level"]).filter_map(said).collect()
-}
-
 /// The acks that the operation of a row asks for by itself.
 pub(crate) fn asked_acks(history: &History, row: usize) -> Option<Acks> {
     let acks = extension(history, row, "acks")?;
@@ -387,7 +372,7 @@ pub(crate) fn asked_acks(history: &History, row: usize) -> Option<Acks> {
 /// Whether the operation itself shows that its producer is not idempotent, as is every producer that does not wait for all in-sync
 /// replicas.
 fn is_plain(history: &History, row: usize) -> bool {
-    let is_off = || extension(history, row, "idempotence").is_some_and(|on| on == false);
+    let is_off = || extension(history, row, "idempotence").is_some_and(|on| to_text(on) == "false");
     matches!(asked_acks(history, row), Some(Acks::None | Acks::Leader)) || is_off()
 }
 
@@ -409,10 +394,12 @@ fn aborts(f: &F) -> bool {
     letters.map(|letter| letter.to_ascii_lowercase()).eq("aborttransaction".chars())
 }
 
-/// Whether this is an unknown function whose name speaks of commits or offsets, such as `commitAsync`.
+/// Whether this is an unknown function whose name speaks of commits or offsets, such as `commitAsync`, and not of a query.
 fn may_commit(f: &F) -> bool {
+    const QUERIES: [&str; 7] = ["get", "list", "fetch", "describe", "query", "end", "beginning"];
     let name = f.as_str().to_lowercase();
-    !is_known(f) && (name.contains("commit") || name.contains("offset"))
+    let is_query = QUERIES.iter().any(|verb| name.trim_start_matches(':').starts_with(verb));
+    !is_known(f) && !is_query && (name.contains("commit") || name.contains("offset"))
 }
 
 /// Whether a commit may have happened that names no offsets, as Java's `commitSync()` does.

@@ -6,10 +6,11 @@
 //! topics may be compacted too.
 
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::index::{Slot, writes_count};
 use crate::facts::observed::{Deletion, extension, to_text};
-use perjury_history::{History, KeyId, Kind};
+use perjury_history::{History, KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// One send to a record key of a compacted topic.
@@ -61,16 +62,10 @@ impl Removals {
             return all;
         }
         let shown = shown(ctx);
-        for (id, key) in ctx.index.keys() {
-            if all.is_compacted && !ctx.promises.is_compacted(&ctx.key(id)) {
-                all.whole.insert(id);
-                continue;
-            }
-            for slot in key.slots() {
-                if let Some((name, send)) = keyed(ctx, key, slot, shown.get(&(id, slot))) {
-                    all.registers.entry((id, name)).or_default().sends.push(send);
-                }
-            }
+        let is_whole = |id: &KeyId| all.is_compacted && !ctx.promises.is_compacted(&ctx.key(*id));
+        all.whole = ctx.index.keys().map(|(id, _)| id).filter(is_whole).collect();
+        for row in ctx.history.last_rows(writes_count) {
+            all.operation(ctx, row, &shown);
         }
         for ((id, _), register) in &mut all.registers {
             register.sends.sort_by_key(|send| send.offset);
@@ -79,10 +74,47 @@ impl Removals {
             for send in &register.sends {
                 let others = anywhere - usize::from(send.offset.is_none());
                 let gone = send.tombstone || others > 0 || send.offset < highest;
-                all.superseded.insert((*id, send.slot), gone);
+                *all.superseded.entry((*id, send.slot)).or_default() |= gone;
             }
         }
         all
+    }
+
+    /// Enters the sends of the operation that has this last row.
+    fn operation(
+        &mut self,
+        ctx: &Context<'_>,
+        row: usize,
+        shown: &FxHashMap<(KeyId, Slot), String>,
+    ) {
+        let named = extension(ctx.history, row, "record_key");
+        let tombstone = extension(ctx.history, row, "tombstone").is_some_and(|is| {
+            is == true || is.as_array().is_some_and(|all| all.iter().any(|is| is == true))
+        });
+        // With a list of record keys, the last record for each topic-partition stands for all of them, and each record may be gone.
+        let list = named.and_then(Value::as_array);
+        let mut last = BTreeMap::new();
+        for mop in ctx.history.mops(row) {
+            let MopRef::Send { key: id, value, offset, .. } = mop else { continue };
+            let slot = ctx.index.key(id).slot_of(value).filter(|_| !self.whole.contains(&id));
+            let Some(send) = slot.and_then(|slot| keyed(ctx, (id, slot), (row, offset), tombstone))
+            else {
+                continue;
+            };
+            if list.is_some() {
+                self.superseded.insert((id, send.slot), true);
+                last.insert(id, Keyed { acknowledged: false, ..send });
+            } else if let Some(name) =
+                named.map(to_text).or_else(|| shown.get(&(id, send.slot)).cloned())
+            {
+                self.registers.entry((id, name)).or_default().sends.push(send);
+            }
+        }
+        for (id, send) in last {
+            for name in list.into_iter().flatten() {
+                self.registers.entry((id, to_text(name))).or_default().sends.push(send);
+            }
+        }
     }
 
     /// Whether compaction may have removed the record: it was superseded, or may have been, or it is a tombstone. Of a record
@@ -138,23 +170,23 @@ fn shown(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), String> {
     all
 }
 
-/// The record key of a value that was sent and did not fail, and what is known of it.
+/// What is known of a send, from the last row of its operation and the offset there; nothing if it certainly failed.
 fn keyed(
     ctx: &Context<'_>,
-    key: &KeyIndex,
-    slot: Slot,
-    shown: Option<&String>,
-) -> Option<(String, Keyed)> {
-    let completion = key.writer(slot);
-    let row = completion.or_else(|| key.open_writer(slot))?;
-    let offset = key.first_and_last(slot).map(|(_, last)| key.offset_at(last));
+    (id, slot): (KeyId, Slot),
+    (row, own): (usize, Option<i64>),
+    tombstone: bool,
+) -> Option<Keyed> {
+    let key = ctx.index.key(id);
+    // The same value may be sent with several record keys, as tombstones are.
+    let (row, offset) = if key.was_sent_again(slot) {
+        (row, own.filter(|at| key.slot_at_offset(*at) == Some(slot)))
+    } else {
+        let last = key.first_and_last(slot).map(|(_, last)| key.offset_at(last));
+        (key.writer(slot).or_else(|| key.open_writer(slot))?, last)
+    };
     let kind = ctx.history.kind(row);
-    if kind == Kind::Fail && offset.is_none() {
-        return None;
-    }
-    let said = extension(ctx.history, row, "record_key").map(to_text);
-    let name = said.or_else(|| shown.cloned())?;
-    let tombstone = extension(ctx.history, row, "tombstone").is_some_and(|t| t == true);
-    let acknowledged = kind == Kind::Ok;
-    Some((name, Keyed { slot, offset, tombstone, row, acknowledged }))
+    let is_open = ctx.history.error(row).is_some_and(|error| ctx.promises.leaves_open(error));
+    let send = Keyed { slot, offset, tombstone, row, acknowledged: kind == Kind::Ok };
+    (kind != Kind::Fail || offset.is_some() || is_open).then_some(send)
 }

@@ -188,7 +188,9 @@ impl Beginnings {
         all.read(ctx, true);
         all.old = old(ctx);
         let moves_clocks = |fault: &&Fault| fault.f.to_lowercase().contains("clock");
-        all.clocks_moved = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
+        let own = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
+        let foreign = ctx.around.foreign.iter().find(|fault| fault.name.contains("clock"));
+        all.clocks_moved = own.into_iter().chain(foreign.map(|fault| fault.row)).min();
         all
     }
 

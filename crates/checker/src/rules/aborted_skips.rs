@@ -40,7 +40,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let history = ctx.history;
     let sees_all = |row: &usize| {
-        ctx.promises.isolation(history.process(*row)) == Some(IsolationLevel::ReadUncommitted)
+        ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
             && rebalance_log(history, *row).is_none_or(Vec::is_empty)
     };
     let mut tally = Tally::new(ctx.options.examples_max);

@@ -4,7 +4,7 @@
 //!
 //! # How it is found
 //! Uses the ok `delete-records` operations, each with the offsets below which nothing is left. A case is a record below such
-//! an offset, polled by a process whose last completed assign or subscribe was invoked after the deletion had ended. Other
+//! an offset, polled by a process that was assigned the topic-partition anew after the deletion had ended. Other
 //! consumers may still return records that they had fetched earlier. A `list-offsets` invoked after the deletion that
 //! reports a log start below that offset is also a case.
 //!
@@ -15,7 +15,8 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::faults::Fault;
 use crate::facts::index::Slot;
-use crate::facts::observed::Deletion;
+use crate::facts::observed::{Deletion, seeks, unsettles};
+use crate::facts::promises::is_librdkafka;
 use crate::facts::tally::{Excuse, Tally};
 use crate::words::capital;
 use perjury_history::{F, FaultKind, KeyId, Process};
@@ -44,7 +45,14 @@ fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
     let nodes: BTreeSet<i32> =
         faults.iter().flat_map(|fault| fault.nodes.iter().copied()).collect();
     let replicas = ctx.promises.config.replication_factor.unwrap_or(1) as usize;
-    (!faults.is_empty() && nodes.len().max(1) >= replicas).then(|| Excuse::allowed(UNDONE))
+    let is_soon = |row: usize| {
+        let times = ctx.history.time(row).zip(deleted);
+        (deletion..until).contains(&row)
+            && times.is_none_or(|(start, deleted)| start.saturating_sub(deleted) <= WRITTEN_NS)
+    };
+    let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.takes_down());
+    let is_all = !faults.is_empty() && nodes.len().max(1) >= replicas;
+    (is_all || foreign.any(|fault| fault.nodes >= replicas)).then(|| Excuse::allowed(UNDONE))
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -89,6 +97,33 @@ fn answers(ctx: &Context<'_>) -> Found {
     })
 }
 
+/// Since which row a consumer has its topic-partitions.
+#[derive(Debug, Default)]
+struct Held {
+    /// The invocation of its last assign or subscribe.
+    since: usize,
+    /// For those that it named, the first of the assignments that have named them without a break.
+    keys: BTreeMap<KeyId, usize>,
+}
+
+impl Held {
+    /// Applies the assign or subscribe of this row. Java's consumer keeps what it has fetched of a partition that is named again.
+    fn assign(&mut self, ctx: &Context<'_>, row: usize) {
+        let header = &ctx.history.header;
+        let is_anew = header.workload.is_some()
+            || header.versions.keys().any(|name| is_librdkafka(name))
+            || seeks(ctx.history, row);
+        self.since = ctx.invoked(row).unwrap_or(row);
+        let since =
+            |id: &KeyId| self.keys.get(id).copied().filter(|_| !is_anew).unwrap_or(self.since);
+        self.keys = ctx.index.named(row).iter().map(|id| (*id, since(id))).collect();
+    }
+
+    fn since(&self, id: KeyId) -> usize {
+        self.keys.get(&id).copied().unwrap_or(self.since)
+    }
+}
+
 /// Polls that went below a deletion.
 fn read(ctx: &Context<'_>) -> Found {
     // The row in which each ended, and the offset below which nothing is left.
@@ -102,23 +137,22 @@ fn read(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    let mut moved: BTreeMap<Process, usize> = BTreeMap::new();
+    let mut moved: BTreeMap<Process, Held> = BTreeMap::new();
     for row in 0..ctx.history.len() {
         let Some(process) = ctx.history.process(row).filter(|p| p.is_client()) else { continue };
         if !ctx.is_ok(row) {
             continue;
         }
         match ctx.history.f(row) {
-            F::Assign | F::Subscribe => {
-                moved.insert(process, ctx.invoked(row).unwrap_or(row));
-            }
+            F::Assign | F::Subscribe => moved.entry(process).or_default().assign(ctx, row),
+            f if unsettles(f, None) => moved.entry(process).or_default().keys.clear(),
             F::Poll | F::Txn => {
-                let Some(since) = moved.get(&process) else { continue };
+                let Some(held) = moved.get(&process) else { continue };
                 // One case for each deletion that a poll went below.
                 let mut found: BTreeMap<(KeyId, (usize, i64)), (Slot, i64)> = BTreeMap::new();
                 ctx.index.for_each_read(row, |id, slot, offset| {
                     let deletions = by_key.get(&id).into_iter().flatten();
-                    let before = deletions.filter(|(ended, _)| ended < since);
+                    let before = deletions.filter(|(ended, _)| *ended < held.since(id));
                     if let (Some(offset), Some(most)) = (offset, before.max_by_key(|d| d.1))
                         && offset < most.1
                     {
@@ -130,7 +164,7 @@ fn read(ctx: &Context<'_>) -> Found {
                         && ctx.around.may_have_moved(ctx.history, deletion.0, row);
                     let excuse = undone(ctx, deletion.0, row)
                         .or_else(|| is_behind.then(|| Excuse::allowed(FOLLOWER)));
-                    let case = (id, slot, offset, deletion, *since, row);
+                    let case = (id, slot, offset, deletion, held.since(id), row);
                     tally.add(excuse.is_none(), 0, ctx.at(row, id), (case, excuse));
                 }
             }

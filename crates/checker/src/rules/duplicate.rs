@@ -5,7 +5,7 @@
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One case for
 //! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
 //! not ask for two records. It is not sound if the producer retried for so long that brokers may have forgotten it.
-//! A value at more offsets than it was sent is a sound case too.
+//! A value at more offsets than it was sent is a sound case too. Records that are older than the history do not count.
 
 use super::Found;
 use super::observe::Observations;
@@ -21,6 +21,9 @@ use serde_json::json;
 const FORGOTTEN: &str = "The producer was sending for longer than producer.id.expiration.ms: a broker may have forgotten it when it \
                          retried, and then writes the record again (Kafka broker configuration, producer.id.expiration.ms).";
 
+const OLDER: &str =
+    "The value was in the log before the history began, and the history wrote it at most once.";
+
 /// Whether a broker may have forgotten the producer of this value while it was still sending it.
 fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
     /// How far the clocks of producers and brokers may be apart.
@@ -32,12 +35,20 @@ fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
     tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)
 }
 
-/// For each value that was sent several times and is at more than two offsets, the rows in which its sends began.
+/// How many records with this value the history may have written.
+fn copies(key: &KeyIndex, slot: Slot) -> usize {
+    key.places(slot).into_iter().filter(|place| !key.is_older(key.offset_at(*place))).count()
+}
+
+/// For each value that was written several times and may have too many copies even so, the rows in which its sends began.
 fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
     let history = ctx.history;
     let mut all: FxHashMap<(KeyId, Slot), Vec<usize>> = FxHashMap::default();
     for (id, key) in ctx.index.keys() {
-        let is_suspect = |slot: &Slot| key.was_sent_again(*slot) && key.places(*slot).len() > 2;
+        let is_suspect = |slot: &Slot| {
+            let is_again = key.was_sent_again(*slot);
+            (is_again || key.has_older(*slot)) && copies(key, *slot) > 1 + usize::from(is_again)
+        };
         all.extend(key.duplicated().into_iter().filter(is_suspect).map(|s| ((id, s), Vec::new())));
     }
     if all.is_empty() {
@@ -60,15 +71,16 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
     all
 }
 
-/// Whether these sends cannot have left all copies of the value, and nobody had read it before them.
+/// Whether these sends cannot have left all copies of the value, and no other copies were there before them.
 fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize]) -> bool {
     let is_promised = |row: &usize| {
         let promises = ctx.promises.of_case(ctx.history, None, &[*row]);
         promises.is_idempotent() || promises.config.retries == Some(0)
     };
-    sends.len() < key.places(slot).len()
+    let is_new = |read: usize| sends.first().is_some_and(|sent| *sent < read);
+    (1..copies(key, slot)).contains(&sends.len())
         && ctx.promises.forgets_producers().is_none()
-        && key.first_read(slot).is_none_or(|read| sends.first().is_some_and(|sent| *sent < read))
+        && (key.has_older(slot) || key.first_read(slot).is_none_or(is_new))
         && sends.iter().all(is_promised)
 }
 
@@ -84,6 +96,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
             let sound = (is_once || is_surplus) && excuse.is_none();
+            let is_older = key.has_older(slot) && copies(key, slot) < 2;
+            let excuse = excuse.or_else(|| is_older.then(|| Excuse::allowed(OLDER)));
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             tally.add(sound, weight, ctx.at(row, id), ((id, slot), excuse));
@@ -95,7 +109,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     let key = ctx.index.key(id);
-    key.places(slot).into_iter().map(|p| (id, key.offset_at(p))).collect()
+    // Older records are named only where they make the case.
+    let names_older = copies(key, slot) < 2;
+    let all = key.places(slot).into_iter().map(|p| (id, key.offset_at(p)));
+    all.filter(|(_, offset)| names_older || !key.is_older(*offset)).collect()
 }
 
 fn example(

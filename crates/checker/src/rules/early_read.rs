@@ -56,7 +56,7 @@ fn reversed(
 }
 
 fn reads_committed(ctx: &Context<'_>, read: usize) -> bool {
-    let level = ctx.promises.isolation(ctx.history.process(read));
+    let level = ctx.promises.isolation(ctx.history, read);
     level == Some(IsolationLevel::ReadCommitted)
 }
 

@@ -29,6 +29,8 @@ const UNSAID: &str = "The history does not say whether this consumer uses read_c
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
 
+const OLDER: &str = "The record was in the log before the history began.";
+
 /// The outcomes of the sends of one value.
 #[derive(Debug, Default)]
 struct Sends {
@@ -55,15 +57,19 @@ fn is_divided(ctx: &Context<'_>, row: usize) -> bool {
 fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
         let is_read = |s: &Slot| key.was_sent(*s, Kind::Fail) && key.first_read(*s).is_some();
-        let suspects = key.slots().filter(is_read).map(|slot| {
-            let anywhere = usize::from(key.was_sent(slot, Kind::Invoke));
-            ((id, slot), Sends { anywhere, ..Sends::default() })
-        });
+        let suspects = key.slots().filter(is_read).map(|slot| ((id, slot), Sends::default()));
         suspects.collect::<Vec<_>>()
     });
     let mut all: FxHashMap<(KeyId, Slot), Sends> = per_key.into_iter().flatten().collect();
     if all.is_empty() {
         return all;
+    }
+    for mop in ctx.history.open_rows().flat_map(|row| ctx.history.mops(row)) {
+        let MopRef::Send { key, value, .. } = mop else { continue };
+        let slot = ctx.index.key(key).slot_of(value);
+        if let Some(sends) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
+            sends.anywhere += 1;
+        }
     }
     for row in ctx.index.data_completions() {
         let is_failed = ctx.history.kind(row) == Kind::Fail;
@@ -103,7 +109,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     // Without idempotence the others may have left copies.
     let is_once = ctx.promises.config.idempotence != Some(false);
     for i in ctx.index.data_completions().filter(|i| ctx.is_ok(*i)) {
-        let level = ctx.promises.isolation(ctx.history.process(i));
+        let level = ctx.promises.isolation(ctx.history, i);
         ctx.index.for_each_read(i, |id, slot, offset| {
             let Some(of) = sends.get(&(id, slot)) else { return };
             let key = ctx.index.key(id);
@@ -121,6 +127,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     Some(_) => Excuse::allowed(UNCOMMITTED),
                     None => Excuse::unspecified(UNSAID),
                 })
+            } else if offset.is_some_and(|offset| key.is_older(offset)) {
+                Some(Excuse::allowed(OLDER))
             } else if of.is_answered {
                 Some(Excuse::allowed(ANSWERED))
             } else if key.was_sent_again(slot) && is_others() {

@@ -51,7 +51,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if reached < target || !last.acknowledged || !before || register.sends.iter().any(open) {
             continue;
         }
-        let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot));
+        // An older value that was sent several times may have been returned for another record key.
+        let is_own = |slot: Slot| slot == last.slot || !ctx.index.key(*id).was_sent_again(slot);
+        let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot)) && is_own(send.slot);
         let is_gone = ctx.removals().is_deleted(ctx, *id, last.slot, Some(read.end))
             || ctx.beginnings().explain(ctx, *id, last.slot, Some(read.end));
         let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };

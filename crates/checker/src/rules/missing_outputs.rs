@@ -67,6 +67,8 @@ fn has_other_source(ctx: &Context<'_>, seen: &Committed) -> bool {
         asked.and_then(offset_in) == seen.offset
     };
     ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail).any(asks)
+        || ctx.promises.commits_otherwise
+        || ctx.observed().has_unnamed_source(seen)
         || expired(ctx, &seen.at, 0, seen.row)
         || unknown_members(ctx, &seen.at.0, (0, seen.row)).is_some()
 }
@@ -92,7 +94,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     !key.was_sent_again(last) && key.sent_at(last) > Some(seen.row)
                 }),
             };
-            if !key.was_polled(slot) && reached.get(&id).is_some_and(is_behind) {
+            if !key.was_polled(slot)
+                && reached.get(&id).is_some_and(is_behind)
+                && !ctx.may_be_gone(id, slot, Some(read.end))
+            {
                 missing.push((id, slot, offset));
             }
         });

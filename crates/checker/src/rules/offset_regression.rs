@@ -151,7 +151,7 @@ fn beyond(ctx: &Context<'_>) -> Found {
 /// The `isolation.level` with which the question was asked, where that matters and is known.
 fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
     let own = text(ctx.history, ends.row, "isolation_level").and_then(|level| level.parse().ok());
-    let level = own.or_else(|| ctx.promises.isolation(ctx.history.process(ends.row)));
+    let level = own.or_else(|| ctx.promises.isolation(ctx.history, ends.row));
     level.filter(|_| ctx.promises.has_transactions)
 }
 

@@ -17,7 +17,7 @@ use super::Found;
 use super::misplaced_commit::left_out;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, sought_before, unknown_members};
-use crate::facts::observed::{Committed, asked_offsets, offset_in, text};
+use crate::facts::observed::{Committed, asked_offsets, group_of, offset_in};
 use crate::facts::tally::Tally;
 use crate::words::capital;
 use perjury_history::Kind;
@@ -52,7 +52,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 is_out_of_reach(ctx, seen, offset)
             }
         };
-        if was_committed || !is_known() || expired(ctx, &seen.at, 0, seen.row) {
+        if was_committed
+            || !is_known()
+            || expired(ctx, &seen.at, 0, seen.row)
+            || ctx.observed().has_unnamed_source(seen)
+        {
             continue;
         }
         let since = last.map_or(0, |range| range.proof);
@@ -140,7 +144,7 @@ fn refused(ctx: &Context<'_>, seen: &Committed, offset: i64) -> Option<usize> {
     let (group, key) = &seen.at;
     (0..seen.row).rev().find(|row| {
         ctx.history.kind(*row) == Kind::Fail
-            && text(ctx.history, *row, "group").unwrap_or_default() == group
+            && group_of(ctx.history, *row).unwrap_or_default() == *group
             && asked_offsets(ctx.history, *row)
                 .is_some_and(|asked| asked.get(key).and_then(offset_in) == Some(offset))
     })

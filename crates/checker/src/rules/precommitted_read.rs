@@ -49,7 +49,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let mut tally = Tally::new(ctx.options.examples_max);
     for (i, (is_another, key, slot, offset)) in ctx.peers.least(cases) {
-        let level = ctx.promises.isolation(ctx.history.process(i));
+        let level = ctx.promises.isolation(ctx.history, i);
         let excuse = if level == Some(IsolationLevel::ReadUncommitted) {
             Some(Excuse::allowed(UNCOMMITTED))
         } else {

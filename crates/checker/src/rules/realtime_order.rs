@@ -18,7 +18,9 @@ use serde_json::json;
 type Case = (KeyId, Slot, Slot);
 
 fn single(key: &KeyIndex, slot: Slot, place: u32) -> bool {
-    key.first_and_last(slot) == Some((place, place)) && !key.was_sent_again(slot)
+    key.first_and_last(slot) == Some((place, place))
+        && !key.was_sent_again(slot)
+        && !key.has_older(slot)
 }
 
 fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {

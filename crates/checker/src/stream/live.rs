@@ -3,6 +3,7 @@
 use super::clients::{Client, Open, Stand};
 use super::keys::Keys;
 use super::rules::Rules;
+use crate::facts::clients::LEVELS;
 use crate::facts::expiry::{is_anywhere_in, topic_of};
 use crate::facts::faults::{Described, FaultTimeline};
 use crate::facts::observed::{SEEKS, is_known, is_seek, unsettles};
@@ -81,6 +82,8 @@ pub struct Live {
     options: LiveOptions,
     pub(super) keys: Keys,
     clients: FxHashMap<u32, Client>,
+    /// The arguments of open operations, such as the names of topics, which their completions need not repeat.
+    asked: FxHashMap<Option<u32>, Value>,
     has_invocations: bool,
     /// Whether records were removed from the beginning of a log.
     is_cut: bool,
@@ -120,6 +123,7 @@ impl Live {
             options: bounds,
             keys: Keys::new(bounds.window),
             clients: FxHashMap::default(),
+            asked: FxHashMap::default(),
             has_invocations: false,
             is_cut: false,
             has_own_levels: false,
@@ -174,7 +178,7 @@ impl Live {
             (Kind::Invoke, f) => self.invoked(process, f, event),
             (_, F::Send | F::Poll | F::Txn) => self.completed(process, event),
             (_, F::Assign | F::Subscribe) => self.assigned(process, event),
-            _ => self.administered(event),
+            _ => self.administered(process, event),
         }
         if let Some(process) = process.filter(|_| event.kind != Kind::Invoke) {
             if event.kind == Kind::Info {
@@ -192,7 +196,7 @@ impl Live {
 
     /// Defers to the final check what the applications of other recorders may have caused (see `facts::positions`).
     fn doubt(&mut self, process: Option<u32>, event: &Event) {
-        self.has_own_levels |= event.ext.contains_key("isolation_level");
+        self.has_own_levels |= LEVELS.iter().any(|name| event.ext.contains_key(*name));
         let may_move = (event.kind == Kind::Fail && event.f != F::Send)
             || event.f == F::Assign
             || !is_known(&event.f)
@@ -223,11 +227,14 @@ impl Live {
     }
 
     /// A client changed or observed whole topics or logs.
-    fn administered(&mut self, event: &Event) {
-        let value = if let Payload::Json(value) = &event.value { Some(value) } else { None };
+    fn administered(&mut self, process: Option<u32>, event: &Event) {
+        let asked = self.asked.remove(&process);
+        let value =
+            if let Payload::Json(value) = &event.value { Some(value) } else { asked.as_ref() };
         let row = usize::try_from(self.at).unwrap_or(usize::MAX);
         let outcome = (event.kind, event.error.as_ref());
         self.given.2.administered(row, &event.f, outcome, value);
+        self.given.2.altered(row, &event.f, outcome, value);
         let begins_later = |log: &Value| log["beginning"].as_i64() > Some(0);
         match event.f.as_str().trim_start_matches(':') {
             "delete-records" => self.is_cut = true,
@@ -243,8 +250,9 @@ impl Live {
     fn described(&mut self, event: &Event) {
         // Other notes are frequent, and parsing them is expensive.
         let f = event.f.as_str();
-        let takes_data = event.process == Some(Process::Nemesis) && may_take_data(f);
-        if !(takes_data || matches!(f, "settings" | "topic-recreated")) {
+        let is_fault = event.process == Some(Process::Nemesis);
+        let takes_data = is_fault && may_take_data(f);
+        if !(is_fault || matches!(f, "settings" | "topic-recreated")) {
             return;
         }
         let (header, options, around) = &mut self.given;
@@ -252,12 +260,17 @@ impl Live {
             Some(Note::Fault(note)) => {
                 let row = usize::try_from(self.at).unwrap_or(usize::MAX);
                 around.fault(row, event.time, note, &BTreeMap::new());
-                self.rules = Rules::new(header, around, options);
+                if takes_data {
+                    self.rules = Rules::new(header, around, options);
+                }
                 return;
             }
             Some(Note::Cluster(note)) => note,
             None if takes_data => {
-                around.other_fault(f, event.time);
+                let row = usize::try_from(self.at).unwrap_or(usize::MAX);
+                let value = if let Payload::Json(v) = &event.value { Some(v) } else { None };
+                around.other_fault(row, f, event.time, value);
+                around.administered(row, &event.f, (event.kind, None), value);
                 self.rules = Rules::new(header, around, options);
                 return;
             }
@@ -274,6 +287,11 @@ impl Live {
         }
     }
 
+    /// Whether a record at this offset may be older than the history, which only the end shows.
+    pub(super) fn may_be_older(&self, n: usize, offset: i64) -> bool {
+        self.given.0.workload.is_none() && Some(offset) < self.keys.get(n).lowest
+    }
+
     pub(super) fn violate(
         &mut self,
         anomaly: &'static str,
@@ -286,6 +304,8 @@ impl Live {
         let is_skip = matches!(anomaly, "poll-skip" | "int-poll-skip");
         if (self.is_cut && is_skip)
             || (self.has_own_levels && (is_skip || anomaly == "precommitted-read"))
+            || around.elects_unclean
+            || around.unfollowed.is_some()
             || !self.rules.is_violation(anomaly)
             || around.is_recreated(&self.keys.name(key).to_string())
         {
@@ -311,6 +331,9 @@ impl Live {
 
     fn invoked(&mut self, process: Option<u32>, f: &F, event: &Event) {
         self.has_invocations = true;
+        if let (F::Other(_), Payload::Json(value)) = (f, &event.value) {
+            self.asked.insert(process, value.clone());
+        }
         let mut above = Vec::new();
         if let (F::Send | F::Txn, Payload::Mops(mops)) = (f, &event.value) {
             for mop in mops {
@@ -396,7 +419,7 @@ impl Live {
         }
         // Records of a producer that is not idempotent may be duplicated and reordered.
         let is_plain = !self.rules.is_durable(event)
-            || event.ext.get("idempotence").is_some_and(|on| on == false);
+            || event.ext.get("idempotence").is_some_and(|on| on == false || on == "false");
         let known = self.keys.value(n, value);
         known.twice |= is_plain;
         match event.kind {

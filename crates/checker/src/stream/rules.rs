@@ -130,6 +130,9 @@ impl Live {
     /// A value is at an offset: is it elsewhere as well?
     fn stand(&mut self, n: usize, offset: i64, value: &Scalar) {
         let event = self.at();
+        if self.may_be_older(n, offset) {
+            return;
+        }
         let known = self.keys.value(n, value);
         let Some(other) = known.offset.filter(|other| *other != offset) else {
             known.offset = Some(offset);
@@ -234,8 +237,9 @@ impl Live {
     pub(super) fn record(&mut self, n: usize, ok: bool, record: &Record) {
         let (at, value) = (self.at(), &record.value);
         let is_new = !self.keys.get(n).values.contains_key(value);
+        let is_older = record.offset.is_some_and(|offset| self.may_be_older(n, offset));
         let known = self.keys.value(n, value);
-        if let Some(failed) = known.failed.filter(|_| ok && !known.again) {
+        if let Some(failed) = known.failed.filter(|_| ok && !known.again && !is_older) {
             self.aborted(n, value, at, failed);
         }
         let known = self.keys.value(n, value);

@@ -2,7 +2,7 @@
 
 use super::key::KeyIndex;
 use super::{Index, has_data, reads_count, writes_count};
-use crate::facts::promises::isolation_levels;
+use crate::facts::clients::Levels;
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
@@ -113,10 +113,9 @@ fn is_partly_answered(history: &History, i: usize) -> bool {
 /// Whether consumers may see records of aborted transactions, as Java's client does by default. Then a read proves no commit.
 fn shows_uncommitted(history: &History) -> bool {
     let config = &history.header.config;
-    let is_uncommitted = |level: &IsolationLevel| *level == IsolationLevel::ReadUncommitted;
     config.transactional == Some(true)
         && (config.isolation_level != Some(IsolationLevel::ReadCommitted)
-            || isolation_levels(history).values().any(is_uncommitted))
+            || Levels::of(history).has(IsolationLevel::ReadUncommitted))
 }
 
 /// The info completions with at least one send that an ok operation read, each with the row of the first such read. A value that

@@ -53,6 +53,8 @@ pub(crate) struct KeyIndex {
     pending: Vec<(u32, i64, u32)>,
     /// The values whose acknowledgement named an offset that is not theirs.
     misnamed: FxHashSet<u32>,
+    /// The offset below which records are older than the history, where that matters and is known.
+    pub(super) older: Option<i64>,
 }
 
 impl KeyIndex {
@@ -188,6 +190,17 @@ impl KeyIndex {
         }
     }
 
+    /// Whether the record at this offset is known to be older than the history.
+    pub(crate) fn is_older(&self, offset: i64) -> bool {
+        Some(offset) < self.older
+    }
+
+    /// Whether a record that is older than the history has this value.
+    pub(crate) fn has_older(&self, slot: Slot) -> bool {
+        self.older.is_some()
+            && self.first_and_last(slot).is_some_and(|(at, _)| self.is_older(self.offset_at(at)))
+    }
+
     /// The values that are at more than one place, ascending.
     pub(crate) fn duplicated(&self) -> Vec<Slot> {
         let several = self.odd.iter().filter(|(_, places)| places.len() > 1);
@@ -255,7 +268,7 @@ impl KeyIndex {
     ) {
         let slot = self.intern(value);
         let flags = &mut self.flags[slot as usize];
-        if self.writers[slot as usize] != NONE && *flags & SENT_OPEN == 0 {
+        if self.writers[slot as usize] != NONE {
             *flags |= SENT_AGAIN;
         }
         *flags &= !SENT_OPEN;

@@ -37,6 +37,7 @@
 mod build;
 mod key;
 mod misnamed;
+mod older;
 mod tables;
 
 pub(crate) use build::own;

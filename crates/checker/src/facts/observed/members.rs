@@ -1,6 +1,6 @@
 //! Members of consumer groups: their assignments, and where they started reading.
 
-use super::{Move, extension, moves, sought, text, to_text};
+use super::{Move, extension, group_of, moves, sought, to_text};
 use perjury_history::{F, History, Kind, Process, Scalar};
 use std::collections::BTreeMap;
 
@@ -105,8 +105,8 @@ impl Members {
 
     /// The group of the operation at `row`.
     pub(super) fn group(&self, history: &History, row: usize) -> String {
-        if let Some(group) = text(history, row, "group") {
-            return group.to_owned();
+        if let Some(group) = group_of(history, row) {
+            return group;
         }
         let member = client(history, row).and_then(|process| self.by_process.get(&process));
         member.map_or_else(String::new, |member| member.group.clone())
@@ -123,7 +123,7 @@ impl Members {
     /// A completed assign or subscribe: what was waited for does not come from the group any more.
     pub(super) fn subscribed(&mut self, history: &History, row: usize) {
         let Some(process) = client(history, row) else { return };
-        let group = text(history, row, "group").map(str::to_owned);
+        let group = group_of(history, row);
         if let Some(member) = self.by_process.get_mut(&process) {
             member.waiting.clear();
             member.stood.clear();

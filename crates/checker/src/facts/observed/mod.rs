@@ -90,7 +90,7 @@ pub(crate) fn has_failed(history: &History, row: usize, is_several: bool) -> boo
 fn is_alteration(history: &History, row: usize) -> bool {
     let are_named = |offsets: &Map<String, Value>| offsets.values().all(|o| offset_in(o).is_some());
     matches!(history.f(row).as_str(), "alter-consumer-group-offsets" | "alter-offsets")
-        && text(history, row, "group").is_some()
+        && group_of(history, row).is_some()
         && object(history, row).is_some_and(are_named)
 }
 
@@ -277,6 +277,15 @@ pub(crate) fn text<'h>(history: &'h History, row: usize, name: &str) -> Option<&
     extension(history, row, name).and_then(Value::as_str)
 }
 
+/// The fields in which an operation names its group.
+const GROUPS: [&str; 3] = ["group", "group_id", "group-id"];
+
+/// The group that the operation of this row names, by a string or a number.
+pub(crate) fn group_of(history: &History, row: usize) -> Option<String> {
+    let group = GROUPS.iter().find_map(|name| extension(history, row, name))?;
+    (group.is_string() || group.is_number()).then(|| to_text(group))
+}
+
 /// A key or value as text.
 pub(crate) fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -324,7 +333,7 @@ impl Observed {
         };
         all.removals.retain(|row| !is_alteration(history, *row));
         let mut members = Members::of(history);
-        let fields = ["group", "offsets", "derived"].into_iter().chain(REBALANCE_LOGS);
+        let fields = ["offsets", "derived"].into_iter().chain(GROUPS).chain(REBALANCE_LOGS);
         let has_groups =
             history.has(is_rebalance) || fields.into_iter().any(|name| history.has_field(name));
         for row in history.client_rows(|f| has_groups || matches!(f, F::Other(_)), |_| true) {
@@ -340,6 +349,16 @@ impl Observed {
             commits.finish();
         }
         all
+    }
+
+    /// Whether the offset of an answer was committed for what may be the same group, because the commit or the query names none.
+    pub(crate) fn has_unnamed_source(&self, seen: &Committed) -> bool {
+        let (group, key) = &seen.at;
+        self.commits.iter().any(|((other, of), commits)| {
+            of == key
+                && other.is_empty() != group.is_empty()
+                && seen.offset.is_some_and(|offset| commits.has(offset, seen.row))
+        })
     }
 
     /// Leaves out what is about the offsets of these topic-partitions.

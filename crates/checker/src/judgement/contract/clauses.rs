@@ -194,7 +194,13 @@ fn acks(p: &Promises) -> String {
     }
 }
 
+const ELECTED: &str = "An unclean election was requested: it lets a replica that lacks committed records become leader, whatever the \
+                       settings of its topic (KIP-460).";
+
 fn weakness(p: &Promises) -> Option<Rule> {
+    if p.elects_unclean {
+        return Some(ruling(Allowed, ELECTED));
+    }
     if p.unclean() {
         return Some(ruling(
             Allowed,
@@ -259,6 +265,9 @@ fn once(p: &Promises) -> Rule {
 
 /// What lets a log, also one of the cluster's own, be cut below what was already visible.
 fn cut(p: &Promises) -> Option<Rule> {
+    if p.elects_unclean {
+        return Some(ruling(Allowed, ELECTED));
+    }
     if p.unclean() {
         return Some(ruling(
             Allowed,
