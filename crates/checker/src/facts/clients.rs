@@ -1,4 +1,4 @@
-//! The settings of clients that the configuration does not state: the defaults of their library, and what each consumer says of itself.
+//! Client settings that the configuration omits: library defaults, and isolation levels recorded on operations.
 
 use super::observed::to_text;
 use super::promises::is_librdkafka;
@@ -7,40 +7,54 @@ use perjury_history::{Acks, Configuration, History, Process};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// The defaults of a client library for `acks`, `enable.idempotence` and `isolation.level`, from its documentation (for Java, KIP-679).
-fn defaults(name: &str, version: &str) -> Option<(Acks, bool, IsolationLevel)> {
-    let parts: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+/// A library's `acks`, `enable.idempotence` and `isolation.level`.
+type Defaults = (Acks, bool, IsolationLevel);
+
+/// The defaults of a client library, from its documentation or source (for Java, KIP-679).
+fn defaults(name: &str, version: &str) -> Option<Defaults> {
+    let parts = version.trim_start_matches('v').split(['.', '-']);
+    let parts: Vec<u32> = parts.map_while(|part| part.parse().ok()).collect();
     Some(match (name, &parts[..]) {
         _ if is_librdkafka(name) => (Acks::All, false, ReadCommitted),
         ("kafkajs", _) => (Acks::All, false, ReadCommitted),
+        // A `Writer` literal defaults to acks=0 and `NewWriter` to acks=all. Only the weaker one is safe to assume.
         ("kafka-go", _) => (Acks::None, false, ReadUncommitted),
         // Two releases left idempotence off by mistake (KAFKA-13598).
         ("kafka-clients", [3, 0 | 1, 0]) => (Acks::All, false, ReadUncommitted),
         ("kafka-clients" | "kafka-python", [0..=2, ..]) | ("sarama" | "aiokafka", _) => {
             (Acks::Leader, false, ReadUncommitted)
         }
-        ("kafka-clients", [_, ..]) | ("franz-go", _) => (Acks::All, true, ReadUncommitted),
+        ("kafka-clients", [_, ..]) | ("franz-go", [1, ..]) => (Acks::All, true, ReadUncommitted),
         _ => return None,
     })
 }
 
-/// Applies the defaults of the client whose version is in the header.
+/// Applies the defaults of the client libraries in the header. Any of them may have run an operation, so the weakest producer settings
+/// apply, and an isolation level only if all agree.
 pub(super) fn take_defaults(config: &mut Configuration, versions: &Map<String, Value>) {
-    let client = versions.iter().find_map(|(name, version)| {
+    let known = versions.iter().filter_map(|(name, version)| {
         let version = to_text(version);
         Some((defaults(name, &version)?, format!("default of {name} {version}")))
     });
-    let Some(((acks, idempotence, isolation), source)) = client else { return };
+    let clients: Vec<(Defaults, String)> = known.collect();
+    let weakest = clients.iter().min_by_key(|((acks, idempotence, _), _)| {
+        (*acks == Acks::All, *acks == Acks::Leader, *idempotence)
+    });
+    let Some(((acks, idempotence, isolation), source)) = weakest else { return };
+    let isolation = clients.iter().all(|((.., other), _)| other == isolation).then_some(*isolation);
     let is_idempotent = config.idempotence == Some(true) || config.transactional == Some(true);
-    let is_open =
-        [config.acks.is_none(), config.idempotence.is_none(), config.isolation_level.is_none()];
+    let is_open = [
+        config.acks.is_none(),
+        config.idempotence.is_none(),
+        config.isolation_level.is_none() && isolation.is_some(),
+    ];
     let fields = ["acks", "idempotence", "isolation_level"].into_iter().zip(is_open);
     config.sources.extend(
         fields.filter(|(_, is_open)| *is_open).map(|(field, _)| (field.into(), source.clone())),
     );
-    config.acks.get_or_insert(if is_idempotent { Acks::All } else { acks });
-    config.idempotence.get_or_insert(is_idempotent || idempotence);
-    config.isolation_level.get_or_insert(isolation);
+    config.acks.get_or_insert(if is_idempotent { Acks::All } else { *acks });
+    config.idempotence.get_or_insert(is_idempotent || *idempotence);
+    config.isolation_level = config.isolation_level.or(isolation);
 }
 
 /// The fields in which an operation states the `isolation.level` of its consumer.
@@ -75,7 +89,7 @@ impl Levels {
         self.0.values().flatten().any(|(_, one)| *one == level)
     }
 
-    /// The level that the process of this row stated last, or else first.
+    /// The latest level that this row's process had stated by then, or else its first one.
     pub(super) fn at(&self, history: &History, row: usize) -> Option<IsolationLevel> {
         let own = self.0.get(&history.process(row)?)?;
         let last = own.partition_point(|(from, _)| *from <= row).saturating_sub(1);

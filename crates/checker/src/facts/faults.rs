@@ -153,11 +153,11 @@ pub(crate) struct FaultTimeline {
     pub(crate) faults: Vec<Fault>,
     /// The time span in which another tool's nemesis was active. Its rows have only a function.
     others: Option<(i64, i64)>,
-    /// These rows.
+    /// The rows of that nemesis.
     pub(crate) foreign: Vec<ForeignFault>,
-    /// Whether somebody requested an unclean election.
+    /// Whether an unclean election was requested.
     pub(crate) elects_unclean: bool,
-    /// The first row that may have removed records, topics or offsets, and does not say which in a known form.
+    /// The first row that may have removed records, topics or offsets, without naming them in a known form.
     pub(crate) unfollowed: Option<usize>,
     /// The changes of leaders, in order: when it was seen, and the topic-partition.
     pub(crate) leaders: Vec<(Option<i64>, String)>,
@@ -198,7 +198,7 @@ impl FaultTimeline {
         for i in history.other_rows() {
             let time = history.time(i);
             let outcome = (history.kind(i), history.error(i));
-            // A completion need not repeat what was asked.
+            // A completion need not repeat the invocation's value.
             let value = history.json(i).or_else(|| history.json(history.pair(i)?));
             all.administered(i, history.f(i), outcome, value);
             let answer = history.json(i).filter(|_| history.f(i).as_str() == "list-offsets");

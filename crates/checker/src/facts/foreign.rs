@@ -1,4 +1,4 @@
-//! Faults and administration that other tools record, of which little more than the name is known.
+//! Faults and admin operations recorded by other tools, which are recognised mostly by name.
 
 use perjury_history::may_take_data;
 use serde_json::Value;
@@ -21,7 +21,7 @@ impl ForeignFault {
             _ if name.split('-').any(|word| word == "all") => usize::MAX,
             Some(Value::String(target)) if target.trim_start_matches(':') == "all" => usize::MAX,
             Some(Value::Array(nodes)) => nodes.len(),
-            // Jepsen reports a result for each node. Names of nodes have a number, those of options do not.
+            // Jepsen reports a result for each node. Node names contain a digit; option names do not.
             Some(Value::Object(results)) => {
                 results.keys().filter(|name| name.contains(char::is_numeric)).count()
             }
@@ -38,8 +38,10 @@ impl ForeignFault {
     /// Whether it may have destroyed stored data.
     pub(crate) fn takes_data(&self) -> bool {
         const WORDS: &str =
-            "power wipe corrupt truncate bitflip bit- lose- lazyfs reboot erase snapshot data disk";
-        self.has_word(WORDS) && may_take_data(&self.name)
+            "power wipe corrupt truncate bitflip bit- lose- lazyfs reboot erase snapshot disk";
+        // Not a prefix: killing a database or partitioning a datacenter destroys nothing.
+        let names_data = self.name.split('-').any(|word| matches!(word, "data" | "datadir"));
+        (names_data || self.has_word(WORDS)) && may_take_data(&self.name)
     }
 
     /// Whether it stops brokers without a clean shutdown.

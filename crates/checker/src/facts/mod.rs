@@ -100,6 +100,7 @@ impl<'a> Context<'a> {
         peers: &'a Peers<'a>,
     ) -> Self {
         let mut tables = Index::tables(history, options.threads);
+        index::mark_unplaced(history, &mut tables, options.contract, peers);
         // The reference checker treats every reported offset as a position in the log.
         let mut misnamed = match options.contract {
             Contract::Kafka => index::take_out(history, around, promises, &mut tables),
@@ -256,17 +257,14 @@ impl<'a> Context<'a> {
         // Only a recorded producer shows where the log ends: a consumer may lag.
         let is_last_sent = key.writer(key.picked_at(last)).is_some();
         // Records whose partition was left to the client may be here.
-        let topic = expiry::topic_of(self.history.key(id));
-        let has_unplaced = [topic.to_owned(), format!("{topic}--1")]
-            .into_iter()
-            .any(|name| self.history.key_id(&name.into()).is_some_and(|other| other != id));
+        let has_unplaced = !index::unplaced_keys(self.history, id).is_empty();
         let is_known =
             is_whole && writes_once && is_last_sent && !has_unplaced && !key.slots().any(is_open);
         let marker = i64::from(config.transactional.is_none());
         is_known.then(|| key.offset_at(last).saturating_add(1 + marker))
     }
 
-    /// Whether consumers without a position begin at records of some age, which may be anywhere in a log (KIP-1106).
+    /// Whether consumers without a position reset by duration, and so may start anywhere in a log (KIP-1106).
     pub(crate) fn begins_by_age(&self) -> bool {
         let reset = self.options.config.get("auto.offset.reset");
         reset.is_some_and(|reset| reset.starts_with("by_duration"))

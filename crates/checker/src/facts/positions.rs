@@ -1,7 +1,7 @@
-//! What may have moved a consumer between two of its polls beside seeks and rebalances, which the walk follows by itself.
+//! Events that may move a consumer between two polls, other than the seeks and rebalances that the walk tracks itself.
 //!
-//! Recorders of our own have one consumer in each process, record every seek, and go back after an operation that is not ok. Other
-//! applications need not, so that a jump between two of their polls may say nothing of the cluster.
+//! Perjury's recorders have one consumer per process, record every seek, and rewind after an operation that is not ok. Other applications
+//! may not, so a jump between two of their polls need not be the cluster's fault.
 
 use super::index::{Index, reads_count};
 use super::observed::{Observed, extension, group_of, is_known};
@@ -13,19 +13,19 @@ use perjury_history::{F, History, Kind, MopRef, Process};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
-/// The fields by which a poll may say which consumer of its process it belongs to.
+/// The fields that identify a poll's consumer within its process.
 pub(crate) const NAMES: [&str; 3] = ["group", "member", "consumer"];
 
 const ANOTHER: &str = "The two polls name different consumers, and each consumer has its own position (Kafka consumer, offsets and \
                        consumer position).";
 const RESTARTED: &str = "Between these polls the client crashed, or did something unknown that may have moved or replaced its consumer.";
-const REASSIGNED: &str = "The consumer was assigned anew between these polls. It forgets its positions when it changes its group or \
+const REASSIGNED: &str = "The consumer was reassigned between these polls. It forgets its positions when it changes its group or \
                           stops subscribing, and with librdkafka at every assign (Kafka consumer, assign; librdkafka, rd_kafka_assign).";
 const UNANSWERED: &str =
-    "A poll of unknown outcome lies between these two: it may have returned the skipped records.";
+    "A poll between these two has an unknown outcome, and may have returned the skipped records.";
 const NOT_REWOUND: &str = "The skipped records were returned to an operation that did not succeed. An abort does not move a consumer \
                            back; its application must do that (KIP-98; Kafka consumer, seek).";
-const REWOUND: &str = "A transaction was given up between these polls, and the consumer went back to the committed offset (KIP-98).";
+const REWOUND: &str = "A transaction was aborted between these polls, and the consumer rewound to the committed offset (KIP-98).";
 
 /// What a process did that may have moved its consumer.
 #[derive(Debug, Clone, Copy)]
@@ -36,7 +36,7 @@ enum Event {
     Failure,
 }
 
-/// All of that, by process and in the order of the rows.
+/// These events by process, in row order.
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
     events: BTreeMap<Process, Vec<(usize, Event)>>,
@@ -44,7 +44,7 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    /// Reads the rows that may matter.
+    /// Collects the events.
     pub(crate) fn find(history: &History, options: &Options) -> Self {
         if history.header.workload.is_some() || options.contract == Contract::Jepsen {
             return Positions::default();
@@ -65,7 +65,7 @@ impl Positions {
         Positions { events, names_consumers: NAMES.iter().any(|name| history.has_field(name)) }
     }
 
-    /// Walks the history. A jump that is explained here is not sound, and its consumer went past nothing.
+    /// Walks the history. A jump that these events explain is not sound, and does not count as skipping records.
     pub(crate) fn walk(
         &self,
         (index, observed): (&Index<'_>, &Observed),
@@ -126,7 +126,7 @@ impl Positions {
     }
 }
 
-/// The assignments and subscriptions after which a consumer does not keep its position in what it had.
+/// The assignments and subscriptions that reset a consumer's positions.
 fn reassignments(history: &History) -> Vec<(usize, Event)> {
     let always = history.header.versions.keys().any(|name| is_librdkafka(name));
     let mut last: BTreeMap<Option<Process>, (&F, Option<String>)> = BTreeMap::new();
@@ -151,7 +151,7 @@ fn landing(index: &Index<'_>, jump: &Jump) -> Option<u32> {
     jump.to.1.map(|offset| key.index_from(offset)).or_else(first)
 }
 
-/// Why a skip may continue where the operation of this row, which is not ok, left its consumer.
+/// Why a skip is excused if the failed or indeterminate operation in this row advanced the consumer.
 fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Excuse> {
     let (history, key) = (index.history, index.key(jump.key));
     let is_open = |mop| matches!(mop, MopRef::Poll(None));

@@ -50,7 +50,7 @@ pub(crate) struct Promises {
     pub(crate) shares: bool,
     /// Whether clients commit their positions on request, and the history does not say what these were.
     pub(crate) commits_positions: bool,
-    /// Whether clients may commit offsets in operations of which nothing is known.
+    /// Whether clients may commit offsets in unknown operations.
     pub(crate) commits_otherwise: bool,
     /// What retention may have deleted.
     pub(crate) retention: Retention,
@@ -60,7 +60,7 @@ pub(crate) struct Promises {
     pub(crate) asks_for_all: bool,
     /// Whether some operation asked for less by itself.
     pub(crate) asks_for_less: bool,
-    /// Whether somebody requested an unclean election, which the settings of topics do not prevent.
+    /// Whether an unclean election was requested, which topic settings do not prevent.
     pub(crate) elects_unclean: bool,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
@@ -109,12 +109,13 @@ impl StorageFaults {
         let is_all = |hit: usize| {
             hit == usize::MAX || config.replication_factor.is_some_and(|all| hit >= all as usize)
         };
-        // The replicas that had another fault then may have been out of sync.
+        // Replicas with another fault at that time may have been out of sync. A wrong clock does not make a follower lag.
         let is_all_in_sync = |one: &Fault| {
             let mut hit = together(one);
             let is_enough = hit.len() >= config.min_insync_replicas.unwrap_or(1).max(2) as usize;
             let is_on = |other: &&Fault| {
                 other.start <= one.start
+                    && !other.f.contains("clock")
                     && around.end_of(other).is_none_or(|end| Some(end) >= one.start)
             };
             hit.extend(
@@ -278,13 +279,13 @@ impl Promises {
         acks == Acks::All && !self.unclean() && !self.storage_at_risk()
     }
 
-    /// Whether the consumer of this row is shown committed records alone, or all; nothing where the history does not say.
+    /// The `isolation.level` of this row's consumer, if known.
     pub(crate) fn isolation(&self, history: &History, row: usize) -> Option<IsolationLevel> {
         let (own, others) = &self.isolation;
         own.at(history, row).or(*others)
     }
 
-    /// Whether any consumer is said to be shown records that are not committed.
+    /// Whether any consumer is known to use `read_uncommitted`.
     pub(crate) fn reads_uncommitted(&self) -> bool {
         let (own, others) = &self.isolation;
         own.has(IsolationLevel::ReadUncommitted) || *others == Some(IsolationLevel::ReadUncommitted)
@@ -394,7 +395,7 @@ fn aborts(f: &F) -> bool {
     letters.map(|letter| letter.to_ascii_lowercase()).eq("aborttransaction".chars())
 }
 
-/// Whether this is an unknown function whose name speaks of commits or offsets, such as `commitAsync`, and not of a query.
+/// Whether this is an unknown function whose name mentions commits or offsets, such as `commitAsync`, and is not a query.
 fn may_commit(f: &F) -> bool {
     const QUERIES: [&str; 7] = ["get", "list", "fetch", "describe", "query", "end", "beginning"];
     let name = f.as_str().to_lowercase();
@@ -438,7 +439,10 @@ fn turn_off_idempotence(config: &mut Configuration) {
 /// Whether this is what only members of share groups do, or say of themselves when they subscribe.
 fn is_of_share_group(history: &History, row: usize) -> bool {
     let shares = |(name, value): (&String, &Value)| {
-        name.contains("share") || value.as_str().is_some_and(|v| v.eq_ignore_ascii_case("share"))
+        let text = value.as_str().unwrap_or_default().trim_start_matches(':').to_lowercase();
+        (name.contains("share") && value != false)
+            || text == "share"
+            || text.contains("shareconsumer")
     };
     match history.f(row) {
         F::Subscribe => history.extra(row).is_some_and(|extra| extra.ext.iter().any(shares)),

@@ -80,7 +80,7 @@ impl Removals {
         all
     }
 
-    /// Enters the sends of the operation that has this last row.
+    /// Adds the sends of the operation that ends in this row.
     fn operation(
         &mut self,
         ctx: &Context<'_>,
@@ -91,7 +91,7 @@ impl Removals {
         let tombstone = extension(ctx.history, row, "tombstone").is_some_and(|is| {
             is == true || is.as_array().is_some_and(|all| all.iter().any(|is| is == true))
         });
-        // With a list of record keys, the last record for each topic-partition stands for all of them, and each record may be gone.
+        // With a list of record keys, the last record for each topic-partition represents all of them, and each record may be gone.
         let list = named.and_then(Value::as_array);
         let mut last = BTreeMap::new();
         for mop in ctx.history.mops(row) {

@@ -1,8 +1,8 @@
-//! Consumers that read uncommitted and pass over a record of an aborted transaction.
+//! Consumers with `read_uncommitted` that skip a record of an aborted transaction.
 //!
-//! An abort leaves its records in the log, and only those who read committed drop them. So it is a skip if one answer to such a
-//! consumer has records on both sides of an offset at which a failed transaction was acknowledged, in a log that loses and removes
-//! nothing. The walk does not see it, since the sends of failed operations have no place in the version order.
+//! An abort leaves its records in the log, and only `read_committed` consumers filter them out. So it is a skip if one `read_uncommitted`
+//! poll returns records on both sides of an offset that was acknowledged to a failed transaction, in a log that cannot lose or remove
+//! records. The walk misses this, since the sends of failed operations are not in the version order.
 
 use super::Found;
 use crate::facts::Context;
@@ -14,7 +14,7 @@ use crate::words::capital;
 use perjury_history::{IsolationLevel, KeyId, Kind};
 use std::collections::BTreeMap;
 
-/// By topic-partition and offset, each acknowledged record of a transaction that failed, with the row of that.
+/// The acknowledged records of failed transactions, by topic-partition and offset, each with its transaction's row.
 fn aborted(ctx: &Context<'_>) -> BTreeMap<(KeyId, i64), (Slot, usize)> {
     let mut all = BTreeMap::new();
     let applies = ctx.options.contract == Contract::Kafka
@@ -50,7 +50,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             for next in 1..group.len() {
                 let pair = group.offset(next - 1).zip(group.offset(next));
                 let Some((from, to)) = pair.filter(|(from, to)| from < to) else { continue };
-                // A skip over a committed record is a case already.
+                // A skip over a committed record is already reported.
                 let is_counted = (key.index_from(from + 1)..key.index_from(to))
                     .any(|place| key.was_sent(key.picked_at(place), Kind::Ok));
                 let passed = aborted.range((id, from + 1)..(id, to)).next();
@@ -63,7 +63,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     Found::of(tally, |(row, (id, offset), (slot, writer))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
-            "{} reads uncommitted and passed over {}{around}, which was acknowledged to {} before that was aborted.",
+            "{} uses read_uncommitted but skipped {}{around}, which {} wrote before it was aborted.",
             capital(&ctx.op(row)),
             ctx.placed(id, slot, Some(offset)),
             ctx.op(writer),

@@ -29,7 +29,7 @@ pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     let is_repeated =
         || ctx.index.keys().any(|(_, key)| key.slots().any(|s| ctx.was_written_again(key, s)));
     let sound = !((findings.components > 0 || findings.is_empty) && ctx.peers.any(is_repeated()));
-    // The contract speaks of consumers that read committed where any do, and a cycle may run through one that does not.
+    // The contract assumes `read_committed` if any consumer uses it, but a cycle may involve a consumer that does not.
     let is_mixed = ctx.promises.hides_uncommitted && ctx.promises.reads_uncommitted();
     let sound = sound && !is_mixed;
     let max = ctx.options.examples_max;

@@ -4,7 +4,7 @@
 //!
 //! # How it is found
 //! Uses the ok `delete-records` operations, each with the offsets below which nothing is left. A case is a record below such
-//! an offset, polled by a process that was assigned the topic-partition anew after the deletion had ended. Other
+//! an offset, polled by a process that was newly assigned the topic-partition after the deletion had ended. Other
 //! consumers may still return records that they had fetched earlier. A `list-offsets` invoked after the deletion that
 //! reports a log start below that offset is also a case.
 //!
@@ -97,12 +97,12 @@ fn answers(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// Since which row a consumer has its topic-partitions.
+/// The rows since which a consumer has held its topic-partitions.
 #[derive(Debug, Default)]
 struct Held {
     /// The invocation of its last assign or subscribe.
     since: usize,
-    /// For those that it named, the first of the assignments that have named them without a break.
+    /// For each assigned key, the start of the unbroken run of assignments that include it.
     keys: BTreeMap<KeyId, usize>,
 }
 

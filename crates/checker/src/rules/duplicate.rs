@@ -11,18 +11,23 @@ use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot, writes_count};
+use crate::facts::promises::is_printed;
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, MopRef};
 use rustc_hash::FxHashMap;
 use serde_json::json;
+use std::cell::LazyCell;
 
 const FORGOTTEN: &str = "The producer was sending for longer than producer.id.expiration.ms: a broker may have forgotten it when it \
                          retried, and then writes the record again (Kafka broker configuration, producer.id.expiration.ms).";
 
 const OLDER: &str =
     "The value was in the log before the history began, and the history wrote it at most once.";
+
+const UNLOGGED: &str = "Several producers sent the same values, and logs do not show invocations: one copy may come from a producer \
+                        that stopped before it logged its acknowledgement.";
 
 /// Whether a broker may have forgotten the producer of this value while it was still sending it.
 fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
@@ -35,12 +40,22 @@ fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
     tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)
 }
 
+/// In the logs of Kafka's tools, the last place of a value that a second producer sent too, which the reader renames as in `7#2`.
+fn last_repeated(ctx: &Context<'_>, key: &KeyIndex) -> Option<u32> {
+    let is_renamed = |slot: &Slot| {
+        let value = ctx.value(key, *slot).to_string();
+        value.rsplit_once('#').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
+    };
+    let acknowledged = key.slots().filter(|slot| key.writer(*slot).is_some());
+    acknowledged.filter(is_renamed).filter_map(|slot| key.index(slot)).max()
+}
+
 /// How many records with this value the history may have written.
 fn copies(key: &KeyIndex, slot: Slot) -> usize {
     key.places(slot).into_iter().filter(|place| !key.is_older(key.offset_at(*place))).count()
 }
 
-/// For each value that was written several times and may have too many copies even so, the rows in which its sends began.
+/// For each value that was written several times and may still have too many copies, the rows that invoked its sends.
 fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
     let history = ctx.history;
     let mut all: FxHashMap<(KeyId, Slot), Vec<usize>> = FxHashMap::default();
@@ -59,7 +74,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
         if other < row {
             continue;
         }
-        // A completion need not repeat what was asked.
+        // A completion need not repeat the invocation's value.
         for mop in history.mops(if history.mops(other).next().is_some() { other } else { row }) {
             let MopRef::Send { key, value, .. } = mop else { continue };
             let slot = ctx.index.key(key).slot_of(value);
@@ -79,6 +94,7 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
     };
     let is_new = |read: usize| sends.first().is_some_and(|sent| *sent < read);
     (1..copies(key, slot)).contains(&sends.len())
+        && !key.was_sent_unplaced(slot)
         && ctx.promises.forgets_producers().is_none()
         && (key.has_older(slot) || key.first_read(slot).is_none_or(is_new))
         && sends.iter().all(is_promised)
@@ -88,11 +104,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let sends = sends(ctx);
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, key) in ctx.index.keys() {
+        let repeated = LazyCell::new(|| last_repeated(ctx, key));
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
+            let may_be_unlogged = is_once
+                && is_printed(ctx.history)
+                && key.first_and_last(slot).is_some_and(|(first, _)| Some(first) < *repeated);
+            let excuse = excuse.or_else(|| may_be_unlogged.then(|| Excuse::unspecified(UNLOGGED)));
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
             let sound = (is_once || is_surplus) && excuse.is_none();
@@ -109,7 +130,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     let key = ctx.index.key(id);
-    // Older records are named only where they make the case.
+    // List older records only if there is no duplicate without them.
     let names_older = copies(key, slot) < 2;
     let all = key.places(slot).into_iter().map(|p| (id, key.offset_at(p)));
     all.filter(|(_, offset)| names_older || !key.is_older(*offset)).collect()

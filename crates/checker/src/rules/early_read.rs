@@ -32,7 +32,7 @@ enum Before {
     Commit(usize, i64),
     /// Above the last stable offset that this row reports.
     Stable(usize, i64),
-    /// Behind this offset, whose transaction completed at this row and was still open.
+    /// After this offset, whose transaction completed at this row and was still open.
     Open(usize, i64),
 }
 
@@ -60,10 +60,10 @@ fn reads_committed(ctx: &Context<'_>, read: usize) -> bool {
     level == Some(IsolationLevel::ReadCommitted)
 }
 
-/// Values that were read behind a record of a transaction that was still open.
+/// Values that were read past a record of a transaction that was still open.
 fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<Case>) {
     let history = ctx.history;
-    // Of the transactions with records so far the one whose commit was invoked last: when, its row, and the place of its record.
+    // The transaction seen so far whose commit was invoked last: the time, its row, and the place of its record.
     let mut open: Option<(i64, usize, u32)> = None;
     let mut reported = None;
     for (place, slot) in (0u32..).zip(key.picked()).filter(|(_, s)| !key.was_sent_again(*s)) {
@@ -142,7 +142,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
             }
         }
-        // Where offsets may be given out again, a lower one need not have been written earlier.
+        // If offsets may be reused, a lower one need not have been written earlier.
         if has_commits && key.is_plain() && ctx.promises.durable(None) {
             behind_open(ctx, id, key, &mut tally);
         }

@@ -157,7 +157,7 @@ fn twice(
     }
 }
 
-/// Whether one process did both operations, and was given the input by the end of the first and not again.
+/// Whether one process did both operations, and received the input only once, by the end of the first.
 fn was_kept(ctx: &Context<'_>, input: At, first: usize, second: usize) -> bool {
     let process = ctx.history.process(first);
     let is_given = |row: usize| {

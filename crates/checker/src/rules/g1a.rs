@@ -116,6 +116,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let is_others = || {
                 (of.anywhere > 0 && key.places(slot).len() <= of.anywhere + of.others.len())
                     || !is_once
+                    || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };
             let excuse = if of.failed.is_some_and(|writer| leaves_open(ctx, writer)) {

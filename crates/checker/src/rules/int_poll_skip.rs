@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
-//! excused. A case is sound if a place lies strictly between the two offsets. Those who read uncommitted must not pass over
+//! excused. A case is sound if a place lies strictly between the two offsets. A `read_uncommitted` consumer must not skip
 //! aborted records either (see `aborted_skips`).
 
 use super::{Found, aborted_skips, jumps};

@@ -19,7 +19,7 @@ pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
     found(tally.clone().explained(excuse), ctx, poll_sentence)
 }
 
-/// What a rebalance explains, or may, or something else that the client did.
+/// Why a rebalance, or something else that the client did, may explain a jump.
 fn moved(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     if is_over_a_rebalance(ctx, jump) {
         return Some(Excuse::allowed(REBALANCED));
@@ -134,6 +134,8 @@ fn overtaken(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     let is_in_flight = ctx.invoked(jump.row as usize).is_some_and(|invoked| invoked < before);
     if is_in_flight && !ctx.promises.of_case(ctx.history, None, &[before]).keeps_order() {
         Some(Excuse::allowed(OVERTAKES))
+    } else if is_in_flight && jump.before != jump.row && ctx.history.header.workload.is_none() {
+        Some(Excuse::unspecified(CONCURRENT))
     } else if !key.was_sent(jump.from.0, Kind::Ok) {
         Some(Excuse::allowed(GIVEN_UP))
     } else {
@@ -147,6 +149,9 @@ fn copied(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     let has_copy = |slot| key.first_and_last(slot).is_some_and(|(first, last)| first < last);
     (has_copy(jump.from.0) || has_copy(jump.to.0)).then(|| Excuse::allowed(COPY))
 }
+
+const CONCURRENT: &str = "The two sends were concurrent. If different threads made them, either may have reached their shared producer \
+                          first.";
 
 const GIVEN_UP: &str = "The earlier record was not acknowledged: a request that its producer abandoned may be written at any later time \
                         (Kafka design, message delivery semantics).";

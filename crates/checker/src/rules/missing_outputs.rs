@@ -1,8 +1,8 @@
 //! Transactions of unknown outcome whose offsets were committed and whose records were not.
 //!
-//! A group was told an offset that only one transaction ever tried to commit, so that transaction was committed. A case is a record of
-//! it that nobody read, although the final read went through the log from its beginning to a record that stands behind it: one at a
-//! higher offset, or one that was sent after the answer. A log that merely ends before it proves nothing, since markers may be late.
+//! If a query returns a committed offset that only one transaction ever tried to commit, that transaction committed. A case is one of its
+//! records that was never read, although the final read went from the beginning of the log to a later record: one at a higher offset, or
+//! one sent after the query. A log that merely ends before the record proves nothing, since transaction markers may be late.
 
 use super::Found;
 use crate::facts::Context;
@@ -14,7 +14,7 @@ use crate::words::capital;
 use perjury_history::{F, KeyId, Kind};
 use std::collections::BTreeMap;
 
-/// The transactions that are known to be committed by their offsets alone, each with the first answer that shows it.
+/// The transactions that only their offsets prove committed, each with the first response that proves it.
 fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
     let mut all = BTreeMap::new();
     for seen in &ctx.observed().committed {
@@ -38,7 +38,7 @@ fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
     all
 }
 
-/// Of each topic-partition the last record that a consumer of the final read was given since it was moved to the beginning.
+/// For each topic-partition, the highest offset that a consumer of the final read received after seeking to the beginning.
 fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
     let history = ctx.history;
     let mut reading = BTreeMap::new();
@@ -60,7 +60,7 @@ fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
     all
 }
 
-/// Whether somebody else may have committed the offset of this answer.
+/// Whether another operation may have committed the offset in this response.
 fn has_other_source(ctx: &Context<'_>, seen: &Committed) -> bool {
     let asks = |row: usize| {
         let asked = asked_offsets(ctx.history, row).and_then(|asked| asked.get(&seen.at.1));
@@ -110,7 +110,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     Found::of(tally, |(row, seen, (id, slot, offset))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
-            "{} found offset {} of {}, which only {} had committed{around}; but the final read went past its output, {}, without it.",
+            "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",
             capital(&ctx.op(seen.row)),
             seen.offset.unwrap_or_default(),
             seen.at.1,

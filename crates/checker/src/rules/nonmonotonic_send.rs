@@ -9,6 +9,7 @@
 //!
 //! Operations that one producer has in flight together each have their own process, and record their `producer`. They are ordered
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
+//! It is sound only for Perjury's recorders, which enqueue in the order of their invocations; threads that share a producer need not.
 
 use super::{Found, jumps};
 use crate::facts::Context;
@@ -46,7 +47,8 @@ fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
             let Some((before, from, at)) = earlier.filter(is_back) else { return };
             let table = ctx.index.key(key);
             let first = |slot| table.first_and_last(slot).map(|(first, _)| first);
-            let sound = first(slot) <= first(from)
+            let sound = history.header.workload.is_some()
+                && first(slot) <= first(from)
                 && ctx.promises.of_case(history, None, &[before]).keeps_order();
             let delta = i64::from(table.index_from(offset)) - i64::from(table.index_from(at));
             let (Ok(before), Ok(row)) = (u32::try_from(before), u32::try_from(row)) else { return };

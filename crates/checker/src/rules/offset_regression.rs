@@ -148,7 +148,7 @@ fn beyond(ctx: &Context<'_>) -> Found {
     })
 }
 
-/// The `isolation.level` with which the question was asked, where that matters and is known.
+/// The `isolation.level` of the query, if it matters and is known.
 fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
     let own = text(ctx.history, ends.row, "isolation_level").and_then(|level| level.parse().ok());
     let level = own.or_else(|| ctx.promises.isolation(ctx.history, ends.row));
@@ -176,7 +176,7 @@ fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mu
             }
         }
         let lower = |earlier: &&Ends| {
-            // Who reads committed is told the last stable offset for the end.
+            // With `read_committed`, the reported end is the last stable offset.
             let is_alike = || figure != 0 || level(ctx, earlier) == level(ctx, later);
             later.figures[figure].is_some()
                 && later.figures[figure] < earlier.figures[figure]

@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! Every completion, of whatever type, that both sends and polls: does it poll a value of a key that it sent to that key?
-//! One case at most for each operation. It is not sound if its consumer reads uncommitted, or if what it polled may be another
+//! One case at most for each operation. It is not sound if its consumer uses `read_uncommitted`, or if what it polled may be another
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::Found;
@@ -14,7 +14,7 @@ use perjury_history::{F, IsolationLevel, KeyId, MopRef};
 
 const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of open transactions (Kafka consumer configuration, \
                            isolation.level).";
-const ANOTHER: &str = "The transaction sent a value again that was in the log already, and what it polled may be that record.";
+const ANOTHER: &str = "The transaction sent a value that was already in the log, so it may have polled the older record.";
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     if !ctx.history.has(|f| *f == F::Txn) {

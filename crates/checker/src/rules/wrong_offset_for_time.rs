@@ -116,7 +116,7 @@ fn passed(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<(Evidence
     let mut below = times.range((key, i64::MIN)..(key, answer.offset.unwrap_or(i64::MAX)));
     below.find_map(|(&(_, offset), ts)| {
         let ts = ts.filter(|ts| *ts >= asked)?;
-        // Of a value that was written again, nobody knows since when this copy was there.
+        // If a value was written more than once, it is unknown when this copy appeared.
         let slot =
             table.slot_at_offset(offset).filter(|slot| !ctx.was_written_again(table, *slot))?;
         if !ctx.was_visible(table, slot, invoked) || ctx.may_be_gone(key, slot, Some(row)) {

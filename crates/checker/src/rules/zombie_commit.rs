@@ -18,11 +18,11 @@ use std::collections::BTreeMap;
 /// An assignment, and the highest generation up to it.
 type Given<'a> = (&'a Assignment, Option<i64>);
 
-const OWN_EPOCH: &str = "The member had given the partition up and moved on to a later epoch. Each member has its own epoch, and the \
+const OWN_EPOCH: &str = "The member had released the partition and moved on to a later epoch. Each member has its own epoch, and the \
                          coordinator checks only that, not who owns the partition (KIP-848).";
 
-/// Whether the member had given the topic-partition up before the generation of its commit. Recorders of our own commit nothing of
-/// that kind.
+/// Whether the member had released the topic-partition before the generation of its commit. Perjury's recorders never make such
+/// commits.
 fn had_given_up(ctx: &Context<'_>, claim: &Claim, given: &[Given<'_>]) -> bool {
     let history = ctx.history;
     let is_own = |a: &&Assignment| a.member == claim.member && a.row < claim.invoked;

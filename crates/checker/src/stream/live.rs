@@ -299,13 +299,14 @@ impl Live {
         (key, offset, value): (usize, Option<i64>, Option<&Scalar>),
         sentence: String,
     ) {
-        let (_, _, around) = &self.given;
+        let (header, _, around) = &self.given;
         // Whether a skipped record may be gone is known only at the end.
         let is_skip = matches!(anomaly, "poll-skip" | "int-poll-skip");
         if (self.is_cut && is_skip)
             || (self.has_own_levels && (is_skip || anomaly == "precommitted-read"))
             || around.elects_unclean
-            || around.unfollowed.is_some()
+            || (header.workload.is_none() && around.unfollowed.is_some())
+            || (matches!(anomaly, "duplicate" | "G1a" | "realtime-order") && !self.is_placed(key))
             || !self.rules.is_violation(anomaly)
             || around.is_recreated(&self.keys.name(key).to_string())
         {
@@ -553,12 +554,15 @@ impl Live {
         let is_later = offset.is_none_or(|offset| lowest.is_some_and(|lowest| lowest < offset));
         // Jepsen's keys are numbers, each a partition that is new.
         let is_new = header.workload.is_some() || self.keys.name(n).as_int().is_some();
+        self.has_invocations
+            && (is_new || (is_later && self.keys.is_written(n) && self.is_placed(n)))
+    }
+
+    /// Whether every send to the topic of this key named its partition.
+    fn is_placed(&self, n: usize) -> bool {
         let topic = topic_of(self.keys.name(n));
-        let is_placed = || {
-            let mut others = (0..self.keys.len()).filter(|other| *other != n);
-            !others.any(|other| is_anywhere_in(self.keys.name(other), topic))
-        };
-        self.has_invocations && (is_new || (is_later && self.keys.is_written(n) && is_placed()))
+        let mut others = (0..self.keys.len()).filter(|other| *other != n);
+        !others.any(|other| is_anywhere_in(self.keys.name(other), topic))
     }
 
     pub(super) fn at(&self) -> u64 {

@@ -25,6 +25,7 @@ const SENT_AGAIN: u8 = 1 << 4;
 const POLLED: u8 = 1 << 5;
 /// The value is at several places, or at one where another value was picked: see `KeyIndex::odd`.
 const ODD: u8 = 1 << 6;
+const SENT_UNPLACED: u8 = 1 << 7;
 
 /// What is known of one key.
 #[derive(Debug, Default)]
@@ -130,6 +131,11 @@ impl KeyIndex {
     /// Whether several operations sent the value, against the rule that values are unique.
     pub(crate) fn was_sent_again(&self, slot: Slot) -> bool {
         self.flags[slot.at()] & SENT_AGAIN != 0
+    }
+
+    /// Whether the value was also sent to the topic without a partition.
+    pub(crate) fn was_sent_unplaced(&self, slot: Slot) -> bool {
+        self.flags[slot.at()] & SENT_UNPLACED != 0
     }
 
     /// Whether every offset holds one value and every value is at no more than one offset. Then what was polled at
@@ -256,6 +262,11 @@ impl KeyIndex {
         } else {
             self.flags[slot as usize] |= SENT_AGAIN;
         }
+    }
+
+    /// Notes that the value was also sent to the topic without a partition.
+    pub(super) fn send_unplaced(&mut self, slot: Slot) {
+        self.flags[slot.at()] |= SENT_AGAIN | SENT_UNPLACED;
     }
 
     /// Adds a send of a completion.

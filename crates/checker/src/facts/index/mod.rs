@@ -39,10 +39,12 @@ mod key;
 mod misnamed;
 mod older;
 mod tables;
+mod unplaced;
 
 pub(crate) use build::own;
 pub(crate) use key::{KeyIndex, Slot};
 pub(crate) use misnamed::{Misnamed, take_out};
+pub(crate) use unplaced::{mark_unplaced, unplaced_keys};
 
 use crate::par;
 use crate::peers::Peers;

@@ -5,12 +5,12 @@
 //! that was reported before the first send. A copy that may come from a retry of the first sends stays a duplicate.
 
 use super::{Index, KeyIndex, writes_count};
-use crate::facts::observed::{HIGH_WATERMARK, Observed};
+use crate::facts::observed::{Ends, HIGH_WATERMARK, Observed};
 use crate::options::Contract;
 use perjury_history::{KeyId, Kind, MopRef, Scalar};
 use std::collections::BTreeMap;
 
-/// How the history began to write to one topic-partition.
+/// The history's first writes to one topic-partition.
 #[derive(Debug, Default)]
 struct First {
     /// The row in which the first send began.
@@ -59,10 +59,14 @@ impl Index<'_> {
                 first.acknowledged = first.acknowledged.into_iter().chain(own).min();
             }
         }
+        let mut ends_by_key: BTreeMap<&str, Vec<&Ends>> = BTreeMap::new();
+        for ends in &observed.ends {
+            ends_by_key.entry(&ends.key).or_default().push(ends);
+        }
         for (id, first) in all {
             let name = history.key(id).to_string();
-            let before = observed.ends.iter().take_while(|ends| Some(ends.row) < first.sent);
-            let ends = before.filter(|ends| ends.key == name);
+            let ends = ends_by_key.get(name.as_str()).into_iter().flatten();
+            let ends = ends.take_while(|ends| Some(ends.row) < first.sent);
             let end = ends.filter_map(|e| e.figures[HIGH_WATERMARK].or(e.figures[0])).max();
             let key = &mut self.keys[id.index()];
             key.older = end.max(first.by_copies(key));

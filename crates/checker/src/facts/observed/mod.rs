@@ -115,7 +115,7 @@ pub(crate) fn sought(history: &History, row: usize, key: &str) -> Option<Option<
 /// What the operation's rebalance log says, in order; or the row itself, where it is about a rebalance.
 pub(crate) fn moves(history: &History, row: usize) -> Vec<Move> {
     let f = history.f(row);
-    // Clients say -1 where they do not know the generation.
+    // Clients report -1 for an unknown generation.
     let known = |generation: &Value| generation.as_i64().filter(|generation| *generation >= 0);
     if is_rebalance(f) {
         let generation = extension(history, row, "generation").and_then(known);
@@ -351,7 +351,7 @@ impl Observed {
         all
     }
 
-    /// Whether the offset of an answer was committed for what may be the same group, because the commit or the query names none.
+    /// Whether the returned offset matches a commit that may be for the same group, because the commit or the query names no group.
     pub(crate) fn has_unnamed_source(&self, seen: &Committed) -> bool {
         let (group, key) = &seen.at;
         self.commits.iter().any(|((other, of), commits)| {
@@ -471,7 +471,7 @@ impl Observed {
         let is_several = matches!(history.f(row), F::Other(_))
             && asked.is_some_and(|asked| asked.len() > 1)
             && history.error(row).is_some_and(OpError::is_of_a_partition);
-        // Recorders of our own know whether a producer was fenced before it asked for its commit.
+        // Perjury's recorders know whether a producer was fenced before it requested its commit.
         let may_commit = *history.f(row) == F::Txn
             && history.header.workload.is_none()
             && history.error(row).is_some_and(OpError::leaves_commit_open);

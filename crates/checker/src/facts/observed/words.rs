@@ -1,11 +1,11 @@
-//! What other recorders call the operations, errors and topic-partitions of Kafka's clients.
+//! The names that other recorders use for Kafka operations, errors and topic-partitions.
 
 use super::{is_seek, to_text};
 use crate::facts::expiry::topic;
 use perjury_history::{F, OpError};
 use serde_json::Value;
 
-/// What clients of Kafka do beside sending and polling.
+/// Kafka client operations other than send and poll.
 const KAFKA: [&str; 36] = [
     "acknowledge",
     "list-offsets",
@@ -40,13 +40,13 @@ const KAFKA: [&str; 36] = [
     "alter-offsets",
     "reset-offsets",
     "elect-leaders",
-    // What Jepsen's clients do beside.
+    // Additional operations of Jepsen's clients.
     "crash",
     "debug-topic-partitions",
     "close",
 ];
 
-/// What Kafka's clients say when they stop waiting for a request that may have arrived, in small letters without signs.
+/// Client errors after which the request may still have arrived, in lower case and without punctuation.
 const GIVEN_UP: [&str; 8] = [
     "kafkaconnectionerror",
     "kafkajsconnection",
@@ -58,7 +58,7 @@ const GIVEN_UP: [&str; 8] = [
     "wakeupexception",
 ];
 
-/// Whether it is known what an operation of this function does.
+/// Whether the checker knows this function.
 pub(crate) fn is_known(f: &F) -> bool {
     !matches!(f, F::Other(_)) || KAFKA.contains(&f.as_str().trim_start_matches(':')) || is_seek(f)
 }
@@ -79,7 +79,7 @@ pub(super) fn covers(name: &str, key: &str) -> bool {
     name == key || name == topic(key)
 }
 
-/// The names in a list of topic-partitions; nothing if they are written in another form.
+/// The names in a list of topic-partitions; `None` if they are written in another form.
 pub(super) fn names(list: &Value) -> Option<Vec<String>> {
     let name = |one: &Value| (one.is_string() || one.is_number()).then(|| to_text(one));
     list.as_array()?.iter().map(name).collect()

@@ -36,7 +36,7 @@ const SHARED: &str = "Members of a share group take turns on a partition: each r
 const ABORTED_APART: &str = "Clients aborted transactions in separate operations, which undoes sends that had been acknowledged (KIP-98): \
                              record each transaction as one `txn`.";
 
-/// Why nobody knows what a group has committed.
+/// Why a group's committed offsets are unknown.
 const COMMITS_OTHERWISE: &str = "Clients may have committed offsets in operations that Perjury does not know: record each commit as \
                                  `commit`, completed when its answer arrives.";
 
