@@ -19,7 +19,6 @@ use super::clients::{Levels, take_defaults};
 use super::expiry::topic;
 use super::faults::{Described, Fault, FaultTimeline};
 use super::in_force::InForce;
-use super::index::is_client;
 use super::observed::{
     asked_offsets, extension, has_failed, is_known, is_rebalance, leaves_open, rebalance_log,
     to_text,
@@ -31,7 +30,7 @@ use perjury_history::{
     Acks, Configuration, F, Format, Header, History, IsolationLevel, KeyId, Kind, OpError, Process,
     Scalar, SubVia, may_take_data,
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -190,8 +189,8 @@ impl Promises {
                 && config.isolation_level != Some(IsolationLevel::ReadUncommitted),
             records_rebalances: subscribes && records_rebalances(history),
             shares: history
-                .rows_of(|f| matches!(f, F::Subscribe | F::Other(_)))
-                .any(|row| is_of_share_group(history, row)),
+                .client_rows(|f| matches!(f, F::Subscribe | F::Other(_)), |_| true)
+                .any(|row| is_of_share_group(history.f(row), history.extra(row).map(|e| &e.ext))),
             commits_positions: commits_positions(history),
             commits_otherwise: header.workload.is_none()
                 && history.client_rows(may_commit, |_| true).next().is_some(),
@@ -436,19 +435,17 @@ fn turn_off_idempotence(config: &mut Configuration) {
     config.sources.insert("idempotence".into(), format!("{because} turns it off"));
 }
 
-/// Whether this is what only members of share groups do, or say of themselves when they subscribe.
-fn is_of_share_group(history: &History, row: usize) -> bool {
+/// Whether a client's operation with these further fields shows that it is a member of a share group.
+pub(crate) fn is_of_share_group(f: &F, fields: Option<&Map<String, Value>>) -> bool {
     let shares = |(name, value): (&String, &Value)| {
         let text = value.as_str().unwrap_or_default().trim_start_matches(':').to_lowercase();
         (name.contains("share") && value != false)
             || text == "share"
             || text.contains("shareconsumer")
     };
-    match history.f(row) {
-        F::Subscribe => history.extra(row).is_some_and(|extra| extra.ext.iter().any(shares)),
-        F::Other(f) => {
-            is_client(history, row) && f.trim_start_matches(':').starts_with("acknowledge")
-        }
+    match f {
+        F::Subscribe => fields.is_some_and(|fields| fields.iter().any(shares)),
+        F::Other(f) => f.trim_start_matches(':').starts_with("acknowledge"),
         _ => false,
     }
 }

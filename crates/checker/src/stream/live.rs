@@ -8,7 +8,7 @@ use crate::facts::expiry::{is_anywhere_in, topic_of};
 use crate::facts::faults::{Described, FaultTimeline};
 use crate::facts::observed::{SEEKS, is_known, is_seek, unsettles};
 use crate::facts::positions::NAMES;
-use crate::facts::promises::IDS;
+use crate::facts::promises::{IDS, is_of_share_group};
 use crate::options::Options;
 use perjury_history::note::Observation;
 use perjury_history::{
@@ -89,6 +89,8 @@ pub struct Live {
     is_cut: bool,
     /// Whether a consumer named its own `isolation.level`.
     has_own_levels: bool,
+    /// Whether a consumer belongs to a share group, which is left to the final check.
+    shares: bool,
     at: u64,
     status: Status,
     counts: BTreeMap<&'static str, u64>,
@@ -127,6 +129,7 @@ impl Live {
             has_invocations: false,
             is_cut: false,
             has_own_levels: false,
+            shares: false,
             at: 0,
             status: Status::default(),
             counts: BTreeMap::new(),
@@ -165,6 +168,7 @@ impl Live {
             }
         };
         self.is_cut |= self.leaves_open(event);
+        self.shares |= is_of_share_group(&event.f, Some(&event.ext));
         if self.given.0.workload.is_none() {
             self.doubt(process, event);
         }
@@ -304,6 +308,7 @@ impl Live {
         let is_skip = matches!(anomaly, "poll-skip" | "int-poll-skip");
         if (self.is_cut && is_skip)
             || (self.has_own_levels && (is_skip || anomaly == "precommitted-read"))
+            || self.shares
             || around.elects_unclean
             || (header.workload.is_none() && around.unfollowed.is_some())
             || (matches!(anomaly, "duplicate" | "G1a" | "realtime-order") && !self.is_placed(key))

@@ -4,7 +4,7 @@ use super::live::Live;
 use super::places::Place;
 use crate::catalogue;
 use crate::facts::faults::FaultTimeline;
-use crate::facts::promises::Promises;
+use crate::facts::promises::{Promises, is_printed};
 use crate::judgement::Judge;
 use crate::options::Options;
 use crate::report::Judgement;
@@ -28,7 +28,8 @@ pub(super) struct Rules {
 
 impl Rules {
     pub(super) fn new(header: &Header, around: &FaultTimeline, options: &Options) -> Self {
-        let promises = Promises::new(HistoryBuilder::new(header.clone()).so_far(), around, options);
+        let empty = HistoryBuilder::new(header.clone()).finish();
+        let promises = Promises::new(&empty, around, options);
         let judge = Judge { promises: &promises, options };
         let level = promises.config.isolation_level;
         let shows_committed = level == Some(IsolationLevel::ReadCommitted);
@@ -39,6 +40,8 @@ impl Rules {
         let mut open = if may_skip { vec!["poll-skip", "int-poll-skip"] } else { Vec::new() };
         // How long a producer kept sending is also known only at the end.
         open.extend(promises.forgets_producers().map(|_| "duplicate"));
+        // So is whether one of Kafka's tools stopped before it logged a send.
+        open.extend(is_printed(&empty).then_some("duplicate"));
         // So is whether a record of a producer without idempotence is read at its acknowledged offset, and only there.
         let is_sure = promises.durable(None) && promises.is_idempotent();
         open.extend((!is_sure).then_some("int-nonmonotonic-send"));
