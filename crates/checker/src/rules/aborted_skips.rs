@@ -11,7 +11,7 @@ use crate::facts::observed::rebalance_log;
 use crate::facts::tally::Tally;
 use crate::options::Contract;
 use crate::words::capital;
-use perjury_history::{IsolationLevel, KeyId, Kind};
+use perjury_history::{F, IsolationLevel, KeyId, Kind};
 use std::collections::BTreeMap;
 
 /// The acknowledged records of failed transactions, by topic-partition and offset, each with its transaction's row.
@@ -39,8 +39,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let history = ctx.history;
+    // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says.
+    let has_level = |row: usize| history.header.workload.is_none() || *history.f(row) == F::Txn;
     let sees_all = |row: &usize| {
-        ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
+        has_level(*row)
+            && ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
             && rebalance_log(history, *row).is_none_or(Vec::is_empty)
     };
     let mut tally = Tally::new(ctx.options.examples_max);
