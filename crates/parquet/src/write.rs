@@ -398,7 +398,7 @@ mod tests {
     fn a_wrong_item_is_named_by_its_row_and_its_place_in_it() {
         let (key, value) = (Some(KeyId(0)), || Some(Scalar::Int(1)));
         for (what, key, offset, value, why) in [
-            (9, None, None, None, "none of 0 to 6"),
+            (9, None, None, None, "must be 0 to 6"),
             (what::POLL, key, None, None, "a field that does not belong"),
             (what::SEND, None, None, value(), "one of key and key_text"),
             (what::SENT, key, Some(0), None, "one of value and value_text"),
