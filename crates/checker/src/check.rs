@@ -9,12 +9,13 @@ use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
 use crate::general;
 use crate::judgement::cases::{CASES_MAX, by_case};
+use crate::judgement::clocks::by_clocks;
 use crate::judgement::confidence;
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
 use crate::judgement::{Judge, conclude, record};
-use crate::options::{Model, Options};
+use crate::options::{Contract, Model, Options};
 use crate::peers::{Exchange, ExchangeError, Peers};
 use crate::report::{
     Availability, ContractReport, RealtimeLag, Report, RuleReport, SCHEMA, Verdict,
@@ -174,17 +175,32 @@ fn kafka(given: Given<'_>, budget: &mut dyn Budget, report: &mut Report, gate: &
         Context::new(history, around, &availability, promises, &wide, peers)
     });
     match context {
-        Some(context) => {
+        Some(context) if has_comparable_values(&context, gate) => {
             analyse(&context, options, report, gate);
             search_cycles(&context, options, budget, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
-            report.findings = found.unwrap_or_default();
+            causes::put(&context, report, found.unwrap_or_default());
         }
-        None => {
+        unusable => {
+            if let Some(context) = unusable {
+                guarded(gate, "counts", || counts::values(&context, &mut report.counts));
+            }
             let names = RULES.iter().map(|(e, _)| e.name).chain(["cycles"]);
             report.analyses = names.map(|n| (n.to_owned(), Verdict::Unknown)).collect();
         }
     }
+}
+
+/// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.
+fn has_comparable_values(ctx: &Context<'_>, gate: &mut CoverageCheck) -> bool {
+    let retyped = ctx.overall.retyped.filter(|_| ctx.options.contract == Contract::Kafka);
+    let Some((key, value)) = retyped else { return true };
+    let message = format!(
+        "One record of {} has the value {value} as a number and as text: record the values of sends and polls in one form.",
+        ctx.key(key)
+    );
+    gate.reason("numbers-as-text", message);
+    false
 }
 
 /// Searches for cycles among operations.
@@ -205,6 +221,7 @@ fn search_cycles(
     for (name, found) in searched.found {
         if let Some(entry) = catalogue::entry(name) {
             let found = by_case(&judge, ctx.history, entry, found);
+            let found = by_clocks(ctx, &judge, entry, found, gate);
             verdict = verdict.and(record(&judge, report, entry, "cycles", found));
         }
     }
@@ -292,6 +309,7 @@ fn analyse(ctx: &Context<'_>, options: &Options, report: &mut Report, gate: &mut
             }
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
+                let found = by_clocks(ctx, &judge, entry, found, gate);
                 record(&judge, report, entry, entry.name, found)
             }
         };

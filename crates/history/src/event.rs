@@ -23,6 +23,8 @@
 //! | `send`, `txn` | micro-operations | `acks` and `idempotence` of a producer that differs from the configuration |
 //! | `send`, `txn` | micro-operations | `record_ts`: the timestamp that the producer gave its records, in milliseconds |
 //! | `send` | micro-operations | `producer`: the process whose producer sent it, where one has several operations in flight |
+//! | any | | `host`: the machine whose clock timed the process, where clients ran on several |
+//! | `assign`, `poll` | | `offset` from which the client asked to read |
 //! | `assign`, `subscribe`, `poll` | | `isolation_level` of a consumer that has another one than the configuration says |
 //! | `poll`, `txn` | micro-operations | `rebalance_log`: `[{"type": "assigned", "keys": […], "generation": 3}]`, in order |
 //! | `send`, `txn` | micro-operations | `transactional_id`; `commit_at`: when the commit was invoked, in nanoseconds since the start of the run; `offsets`: `{key: offset}` that the transaction commits for `group`; `derived`: `[[input key, input value, output key, output value], …]` |
@@ -48,6 +50,9 @@ pub enum Scalar {
 }
 
 impl Scalar {
+    /// The value of a tombstone, which is `null` in JSON and `nil` in EDN. Unlike other values it does not identify its record.
+    pub const TOMBSTONE: &'static str = "nil";
+
     /// The integer, if it is one.
     pub fn as_int(&self) -> Option<i64> {
         match self {
@@ -215,14 +220,23 @@ pub struct RecordMeta {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ts: Option<i64>,
     /// The record's key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "as_text", skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// The leader epoch under which the record was appended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i32>,
     /// What differs from what was sent (`"checksum"`, `"key"`, `"partition"`, …). Absent when intact.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "as_text", skip_serializing_if = "Option::is_none")]
     pub corrupt: Option<String>,
+}
+
+/// Any JSON value as its text; `null` and `false` say that there is none.
+fn as_text<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    Ok(match serde_json::Value::deserialize(from)? {
+        serde_json::Value::Null | serde_json::Value::Bool(false) => None,
+        serde_json::Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    })
 }
 
 impl RecordMeta {

@@ -245,6 +245,11 @@ pub(crate) fn scalar(value: &Value) -> Result<Scalar, String> {
     }
 }
 
+/// The value of a record: as [`scalar`], but null is a tombstone.
+pub(crate) fn record_value(value: &Value) -> Result<Scalar, String> {
+    if value.is_null() { Ok(Scalar::TOMBSTONE.into()) } else { scalar(value) }
+}
+
 fn mop(value: &Value) -> Result<Mop, String> {
     let Some(parts) = value.as_array() else {
         return Err(format!("a micro-operation must be an array, not {value}"));
@@ -271,9 +276,9 @@ fn key(value: &Value) -> Result<Scalar, String> {
 fn send(k: &Value, value: &Value) -> Result<Mop, String> {
     let key = key(k)?;
     match value.as_array().map(Vec::as_slice) {
-        None => Ok(Mop::Send { key, value: scalar(value)?, offset: None }),
+        None => Ok(Mop::Send { key, value: record_value(value)?, offset: None }),
         Some([offset, v]) => {
-            Ok(Mop::Send { key, value: scalar(v)?, offset: Some(offset_of(offset)?) })
+            Ok(Mop::Send { key, value: record_value(v)?, offset: Some(offset_of(offset)?) })
         }
         Some(_) => Err(format!("an acknowledged send must hold [offset, value], not {value}")),
     }
@@ -320,12 +325,16 @@ pub(crate) fn integer_key(name: &str) -> Option<i64> {
 fn record(value: &Value) -> Result<Record, String> {
     match value.as_array().map(Vec::as_slice) {
         Some([offset, v]) => {
-            Ok(Record { offset: offset_of(offset)?, value: scalar(v)?, meta: None })
+            Ok(Record { offset: offset_of(offset)?, value: record_value(v)?, meta: None })
         }
         Some([offset, v, meta]) => {
             let meta: RecordMeta =
                 serde_json::from_value(meta.clone()).map_err(|e| format!("record details: {e}"))?;
-            Ok(Record { offset: offset_of(offset)?, value: scalar(v)?, meta: Some(Box::new(meta)) })
+            Ok(Record {
+                offset: offset_of(offset)?,
+                value: record_value(v)?,
+                meta: Some(Box::new(meta)),
+            })
         }
         _ => Err(format!(
             "a record must be [offset, value] or [offset, value, details], not {value}"

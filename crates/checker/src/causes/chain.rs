@@ -282,6 +282,37 @@ pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> 
     ctx.around.faults.iter().rev().find(had).map(|fault| hit(fault, node))
 }
 
+/// A fault that was aimed at the leader of another topic-partition, as it affected this one: its node may have led this one too.
+fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<Fault> {
+    fault.key.as_deref().filter(|aim| *aim != key && fault.target.as_deref() == Some("leader"))?;
+    let terms = ctx.around.nodes.of(key).map_or(&[][..], |replicas| replicas.terms.as_slice());
+    let term = terms.iter().rfind(|term| Some(term.time) <= fault.start)?;
+    let hit_leader = fault.nodes.contains(&term.node);
+    Some(Fault { key: Some(key.to_owned()), hit_leader, ..fault.clone() })
+}
+
+/// The chain with its faults described for the topic-partition that it is about.
+pub(super) fn about(ctx: &Context<'_>, key: Option<&str>, mut chain: Vec<Link>) -> Vec<Link> {
+    for link in chain.iter_mut().filter(|link| link.step == Step::Fault) {
+        let fault = ctx.around.faults.iter().find(|fault| link.op == Some(fault.row as u64));
+        let own = fault.zip(key).and_then(|(fault, key)| seen_from(ctx, key, fault));
+        if let Some((own, node)) = own.zip(link.node) {
+            *link = hit(&own, node);
+        }
+    }
+    chain
+}
+
+/// Describes the fault next to an example for the example's topic-partition.
+pub(super) fn name_own_key(ctx: &Context<'_>, example: &mut Example) {
+    let fault = ctx.around.faults.iter().find(|fault| Some(fault.id) == example.fault);
+    if let Some((fault, key)) = fault.zip(example.key.as_deref())
+        && let Some(own) = seen_from(ctx, key, fault)
+    {
+        example.sentence = example.sentence.replace(&fault.phrase(), &own.phrase());
+    }
+}
+
 /// Sorts the links by time, with each event once.
 pub(super) fn ordered(mut chain: Vec<Link>) -> Vec<Link> {
     chain.sort_by_key(|link| (link.time, link.op));

@@ -61,9 +61,17 @@ struct Group<'r> {
 }
 
 impl Group<'_> {
-    /// Whether an anomaly without its own proof follows from this cause: it involves the same operations, or is a symptom that
-    /// does not identify a cause.
+    /// Whether the cause broke a promise.
+    fn is_violation(&self) -> bool {
+        self.anomalies.iter().any(|(_, anomaly)| anomaly.judgement == Judgement::Violation)
+    }
+
+    /// Whether a violation without its own proof follows from this cause: it involves the same operations, or is a symptom that
+    /// does not identify a cause. What a cluster may do explains no violation.
     fn explains(&self, name: &str, anomaly: &Anomaly) -> bool {
+        if !self.is_violation() {
+            return false;
+        }
         let is_consequence = match self.proof.as_ref().map(|proof| proof.cause) {
             // What compaction removed is missing in every other sense, too.
             Some("compaction-kept-older") => name.starts_with("lost-"),
@@ -87,8 +95,24 @@ impl Group<'_> {
     }
 }
 
+/// A finding, and the position of the example of its anomaly that its chain is about.
+type Shown = (Finding, usize);
+
+/// Puts the findings into the report. The example that a proof is about comes first, so that the story and the proof show the same case.
+pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, found: Vec<Shown>) {
+    let examples = report.anomalies.values_mut().flat_map(|anomaly| &mut anomaly.examples);
+    examples.for_each(|example| chain::name_own_key(ctx, example));
+    for (finding, at) in found {
+        let anomaly = report.anomalies.get_mut(&finding.anomaly);
+        if let Some(examples) = anomaly.and_then(|anomaly| anomaly.examples.get_mut(..=at)) {
+            examples.rotate_right(1);
+        }
+        report.findings.push(finding);
+    }
+}
+
 /// The findings of a report, the worst first: one for every violation, and for what is allowed where its cause is proved.
-pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
+pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     let anomalies = report.by_severity();
     let mut proofs = proofs(ctx, report);
     let mut groups: Vec<Group<'_>> = Vec::new();
@@ -104,7 +128,7 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
             None => groups.push(Group { proof: Some(proof), anomalies: vec![(name, anomaly)] }),
         }
     }
-    if groups.is_empty() && ctx.around.nodes.spoke() {
+    if !groups.iter().any(Group::is_violation) && ctx.around.nodes.spoke() {
         // Only what nothing else explains can be the fetches' own fault.
         let left_out = |(name, anomaly): &(&str, &Anomaly)| {
             anomaly.judgement == Judgement::Violation && reads::PASSED_OVER.contains(name)
@@ -178,7 +202,7 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
     all
 }
 
-fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Finding> {
+fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Shown> {
     let (name, anomaly) = *group.anomalies.first()?;
     let example = anomaly.examples.first();
     let (cause, why, key, chain) = match group.proof {
@@ -191,9 +215,10 @@ fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Finding> {
     };
     let replicas = key.as_ref().and_then(|key| ctx.around.nodes.of(key));
     let missing = Vec::from_iter(cause.is_none().then(|| missing(ctx, name)));
-    let chain = chain::ordered(chain);
+    let chain = chain::ordered(chain::about(ctx, key.as_deref(), chain));
+    let shown = shown(anomaly, key.as_deref(), &chain);
     debug_assert!(cause.as_deref().is_none_or(|cause| brief(cause).is_some()), "{cause:?}");
-    Some(Finding {
+    let finding = Finding {
         signature: cause.clone().unwrap_or_else(|| name.to_owned()),
         anomaly: name.to_owned(),
         judgement: anomaly.judgement,
@@ -204,7 +229,17 @@ fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Finding> {
         missing,
         nodes: chain::lanes(ctx, replicas, &chain),
         chain,
-    })
+    };
+    Some((finding, shown))
+}
+
+/// The position of the example that a chain is about: the first of its topic-partition, preferably with an operation of the chain.
+fn shown(anomaly: &Anomaly, key: Option<&str>, chain: &[Link]) -> usize {
+    let is_in_chain = |op: &u64| chain.iter().any(|link| link.op == Some(*op));
+    let all = anomaly.listed_examples().iter().enumerate();
+    let of_key = all.filter(|(_, example)| example.key.as_deref() == key);
+    let best = of_key.min_by_key(|(_, example)| !example.ops.first().is_some_and(is_in_chain));
+    best.map_or(0, |(at, _)| at)
 }
 
 /// What would prove the cause of this anomaly.
@@ -333,7 +368,11 @@ fn mechanism(
         | "precommitted-read"
         | "torn-transaction"
         | "hanging-transaction"
-        | "zombie-write" => transactions::prove(ctx, report, name, example),
+        | "zombie-write"
+            if broken(name) =>
+        {
+            transactions::prove(ctx, report, name, example)
+        }
         "exactly-once-violation" => transactions::offsets_kept(ctx, example, example.offset?),
         "phantom-commit" => transactions::offsets_kept(ctx, example, example.offset? - 1)
             .or_else(|| groups::answered(ctx, example)),

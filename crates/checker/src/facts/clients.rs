@@ -58,7 +58,8 @@ pub(super) fn take_defaults(config: &mut Configuration, versions: &Map<String, V
 }
 
 /// The fields in which an operation states the `isolation.level` of its consumer.
-pub(crate) const LEVELS: [&str; 3] = ["isolation_level", "isolation-level", "isolation.level"];
+pub(crate) const LEVELS: [&str; 4] =
+    ["isolation_level", "isolation-level", "isolation.level", "isolationLevel"];
 
 /// The `isolation.level` of each process that records it on its operations, with the rows from which it applies: a process may have
 /// several consumers.

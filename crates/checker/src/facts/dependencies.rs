@@ -58,6 +58,11 @@ fn small(row: usize) -> u32 {
     u32::try_from(row).unwrap_or(u32::MAX)
 }
 
+/// The operation from which a polled value came. Nobody knows which one sent a tombstone.
+fn source(key: &KeyIndex, slot: Slot) -> Option<usize> {
+    key.writer(slot).filter(|_| !key.is_tombstone(slot))
+}
+
 impl Kafka<'_, '_> {
     /// Whether these are plain sends and polls, and records were polled, none of them before it was sent: then no edge goes against
     /// the phases.
@@ -68,7 +73,7 @@ impl Kafka<'_, '_> {
         let mut was_polled = false;
         let mut is_in_order = |(_, key): (KeyId, &KeyIndex)| {
             key.slots().all(|slot| {
-                let ends = key.writer(slot).zip(key.first_read(slot));
+                let ends = source(key, slot).zip(key.first_read(slot));
                 was_polled |= ends.is_some();
                 ends.is_none_or(|(sent, read)| key.sent_at(slot).unwrap_or(sent) < read)
             })
@@ -83,7 +88,7 @@ impl Kafka<'_, '_> {
         let mut found = None;
         self.index.for_each_read(to as usize, |key, slot, _| {
             if found.is_none_or(|(least, _)| key < least)
-                && self.index.key(key).writer(slot) == Some(from as usize)
+                && source(self.index.key(key), slot) == Some(from as usize)
             {
                 found = Some((key, slot));
             }
@@ -196,7 +201,7 @@ impl Source for Kafka<'_, '_> {
         let mut last = usize::MAX;
         self.index.for_each_read(row, |key, slot, _| {
             // Records of one batch come in a row.
-            if let Some(writer) = self.index.key(key).writer(slot).filter(|w| *w != last) {
+            if let Some(writer) = source(self.index.key(key), slot).filter(|w| *w != last) {
                 last = writer;
                 each(small(writer), Rel::Wr);
             }

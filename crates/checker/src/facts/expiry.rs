@@ -29,10 +29,10 @@ const UNKNOWN: &str = "The history lacks a generation of the group: an unrecorde
 const MOVED: &str = "With auto-commit a client commits its position, even after the application moved it back (Kafka consumer \
                      configuration, enable.auto.commit).";
 
-/// Why the offsets that this operation committed may not be visible yet, if so.
-pub(crate) fn pending(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
+/// Why the offsets that the operation of one row committed may not be visible yet to the client of another, if so.
+pub(crate) fn pending(ctx: &Context<'_>, row: usize, reader: usize) -> Option<Excuse> {
     let is_pending = *ctx.history.f(row) == F::Txn
-        && ctx.promises.config.isolation_level != Some(IsolationLevel::ReadCommitted);
+        && ctx.promises.isolation(ctx.history, reader) != Some(IsolationLevel::ReadCommitted);
     is_pending.then(|| Excuse::allowed(PENDING))
 }
 
@@ -142,7 +142,12 @@ pub(crate) fn expired(ctx: &Context<'_>, at: &(String, String), from: usize, unt
     };
     let removes = |row: &usize| {
         let ended = ctx.history.pair(*row).map_or(*row, |other| other.max(*row));
-        (from..until).contains(row)
+        // A removal without an answer may take effect at any later time.
+        let is_open = !ctx.is_ok(ended)
+            && ctx.history.process(ended).is_some_and(Process::is_client)
+            && !has_failed(ctx.history, ended, false);
+        *row < until
+            && (is_open || ctx.invoked(from).unwrap_or(from).min(from) <= *row)
             && !has_failed(ctx.history, ended, keys(ctx.history, *row).len() > 1)
     };
     let Observed { removals, topic_deletions, .. } = ctx.observed();

@@ -75,7 +75,9 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
             stretch.closed = stretch.closed.max(key.sent_at(slot).unwrap_or(0));
         }
     }
-    all.retain(|stretch| stretch.opened < stretch.closed);
+    let senders = key.slots().filter_map(|slot| key.sent_at(slot));
+    let is_ordered = ctx.clocks.agree(ctx.history, senders);
+    all.retain(|stretch| is_ordered && stretch.opened < stretch.closed);
     all
 }
 
@@ -384,6 +386,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
         // A former leader reports an end that is too low, and so does one whose followers need not have the record yet.
         let is_below_end = |writer: usize| {
             writer < answer.invoked
+                && ctx.clocks.agree(ctx.history, [writer, answer.row])
                 && ctx.is_ok(writer)
                 && ctx.promises.durable(ctx.acks(writer))
                 && !ctx.around.may_have_moved(ctx.history, writer, answer.row)

@@ -3,6 +3,7 @@
 
 pub(crate) mod availability;
 pub(crate) mod clients;
+pub(crate) mod clocks;
 pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
@@ -23,6 +24,7 @@ pub(crate) mod retention;
 pub(crate) mod tally;
 pub(crate) mod walk;
 
+use self::clocks::Clocks;
 use self::deliveries::Deliveries;
 use self::faults::FaultTimeline;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
@@ -69,6 +71,8 @@ pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,
     /// The checks of the other shards.
     pub(crate) peers: &'a Peers<'a>,
+    /// The clocks that timed the clients.
+    pub(crate) clocks: Clocks,
     /// What all shards show together.
     pub(crate) overall: Overall,
     /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
@@ -89,6 +93,38 @@ pub(crate) struct Context<'a> {
     deliveries: OnceLock<Deliveries>,
 }
 
+/// The tables by key before their logs are ordered, and the acknowledgements that were taken out of them.
+fn tables(
+    history: &History,
+    around: &FaultTimeline,
+    promises: &Promises,
+    options: &Options,
+    peers: &Peers<'_>,
+) -> (Vec<KeyIndex>, Vec<Misnamed>) {
+    let mut tables = Index::tables(history, options.threads);
+    index::mark_tombstones(history, &mut tables, options.contract);
+    index::mark_unplaced(history, &mut tables, options.contract, peers);
+    // The reference checker treats every reported offset as a position in the log.
+    let mut misnamed = match options.contract {
+        Contract::Kafka => index::take_out(history, around, promises, &mut tables),
+        Contract::Jepsen => Vec::new(),
+    };
+    // Offsets of a recreated topic belong to two logs, so they prove nothing.
+    for (id, table) in (0u32..).map(KeyId).zip(&mut tables) {
+        if around.is_recreated(&history.key(id).to_string()) {
+            *table = KeyIndex::default();
+            misnamed.retain(|case| case.key != id);
+        }
+    }
+    (tables, misnamed)
+}
+
+/// The row by which the offsets of an unconfirmed commit had certainly been stored. Outputs show that only for a transaction.
+fn offsets_taken(index: &Index<'_>, promises: &Promises, row: usize) -> Option<usize> {
+    let f = index.history.f(row);
+    index.taken_by(row).filter(|_| index::writes_count(f) && promises.atomic(f))
+}
+
 impl<'a> Context<'a> {
     /// Builds the shared tables and walks the history.
     pub(crate) fn new(
@@ -99,24 +135,11 @@ impl<'a> Context<'a> {
         options: &'a Options,
         peers: &'a Peers<'a>,
     ) -> Self {
-        let mut tables = Index::tables(history, options.threads);
-        index::mark_unplaced(history, &mut tables, options.contract, peers);
-        // The reference checker treats every reported offset as a position in the log.
-        let mut misnamed = match options.contract {
-            Contract::Kafka => index::take_out(history, around, promises, &mut tables),
-            Contract::Jepsen => Vec::new(),
-        };
-        // Offsets of a recreated topic belong to two logs, so they prove nothing.
-        for (id, table) in (0u32..).map(KeyId).zip(&mut tables) {
-            if around.is_recreated(&history.key(id).to_string()) {
-                *table = KeyIndex::default();
-                misnamed.retain(|case| case.key != id);
-            }
-        }
-        let reads_uncommitted = promises.has_transactions && promises.reads_uncommitted();
-        let mut index = Index::complete(history, tables, reads_uncommitted, options.threads, peers);
+        let (tables, misnamed) = tables(history, around, promises, options, peers);
+        let mut index =
+            Index::complete(history, tables, promises.shows_uncommitted(), options.threads, peers);
         let overall = Overall::find(&index, peers);
-        let mut observed = Observed::read(history, |row| index.taken_by(row));
+        let mut observed = Observed::read(history, |row| offsets_taken(&index, promises, row));
         observed.forget(|key| around.is_recreated(key));
         index.mark_older(&observed, options.contract);
         let may_be_compacted = options.contract == Contract::Kafka
@@ -155,6 +178,7 @@ impl<'a> Context<'a> {
             promises,
             options,
             peers,
+            clocks: Clocks::of(history, options.contract),
             overall,
             described: OnceLock::new(),
             lost: OnceLock::new(),
@@ -294,10 +318,16 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the record must have been in its log: it was committed, and somebody read it or its acknowledgement is durable.
+    /// If several records have its value, a read may be of another one, and this one may have been aborted.
     pub(crate) fn was_there(&self, key: &KeyIndex, slot: Slot) -> bool {
+        let is_shared = key.was_sent_again(slot);
+        if is_shared && self.index.shows_uncommitted && !key.was_always_acknowledged(slot) {
+            return false;
+        }
+        let was_read = key.first_read(slot).is_some() && !is_shared;
         key.writer(slot).is_some_and(|writer| {
             let lasts = || self.is_ok(writer) && self.promises.durable(self.acks(writer));
-            self.index.must_have_committed(writer) && (key.first_read(slot).is_some() || lasts())
+            self.index.must_have_committed(writer) && (was_read || lasts())
         })
     }
 
@@ -312,8 +342,8 @@ impl<'a> Context<'a> {
         let is_stable = |read: usize| {
             self.promises.isolation(self.history, read) != Some(IsolationLevel::ReadUncommitted)
         };
-        (sent && !hides)
-            || key.first_read(slot).is_some_and(|read| read < by && (!hides || is_stable(read)))
+        let read = key.first_read(slot).filter(|_| !key.was_sent_again(slot));
+        (sent && !hides) || read.is_some_and(|read| read < by && (!hides || is_stable(read)))
     }
 
     /// Whether the record may have been gone by the row `by`, or ever, without being lost: compaction, a deletion or retention

@@ -4,7 +4,7 @@
 //! may not, so a jump between two of their polls need not be the cluster's fault.
 
 use super::index::{Index, reads_count};
-use super::observed::{Observed, extension, group_of, is_known};
+use super::observed::{GROUPS, Observed, extension, group_of, is_known, offset_in};
 use super::promises::is_librdkafka;
 use super::tally::{Excuse, Tally};
 use super::walk::{Jump, Keep, Walk};
@@ -14,10 +14,20 @@ use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
 /// The fields that identify a poll's consumer within its process.
-pub(crate) const NAMES: [&str; 3] = ["group", "member", "consumer"];
+const NAMES: [&str; 7] =
+    ["member", "consumer", "consumer_id", "client_id", "client-id", "client.id", "clientId"];
+
+/// The fields in which an assign or a poll says from which offset it asked to read.
+const STARTS: [&str; 4] = ["offset", "fetch_offset", "start_offset", "from_offset"];
+
+/// All fields by which a poll may show that it need not continue after the one before.
+pub(crate) fn fields() -> impl Iterator<Item = &'static str> {
+    GROUPS.into_iter().chain(NAMES).chain(STARTS)
+}
 
 const ANOTHER: &str = "The two polls name different consumers, and each consumer has its own position (Kafka consumer, offsets and \
                        consumer position).";
+const ASKED: &str = "The client asked to read from this offset (Kafka protocol guide, Fetch).";
 const RESTARTED: &str = "Between these polls the client crashed, or did something unknown that may have moved or replaced its consumer.";
 const REASSIGNED: &str = "The consumer was reassigned between these polls. It forgets its positions when it changes its group or \
                           stops subscribing, and with librdkafka at every assign (Kafka consumer, assign; librdkafka, rd_kafka_assign).";
@@ -40,7 +50,8 @@ enum Event {
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
     events: BTreeMap<Process, Vec<(usize, Event)>>,
-    names_consumers: bool,
+    /// Whether any row has one of the [`fields`].
+    has_fields: bool,
 }
 
 impl Positions {
@@ -62,7 +73,7 @@ impl Positions {
                 events.entry(process).or_default().push((row, event));
             }
         }
-        Positions { events, names_consumers: NAMES.iter().any(|name| history.has_field(name)) }
+        Positions { events, has_fields: fields().any(|name| history.has_field(name)) }
     }
 
     /// Walks the history. A jump that these events explain is not sound, and does not count as skipping records.
@@ -72,7 +83,7 @@ impl Positions {
         threads: usize,
         keep: Keep,
     ) -> Walk {
-        if self.events.is_empty() && !self.names_consumers {
+        if self.events.is_empty() && !self.has_fields {
             return Walk::run(index, threads, keep);
         }
         let all = Keep { examples: usize::MAX, skips: usize::MAX, ..keep };
@@ -110,8 +121,11 @@ impl Positions {
             let both = extension(history, before, name).zip(extension(history, row, name));
             both.is_some_and(|(one, other)| one != other)
         };
-        if self.names_consumers && NAMES.iter().any(differs) {
+        if self.has_fields && GROUPS.iter().chain(&NAMES).any(differs) {
             return Some(Excuse::allowed(ANOTHER));
+        }
+        if self.has_fields && was_asked_for(index, jump) {
+            return Some(Excuse::allowed(ASKED));
         }
         let events = self.events.get(&history.process(row)?)?;
         let until = &events[..events.partition_point(|(at, _)| *at < row)];
@@ -124,6 +138,22 @@ impl Positions {
                 .then(|| Excuse::allowed(REWOUND)),
         })
     }
+}
+
+/// Whether a jump ends at the offset that its second poll, or an assign before it, asked for.
+fn was_asked_for(index: &Index<'_>, jump: &Jump) -> bool {
+    let (history, row) = (index.history, jump.row as usize);
+    let is_assign =
+        |at: &usize| *history.f(*at) == F::Assign && history.process(*at) == history.process(row);
+    let asks = |at: usize| {
+        let offset =
+            STARTS.iter().find_map(|name| extension(history, at, name)).and_then(offset_in);
+        offset.is_some_and(|offset| {
+            Some(index.key(jump.key).index_from(offset)) == landing(index, jump)
+        })
+    };
+    STARTS.iter().any(|name| history.has_field(name))
+        && (asks(row) || (jump.before as usize..row).filter(is_assign).any(asks))
 }
 
 /// The assignments and subscriptions that reset a consumer's positions.

@@ -20,14 +20,13 @@ use super::expiry::topic;
 use super::faults::{Described, Fault, FaultTimeline};
 use super::in_force::InForce;
 use super::observed::{
-    asked_offsets, extension, has_failed, is_known, is_rebalance, leaves_open, rebalance_log,
-    to_text,
+    commits_without_offsets, extension, is_known, is_rebalance, leaves_open, rebalance_log, to_text,
 };
 use super::retention::Retention;
 use crate::options::{Budgets, Options};
 use perjury_history::formats::SOURCE;
 use perjury_history::{
-    Acks, Configuration, F, Format, Header, History, IsolationLevel, KeyId, Kind, OpError, Process,
+    Acks, Configuration, F, Format, Header, History, IsolationLevel, KeyId, OpError, Process,
     Scalar, SubVia, may_take_data,
 };
 use serde_json::{Map, Value};
@@ -191,7 +190,7 @@ impl Promises {
             shares: history
                 .client_rows(|f| matches!(f, F::Subscribe | F::Other(_)), |_| true)
                 .any(|row| is_of_share_group(history.f(row), history.extra(row).map(|e| &e.ext))),
-            commits_positions: commits_positions(history),
+            commits_positions: commits_without_offsets(history).next().is_some(),
             commits_otherwise: header.workload.is_none()
                 && history.client_rows(may_commit, |_| true).next().is_some(),
             isolation,
@@ -288,6 +287,12 @@ impl Promises {
     pub(crate) fn reads_uncommitted(&self) -> bool {
         let (own, others) = &self.isolation;
         own.has(IsolationLevel::ReadUncommitted) || *others == Some(IsolationLevel::ReadUncommitted)
+    }
+
+    /// Whether consumers may see records of aborted transactions, as Java's client does by default. Then a read proves no commit.
+    pub(crate) fn shows_uncommitted(&self) -> bool {
+        let is_unsaid = self.config.transactional == Some(true) && self.isolation.1.is_none();
+        is_unsaid || (self.has_transactions && self.reads_uncommitted())
     }
 
     /// Whether such an operation takes effect as a whole or not at all. A `txn` counts as a transaction if the history does not
@@ -400,13 +405,6 @@ fn may_commit(f: &F) -> bool {
     let name = f.as_str().to_lowercase();
     let is_query = QUERIES.iter().any(|verb| name.trim_start_matches(':').starts_with(verb));
     !is_known(f) && !is_query && (name.contains("commit") || name.contains("offset"))
-}
-
-/// Whether a commit may have happened that names no offsets, as Java's `commitSync()` does.
-fn commits_positions(history: &History) -> bool {
-    let is_last = |row: &usize| history.kind(*row) != Kind::Invoke || history.pair(*row).is_none();
-    let mut commits = history.rows_of(|f| f.as_str() == "commit").filter(is_last);
-    commits.any(|row| asked_offsets(history, row).is_none() && !has_failed(history, row, false))
 }
 
 /// Whether a client took a transactional id.

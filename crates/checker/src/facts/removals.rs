@@ -3,7 +3,7 @@
 //!
 //! On a compacted topic (`compacted` in the header's configuration), sends also carry their record key (`record_key`) and whether
 //! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
-//! topics may be compacted too.
+//! topics may be compacted too. A record whose key nobody saw may supersede any record before it.
 
 use crate::facts::Context;
 use crate::facts::index::{Slot, writes_count};
@@ -45,8 +45,13 @@ pub(crate) struct Removals {
     /// The topic-partitions that are not compacted although others are.
     whole: FxHashSet<KeyId>,
     superseded: FxHashMap<(KeyId, Slot), bool>,
+    /// The highest offset at which a record of unknown key may be.
+    unkeyed: FxHashMap<KeyId, i64>,
     deleted: FxHashMap<KeyId, Vec<Deletion>>,
 }
+
+/// The record keys that polls showed, by topic-partition and value, and by offset where several records have the value.
+type Shown = FxHashMap<(KeyId, Slot, Option<i64>), String>;
 
 impl Removals {
     /// Reads what the history says of keys and deletions.
@@ -73,7 +78,8 @@ impl Removals {
             let anywhere = register.sends.iter().filter(|send| send.offset.is_none()).count();
             for send in &register.sends {
                 let others = anywhere - usize::from(send.offset.is_none());
-                let gone = send.tombstone || others > 0 || send.offset < highest;
+                let unkeyed = all.unkeyed.get(id).copied();
+                let gone = send.tombstone || others > 0 || send.offset < highest.max(unkeyed);
                 *all.superseded.entry((*id, send.slot)).or_default() |= gone;
             }
         }
@@ -81,12 +87,7 @@ impl Removals {
     }
 
     /// Adds the sends of the operation that ends in this row.
-    fn operation(
-        &mut self,
-        ctx: &Context<'_>,
-        row: usize,
-        shown: &FxHashMap<(KeyId, Slot), String>,
-    ) {
+    fn operation(&mut self, ctx: &Context<'_>, row: usize, shown: &Shown) {
         let named = extension(ctx.history, row, "record_key");
         let tombstone = extension(ctx.history, row, "tombstone").is_some_and(|is| {
             is == true || is.as_array().is_some_and(|all| all.iter().any(|is| is == true))
@@ -101,13 +102,20 @@ impl Removals {
             else {
                 continue;
             };
+            let key = ctx.index.key(id);
+            let is_shared = key.was_sent_again(send.slot);
+            let at = (id, send.slot, send.offset.filter(|_| is_shared));
             if list.is_some() {
                 self.superseded.insert((id, send.slot), true);
                 last.insert(id, Keyed { acknowledged: false, ..send });
-            } else if let Some(name) =
-                named.map(to_text).or_else(|| shown.get(&(id, send.slot)).cloned())
-            {
+            } else if let Some(name) = named.map(to_text).or_else(|| shown.get(&at).cloned()) {
                 self.registers.entry((id, name)).or_default().sends.push(send);
+            } else if (is_shared || !key.was_polled(send.slot))
+                && (self.is_compacted || !ctx.history.has_field("record_key"))
+            {
+                self.superseded.insert((id, send.slot), true);
+                let highest = self.unkeyed.entry(id).or_insert(i64::MIN);
+                *highest = send.offset.unwrap_or(i64::MAX).max(*highest);
             }
         }
         for (id, send) in last {
@@ -122,6 +130,11 @@ impl Removals {
     pub(crate) fn is_superseded(&self, id: KeyId, slot: Slot) -> bool {
         let is_open = self.is_compacted && !self.whole.contains(&id);
         self.superseded.get(&(id, slot)).copied().unwrap_or(is_open)
+    }
+
+    /// Whether a record of unknown key may come after this offset.
+    pub(crate) fn has_unkeyed_after(&self, id: KeyId, offset: Option<i64>) -> bool {
+        offset < self.unkeyed.get(&id).copied()
     }
 
     /// Whether somebody had asked, by the row `by`, to delete everything below this offset.
@@ -143,11 +156,12 @@ impl Removals {
         let Some(deletions) = self.deleted.get(&id) else { return false };
         let key = ctx.index.key(id);
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
-        let sent = key.sent_at(slot);
+        let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
         deletions.iter().any(|deletion| {
+            let is_ordered = |row: &usize| ctx.clocks.agree(ctx.history, [*row, deletion.invoked]);
             // A record that was sent only afterwards was not there.
-            by.is_none_or(|by| deletion.invoked < by)
-                && (deletion.ended.is_none() || sent < deletion.ended)
+            by.filter(is_ordered).is_none_or(|by| deletion.invoked < by)
+                && (deletion.ended.is_none() || sent.filter(is_ordered) < deletion.ended)
                 && place.zip(deletion.below).is_none_or(|(place, below)| place < below)
         })
     }
@@ -159,12 +173,13 @@ pub(crate) fn names_keys(history: &History) -> bool {
 }
 
 /// The record keys that polls showed.
-fn shown(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), String> {
+fn shown(ctx: &Context<'_>) -> Shown {
     let mut all = FxHashMap::default();
     ctx.for_each_meta(|id, offset, value, meta| {
-        let slot = ctx.index.key(id).slot_of_record(offset, value);
-        if let (Some(slot), Some(name)) = (slot, &meta.key) {
-            all.entry((id, slot)).or_insert_with(|| name.clone());
+        let key = ctx.index.key(id);
+        if let (Some(slot), Some(name)) = (key.slot_of_record(offset, value), &meta.key) {
+            all.entry((id, slot, offset.filter(|_| key.was_sent_again(slot))))
+                .or_insert_with(|| name.clone());
         }
     });
     all
@@ -187,6 +202,7 @@ fn keyed(
     };
     let kind = ctx.history.kind(row);
     let is_open = ctx.history.error(row).is_some_and(|error| ctx.promises.leaves_open(error));
+    let tombstone = tombstone || key.is_tombstone(slot);
     let send = Keyed { slot, offset, tombstone, row, acknowledged: kind == Kind::Ok };
     (kind != Kind::Fail || offset.is_some() || is_open).then_some(send)
 }

@@ -374,13 +374,18 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
 
 /// What retention may have deleted of a log from the time at which this record was sent to the row `by`.
 pub(crate) fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usize>) -> Retention {
-    let sent = || ctx.index.key(id).sent_at(slot).unwrap_or_default();
+    let sent = || sent_from(ctx.index.key(id), slot).unwrap_or_default();
     ctx.promises.retention_of(|| (ctx.key(id), (sent(), by.unwrap_or(usize::MAX))))
 }
 
 /// When the record was written at the earliest, as far as that is known.
 fn sent(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> Option<i64> {
-    key.sent_at(slot).or_else(|| key.first_read(slot)).and_then(|row| ctx.history.time(row))
+    sent_from(key, slot).or_else(|| key.first_read(slot)).and_then(|row| ctx.history.time(row))
+}
+
+/// The row before which the record was not sent. Of several sends of one value only the last is known.
+fn sent_from(key: &KeyIndex, slot: Slot) -> Option<usize> {
+    if key.was_sent_again(slot) { Some(0) } else { key.sent_at(slot) }
 }
 
 #[cfg(test)]

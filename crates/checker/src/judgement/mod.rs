@@ -1,6 +1,7 @@
 //! The judgement: which cases are violations, and whether the history has enough coverage for a verdict.
 
 pub(crate) mod cases;
+pub(crate) mod clocks;
 pub(crate) mod confidence;
 mod contract;
 pub(crate) mod coverage;

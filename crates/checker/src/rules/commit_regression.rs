@@ -44,7 +44,7 @@ fn excuse(ctx: &Context<'_>, seen: &Committed, proof: usize) -> Option<Excuse> {
     let has_polled = || (proof..seen.row).any(|row| reads_count(ctx.history.f(row)));
     let may_be_gone =
         || seen.offset.is_none() || (!ctx.has_all_commits(&seen.at.0) && has_polled());
-    pending(ctx, proof)
+    pending(ctx, proof, seen.row)
         .or_else(|| forgotten(ctx, &seen.at, proof, seen.invoked).filter(|_| may_be_gone()))
         .or_else(|| moved(ctx, &seen.at.1, proof, seen.row))
 }

@@ -14,6 +14,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::dependencies::{KafkaOptions, find_indexed};
+use crate::facts::index::KeyIndex;
 use crate::options::Contract;
 use crate::report::Example;
 use perjury_linear::Budget;
@@ -26,8 +27,11 @@ pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     let findings = find_indexed(&ctx.index, &options, budget, ctx.peers);
     let mut found: BTreeMap<&'static str, Found> = BTreeMap::new();
     // With a value that several operations sent, nobody knows which of them a poll saw.
-    let is_repeated =
-        || ctx.index.keys().any(|(_, key)| key.slots().any(|s| ctx.was_written_again(key, s)));
+    let repeats = |key: &KeyIndex| {
+        let mut with_edges = key.slots().filter(|s| options.ww || !key.is_tombstone(*s));
+        with_edges.any(|s| ctx.was_written_again(key, s))
+    };
+    let is_repeated = || ctx.index.keys().any(|(_, key)| repeats(key));
     let sound = !((findings.components > 0 || findings.is_empty) && ctx.peers.any(is_repeated()));
     // The contract assumes `read_committed` if any consumer uses it, but a cycle may involve a consumer that does not.
     let is_mixed = ctx.promises.hides_uncommitted && ctx.promises.reads_uncommitted();

@@ -6,6 +6,7 @@
 //! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
 //! not ask for two records. It is not sound if the producer retried for so long that brokers may have forgotten it.
 //! A value at more offsets than it was sent is a sound case too. Records that are older than the history do not count.
+//! Tombstones are a case only if there are more of them than were sent.
 
 use super::Found;
 use super::observe::Observations;
@@ -50,9 +51,20 @@ fn last_repeated(ctx: &Context<'_>, key: &KeyIndex) -> Option<u32> {
     acknowledged.filter(is_renamed).filter_map(|slot| key.index(slot)).max()
 }
 
+/// The places of the records with this value that the history may have written. A tombstone before its first other record may be older.
+fn own_places(key: &KeyIndex, slot: Slot) -> Vec<u32> {
+    let is_sent = |other: Slot| other != slot && key.writer(other).is_some();
+    let from = if key.is_tombstone(slot) { key.picked().position(is_sent) } else { Some(0) };
+    let mut places = key.places(slot);
+    places.retain(|place| {
+        from.is_some_and(|from| from <= *place as usize) && !key.is_older(key.offset_at(*place))
+    });
+    places
+}
+
 /// How many records with this value the history may have written.
 fn copies(key: &KeyIndex, slot: Slot) -> usize {
-    key.places(slot).into_iter().filter(|place| !key.is_older(key.offset_at(*place))).count()
+    own_places(key, slot).len()
 }
 
 /// For each value that was written several times and may still have too many copies, the rows that invoked its sends.
@@ -62,7 +74,8 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
     for (id, key) in ctx.index.keys() {
         let is_suspect = |slot: &Slot| {
             let is_again = key.was_sent_again(*slot);
-            (is_again || key.has_older(*slot)) && copies(key, *slot) > 1 + usize::from(is_again)
+            let sent = 1 + usize::from(is_again && !key.is_tombstone(*slot));
+            (is_again || key.has_older(*slot)) && copies(key, *slot) > sent
         };
         all.extend(key.duplicated().into_iter().filter(is_suspect).map(|s| ((id, s), Vec::new())));
     }
@@ -116,6 +129,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let excuse = excuse.or_else(|| may_be_unlogged.then(|| Excuse::unspecified(UNLOGGED)));
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
+            if key.is_tombstone(slot) && !is_surplus {
+                continue;
+            }
             let sound = (is_once || is_surplus) && excuse.is_none();
             let is_older = key.has_older(slot) && copies(key, slot) < 2;
             let excuse = excuse.or_else(|| is_older.then(|| Excuse::allowed(OLDER)));
@@ -131,9 +147,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     let key = ctx.index.key(id);
     // List older records only if there is no duplicate without them.
-    let names_older = copies(key, slot) < 2;
-    let all = key.places(slot).into_iter().map(|p| (id, key.offset_at(p)));
-    all.filter(|(_, offset)| names_older || !key.is_older(*offset)).collect()
+    let places = if copies(key, slot) < 2 { key.places(slot) } else { own_places(key, slot) };
+    places.into_iter().map(|place| (id, key.offset_at(place))).collect()
 }
 
 fn example(
@@ -151,7 +166,7 @@ fn example(
         .map(|o| format!("at offset {o} ({})", seen.words(ctx, id, *o, slot)))
         .collect();
     let sender = match key.writer(slot) {
-        Some(row) if key.was_sent_again(slot) => {
+        Some(row) if key.was_sent_again(slot) && sends != Some(1) => {
             let times = sends.map_or_else(|| "several".to_owned(), |times| times.to_string());
             format!(", sent {times} times, last by {}", ctx.op(row))
         }

@@ -7,7 +7,7 @@
 //! that open, and a recorder that calls them failures is wrong). Second, a send outside a transaction did not get an offset
 //! for this record and none for others (a broker may reject some of the records that are sent together). Third, no other
 //! operation sent the value, or each of them is known to be at another offset, or the value is at more offsets than they can
-//! explain.
+//! explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::Found;
 use crate::facts::Context;
@@ -36,6 +36,8 @@ const OLDER: &str = "The record was in the log before the history began.";
 struct Sends {
     /// The first one that failed.
     failed: Option<usize>,
+    /// Those that failed, by the offsets that they got.
+    failed_at: FxHashMap<i64, usize>,
     /// The offsets of the others.
     others: Vec<i64>,
     /// How many of the others may be at any offset.
@@ -79,6 +81,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
                 (None, _) => {}
                 (Some(sends), _) if is_failed => {
                     sends.failed.get_or_insert(row);
+                    sends.failed_at.extend(offset.map(|offset| (offset, row)));
                     sends.is_answered |= offset.is_some() && is_divided;
                 }
                 (Some(sends), Some(offset)) => sends.others.push(offset),
@@ -113,16 +116,21 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         ctx.index.for_each_read(i, |id, slot, offset| {
             let Some(of) = sends.get(&(id, slot)) else { return };
             let key = ctx.index.key(id);
+            let own = offset.and_then(|offset| of.failed_at.get(&offset)).copied();
+            if key.is_tombstone(slot) && own.is_none() {
+                return;
+            }
+            let failed = own.or(of.failed);
             let is_others = || {
                 (of.anywhere > 0 && key.places(slot).len() <= of.anywhere + of.others.len())
                     || !is_once
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };
-            let excuse = if of.failed.is_some_and(|writer| leaves_open(ctx, writer)) {
+            let excuse = if failed.is_some_and(|writer| leaves_open(ctx, writer)) {
                 Some(Excuse::unspecified(OPEN))
             } else if level != Some(IsolationLevel::ReadCommitted)
-                && of.failed.is_some_and(|writer| ctx.promises.atomic(ctx.history.f(writer)))
+                && failed.is_some_and(|writer| ctx.promises.atomic(ctx.history.f(writer)))
             {
                 Some(match level {
                     Some(_) => Excuse::allowed(UNCOMMITTED),
@@ -137,12 +145,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             } else {
                 None
             };
-            tally.add(
-                excuse.is_none(),
-                0,
-                ctx.at(i, id),
-                ((i, id, slot, offset, of.failed), excuse),
-            );
+            tally.add(excuse.is_none(), 0, ctx.at(i, id), ((i, id, slot, offset, failed), excuse));
         });
     }
     Found::excused(tally, |case| example(ctx, case))

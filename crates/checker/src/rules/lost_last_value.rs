@@ -9,7 +9,8 @@
 //! is a last value that no ok operation of the final read returned. If the last value is a tombstone, a case is an older value
 //! that the final read returned without the tombstone, since compaction keeps a tombstone at least as long as what it deletes.
 //!
-//! A case is sound if the acknowledgement was durable. A last value that retention or a deletion may have removed is not a case.
+//! A case is sound if the acknowledgement was durable. A last value that retention, a deletion or a record of unknown key may
+//! have removed is not a case.
 
 use super::Found;
 use crate::facts::Context;
@@ -54,7 +55,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         // An older value that was sent several times may have been returned for another record key.
         let is_own = |slot: Slot| slot == last.slot || !ctx.index.key(*id).was_sent_again(slot);
         let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot)) && is_own(send.slot);
-        let is_gone = ctx.removals().is_deleted(ctx, *id, last.slot, Some(read.end))
+        let is_gone = ctx.removals().has_unkeyed_after(*id, last.offset)
+            || ctx.removals().is_deleted(ctx, *id, last.slot, Some(read.end))
             || ctx.beginnings().explain(ctx, *id, last.slot, Some(read.end));
         let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };
         let sound = ctx.promises.durable(ctx.acks(last.row));

@@ -68,7 +68,7 @@ fn has_other_source(ctx: &Context<'_>, seen: &Committed) -> bool {
     };
     ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail).any(asks)
         || ctx.promises.commits_otherwise
-        || ctx.observed().has_unnamed_source(seen)
+        || seen.offset.is_some_and(|at| ctx.observed().has_unnamed_source(&seen.at, at, seen.row))
         || expired(ctx, &seen.at, 0, seen.row)
         || unknown_members(ctx, &seen.at.0, (0, seen.row)).is_some()
 }

@@ -55,7 +55,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if was_committed
             || !is_known()
             || expired(ctx, &seen.at, 0, seen.row)
-            || ctx.observed().has_unnamed_source(seen)
+            || ctx.observed().has_unnamed_source(&seen.at, offset, seen.row)
         {
             continue;
         }

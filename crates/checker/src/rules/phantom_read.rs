@@ -44,7 +44,8 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
     let mut all = Vec::new();
     for (id, key) in ctx.index.keys() {
         let place = |slot: Slot| Some(key.first_and_last(slot)?.0);
-        let sent = || key.slots().filter(|slot| sender(key, *slot).is_some());
+        // The first tombstone may be older than the history.
+        let sent = || key.slots().filter(|s| sender(key, *s).is_some() && !key.is_tombstone(*s));
         let first = LazyCell::new(|| sent().filter_map(place).min());
         for slot in key.slots().filter(|slot| sender(key, *slot).is_none() && key.was_polled(*slot))
         {

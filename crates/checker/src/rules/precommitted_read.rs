@@ -41,6 +41,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 Some((own, polled)) => own != polled,
                 None => ctx.index.key(key).was_sent_again(slot),
             };
+            if is_another && ctx.index.key(key).is_tombstone(slot) {
+                return;
+            }
             if first.is_none_or(|(other, least, _, _)| (is_another, key) < (other, least)) {
                 first = Some((is_another, key, slot, offset));
             }

@@ -5,16 +5,20 @@
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
 //! then (see `facts::observed::commits`). A case is a start below all of them, and below the member's own earlier position if it
 //! may have resumed from there. Consumers that were moved on purpose are left out. Where the offsets may have expired or become
-//! visible late (see `facts::expiry`), or were beyond the end of the log, the case is not sound.
+//! visible late (see `facts::expiry`), or were beyond the end of the log, the case is not sound. Nor is it if a
+//! commit that does not name its offsets or its group may have stored the offset at which the member began.
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{forgotten, moved, pending};
-use crate::facts::observed::Start;
+use crate::facts::observed::{Range, Start, commits_without_offsets, is_confirmed};
 use crate::facts::tally::{Excuse, Tally};
 
 const OUT_OF_RANGE: &str = "The group had committed an offset beyond the end of the log: a consumer then starts where auto.offset.reset \
                             says (Kafka consumer configuration, auto.offset.reset).";
+
+const UNNAMED: &str = "A commit that does not name its offsets or its group may have taken effect last, and stored the offset at which \
+                       the member began (Kafka consumer, commitSync).";
 
 /// Why a member may not resume at this offset: as far as anybody knew, the log had not come so far.
 fn out_of_range(ctx: &Context<'_>, start: &Start, offset: i64) -> Option<Excuse> {
@@ -27,6 +31,36 @@ fn out_of_range(ctx: &Context<'_>, start: &Start, offset: i64) -> Option<Excuse>
     (!was_there).then(|| Excuse::allowed(OUT_OF_RANGE))
 }
 
+/// Why the member may have been reset: one of the offsets that its group can have had is out of range.
+fn reset(ctx: &Context<'_>, start: &Start, range: Range) -> Option<Excuse> {
+    let key = ctx.index.key(ctx.key_named(&start.at.1)?);
+    let is_first = key.index_from(start.offset) == 0 || ctx.is_removing;
+    out_of_range(ctx, start, range.low)
+        .or_else(|| out_of_range(ctx, start, range.high).filter(|_| is_first))
+}
+
+/// Why an incompletely recorded commit may have taken effect after the one at the row `proof`, with an offset as low as the start.
+fn overwritten(ctx: &Context<'_>, start: &Start, proof: usize) -> Option<Excuse> {
+    let (history, id) = (ctx.history, ctx.key_named(&start.at.1)?);
+    let since = ctx.invoked(proof).unwrap_or(proof);
+    let is_as_low = |commit: usize| {
+        let own = (0..commit).rev().filter(|row| history.process(*row) == history.process(commit));
+        let mut polled =
+            own.flat_map(|row| history.polled(row)).filter(|records| records.key == id);
+        match polled.find_map(|records| records.highest()) {
+            Some(last) => last < start.offset,
+            None => !is_confirmed(history, commit),
+        }
+    };
+    let may_be_last = |commit: &usize| {
+        ctx.invoked(*commit).unwrap_or(*commit) < start.row
+            && (since < *commit || !is_confirmed(history, *commit))
+    };
+    let is_open = commits_without_offsets(history).filter(may_be_last).any(is_as_low)
+        || ctx.observed().has_unnamed_source(&start.at, start.offset, start.row);
+    is_open.then(|| Excuse::unspecified(UNNAMED))
+}
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let observed = ctx.observed();
     let mut tally = Tally::new(ctx.options.examples_max);
@@ -35,10 +69,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let range = commits.and_then(|c| c.between(start.assigned, start.row));
         let stood = start.stood.unwrap_or(i64::MAX);
         if let Some(range) = range.filter(|range| start.offset < range.low.min(stood)) {
-            let excuse = pending(ctx, range.proof)
+            let excuse = pending(ctx, range.proof, start.row)
                 .or_else(|| forgotten(ctx, &start.at, range.proof, start.row))
                 .or_else(|| moved(ctx, &start.at.1, range.proof, start.row))
-                .or_else(|| out_of_range(ctx, start, range.low));
+                .or_else(|| reset(ctx, start, range))
+                .or_else(|| overwritten(ctx, start, range.proof));
             tally.add(
                 excuse.is_none(),
                 0,

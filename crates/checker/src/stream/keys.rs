@@ -1,7 +1,6 @@
 //! The state kept for each topic-partition: a window of values and offsets.
 
 use super::places::{Place, Places};
-use crate::facts::expiry::topic_of;
 use indexmap::IndexMap;
 use perjury_history::Scalar;
 use rustc_hash::{FxBuildHasher, FxHashMap};
@@ -41,8 +40,6 @@ pub(super) struct Key {
     pub(super) is_hazy: bool,
     /// Some value appears twice or some offset holds two values: then offsets alone do not determine the order.
     pub(super) is_odd: bool,
-    /// Somebody sent to it.
-    pub(super) is_written: bool,
     /// The lowest acknowledged offset.
     pub(super) lowest: Option<i64>,
     /// The highest acknowledged offset, and its event.
@@ -107,15 +104,6 @@ impl Keys {
 
     pub(super) fn get_mut(&mut self, n: usize) -> &mut Key {
         &mut self.keys[n]
-    }
-
-    /// Whether anybody sent to the topic of this topic-partition.
-    pub(super) fn is_written(&self, n: usize) -> bool {
-        let topic = topic_of(&self.names[n]);
-        self.names
-            .iter()
-            .zip(&self.keys)
-            .any(|(name, key)| key.is_written && topic_of(name) == topic)
     }
 
     pub(super) fn len(&self) -> usize {

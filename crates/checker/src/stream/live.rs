@@ -2,12 +2,12 @@
 
 use super::clients::{Client, Open, Stand};
 use super::keys::Keys;
-use super::rules::Rules;
+use super::rules::{Rules, is_tombstone, rebalanced};
 use crate::facts::clients::LEVELS;
 use crate::facts::expiry::{is_anywhere_in, topic_of};
 use crate::facts::faults::{Described, FaultTimeline};
 use crate::facts::observed::{SEEKS, is_known, is_seek, unsettles};
-use crate::facts::positions::NAMES;
+use crate::facts::positions;
 use crate::facts::promises::{IDS, is_of_share_group};
 use crate::options::Options;
 use perjury_history::note::Observation;
@@ -84,13 +84,14 @@ pub struct Live {
     clients: FxHashMap<u32, Client>,
     /// The arguments of open operations, such as the names of topics, which their completions need not repeat.
     asked: FxHashMap<Option<u32>, Value>,
-    has_invocations: bool,
+    /// Whether sends are known before their records can be read.
+    pub(super) has_invocations: bool,
     /// Whether records were removed from the beginning of a log.
     is_cut: bool,
     /// Whether a consumer named its own `isolation.level`.
     has_own_levels: bool,
-    /// Whether a consumer belongs to a share group, which is left to the final check.
-    shares: bool,
+    /// Whether everything is left to the final check: a consumer belongs to a share group, or values are written in two forms.
+    pub(super) is_deferred: bool,
     at: u64,
     status: Status,
     counts: BTreeMap<&'static str, u64>,
@@ -129,7 +130,7 @@ impl Live {
             has_invocations: false,
             is_cut: false,
             has_own_levels: false,
-            shares: false,
+            is_deferred: false,
             at: 0,
             status: Status::default(),
             counts: BTreeMap::new(),
@@ -168,7 +169,7 @@ impl Live {
             }
         };
         self.is_cut |= self.leaves_open(event);
-        self.shares |= is_of_share_group(&event.f, Some(&event.ext));
+        self.is_deferred |= is_of_share_group(&event.f, Some(&event.ext));
         if self.given.0.workload.is_none() {
             self.doubt(process, event);
         }
@@ -204,7 +205,7 @@ impl Live {
         let may_move = (event.kind == Kind::Fail && event.f != F::Send)
             || event.f == F::Assign
             || !is_known(&event.f)
-            || NAMES.iter().any(|name| event.ext.contains_key(*name));
+            || positions::fields().any(|name| event.ext.contains_key(name));
         if let Some(client) = process.filter(|_| may_move).and_then(|p| self.clients.get_mut(&p)) {
             client.polls.clear();
         }
@@ -306,12 +307,14 @@ impl Live {
         let (header, _, around) = &self.given;
         // Whether a skipped record may be gone is known only at the end.
         let is_skip = matches!(anomaly, "poll-skip" | "int-poll-skip");
+        let is_of_values = matches!(anomaly, "duplicate" | "G1a" | "realtime-order");
         if (self.is_cut && is_skip)
             || (self.has_own_levels && (is_skip || anomaly == "precommitted-read"))
-            || self.shares
+            || self.is_deferred
+            || (is_of_values && value.is_some_and(is_tombstone))
             || around.elects_unclean
             || (header.workload.is_none() && around.unfollowed.is_some())
-            || (matches!(anomaly, "duplicate" | "G1a" | "realtime-order") && !self.is_placed(key))
+            || (is_of_values && !self.is_placed(key))
             || !self.rules.is_violation(anomaly)
             || around.is_recreated(&self.keys.name(key).to_string())
         {
@@ -346,7 +349,6 @@ impl Live {
                 let Mop::Send { key, value, .. } = mop else { continue };
                 let n = self.keys.number(key);
                 let at = self.at;
-                self.keys.get_mut(n).is_written = true;
                 let known = self.keys.value(n, value);
                 // What was read before is a record of somebody else.
                 known.again |= known.sent.is_some() || known.read.is_some();
@@ -551,18 +553,6 @@ impl Live {
         client.sends.retain(|n, _| named.contains(n));
     }
 
-    /// Whether the writer of this offset is in the history, and before its readers: the history has invocations, and a recorded
-    /// client had written to the log before that.
-    pub(super) fn knows_sender(&self, n: usize, offset: Option<i64>) -> bool {
-        let (header, ..) = &self.given;
-        let lowest = self.keys.get(n).lowest;
-        let is_later = offset.is_none_or(|offset| lowest.is_some_and(|lowest| lowest < offset));
-        // Jepsen's keys are numbers, each a partition that is new.
-        let is_new = header.workload.is_some() || self.keys.name(n).as_int().is_some();
-        self.has_invocations
-            && (is_new || (is_later && self.keys.is_written(n) && self.is_placed(n)))
-    }
-
     /// Whether every send to the topic of this key named its partition.
     fn is_placed(&self, n: usize) -> bool {
         let topic = topic_of(self.keys.name(n));
@@ -577,12 +567,4 @@ impl Live {
     pub(super) fn status_mut(&mut self) -> &mut Status {
         &mut self.status
     }
-}
-
-/// The topic-partitions that the operation's rebalance log names.
-fn rebalanced(event: &Event) -> FxHashSet<String> {
-    let log = ["rebalance_log", "rebalance-log"].iter().find_map(|name| event.ext.get(*name));
-    let entries = log.and_then(Value::as_array).into_iter().flatten();
-    let keys = entries.filter_map(|entry| entry.get("keys")?.as_array()).flatten();
-    keys.map(crate::facts::observed::to_text).collect()
 }

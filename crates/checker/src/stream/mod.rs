@@ -13,7 +13,8 @@
 //!
 //! A violation is definite if the events so far prove it, whatever follows. Later events can still reclassify it: if a value turns out to
 //! be at several offsets, or at another offset than acknowledged, or to have been sent by several operations, the final report lists that
-//! instead of what the order of offsets alone had shown.
+//! instead of what the order of offsets alone had shown. The clients of another recorder may have clocks that disagree, so its
+//! `phantom-read` and `realtime-order` are left to the final check.
 //!
 //! A lost record usually shows up at once as another anomaly: its offset holds something else, or a poll skips it. [`Status::passed_over`]
 //! counts acknowledged records that ok reads went past and that are still unread; any that remain at the end are lost.

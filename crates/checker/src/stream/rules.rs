@@ -11,7 +11,8 @@ use crate::report::Judgement;
 use perjury_history::{
     Acks, Event, F, Header, HistoryBuilder, IsolationLevel, Mop, OpError, Record, Scalar, SubVia,
 };
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// What counts as a violation.
@@ -45,6 +46,10 @@ impl Rules {
         // So is whether a record of a producer without idempotence is read at its acknowledged offset, and only there.
         let is_sure = promises.durable(None) && promises.is_idempotent();
         open.extend((!is_sure).then_some("int-nonmonotonic-send"));
+        // So is whether another recorder knows all producers, and whether its clients shared a clock.
+        if header.workload.is_none() {
+            open.extend(["phantom-read", "realtime-order"]);
+        }
         let broken = |e: &&catalogue::Entry| {
             options.rules.looks_for(e.name)
                 && !open.contains(&e.name)
@@ -110,6 +115,8 @@ impl Live {
         if place.value == *value {
             place.polled |= polled;
             place.lasts |= lasts;
+        } else if place.value.to_string() == value.to_string() {
+            self.is_deferred = true;
         } else if !place.torn && place.lasts && lasts {
             place.torn = true;
             let (before, seen) = (place.event, place.value.clone());
@@ -259,7 +266,7 @@ impl Live {
                 self.reach(n, offset);
             }
         }
-        let unsent = is_new && !self.keys.get(n).is_hazy && self.knows_sender(n, record.offset);
+        let unsent = is_new && !self.keys.get(n).is_hazy && self.has_invocations;
         if unsent {
             let text = format!(
                 "Operation {at} returned value {value} of {}, which no operation had sent.",
@@ -315,6 +322,7 @@ impl Live {
             let is_own = |record: &&Record| {
                 own.get(&(n, &record.value)).is_some_and(|sent| match sent.zip(record.offset) {
                     Some((sent, polled)) => sent == polled,
+                    None if is_tombstone(&record.value) => false,
                     None => self.keys.get(n).values.get(&record.value).is_none_or(|v| !v.again),
                 })
             };
@@ -329,4 +337,17 @@ impl Live {
             }
         }
     }
+}
+
+/// The topic-partitions that the operation's rebalance log names.
+pub(super) fn rebalanced(event: &Event) -> FxHashSet<String> {
+    let log = ["rebalance_log", "rebalance-log"].iter().find_map(|name| event.ext.get(*name));
+    let entries = log.and_then(Value::as_array).into_iter().flatten();
+    let keys = entries.filter_map(|entry| entry.get("keys")?.as_array()).flatten();
+    keys.map(crate::facts::observed::to_text).collect()
+}
+
+/// Whether this is the value of a tombstone, which does not identify its record.
+pub(super) fn is_tombstone(value: &Scalar) -> bool {
+    matches!(value, Scalar::Str(text) if &**text == Scalar::TOMBSTONE)
 }

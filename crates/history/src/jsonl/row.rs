@@ -412,7 +412,7 @@ fn value(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<ValueId, Fa
         return Ok(builder.str_value(&c.string()?));
     }
     let (at, datum) = other_scalar(c)?;
-    let scalar = event_json::scalar(&datum).map_err(|m| Fault::field(at, m))?;
+    let scalar = event_json::record_value(&datum).map_err(|m| Fault::field(at, m))?;
     Ok(builder.value(&scalar))
 }
 

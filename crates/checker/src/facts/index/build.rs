@@ -2,10 +2,9 @@
 
 use super::key::KeyIndex;
 use super::{Index, has_data, reads_count, writes_count};
-use crate::facts::clients::Levels;
 use crate::par;
 use crate::peers::Peers;
-use perjury_history::{F, History, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
+use perjury_history::{F, History, KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -22,11 +21,10 @@ pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
 pub(super) fn complete<'h>(
     history: &'h History,
     mut keys: Vec<KeyIndex>,
-    reads_uncommitted: bool,
+    shows_uncommitted: bool,
     threads: usize,
     peers: &Peers<'_>,
 ) -> Index<'h> {
-    let shows_uncommitted = reads_uncommitted || shows_uncommitted(history);
     let proved = if shows_uncommitted { BTreeMap::new() } else { prove(history, &keys, peers) };
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
@@ -108,14 +106,6 @@ fn is_partly_answered(history: &History, i: usize) -> bool {
     let is_done = |mop| matches!(mop, MopRef::Send { done: true, .. });
     let several = history.mops(i).len() > 1 && *history.f(i) == F::Send;
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)
-}
-
-/// Whether consumers may see records of aborted transactions, as Java's client does by default. Then a read proves no commit.
-fn shows_uncommitted(history: &History) -> bool {
-    let config = &history.header.config;
-    config.transactional == Some(true)
-        && (config.isolation_level != Some(IsolationLevel::ReadCommitted)
-            || Levels::of(history).has(IsolationLevel::ReadUncommitted))
 }
 
 /// The info completions with at least one send that an ok operation read, each with the row of the first such read. A value that

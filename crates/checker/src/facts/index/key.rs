@@ -56,6 +56,8 @@ pub(crate) struct KeyIndex {
     misnamed: FxHashSet<u32>,
     /// The offset below which records are older than the history, where that matters and is known.
     pub(super) older: Option<i64>,
+    /// The slot that all tombstones share.
+    tombstone: Option<Slot>,
 }
 
 impl KeyIndex {
@@ -128,7 +130,27 @@ impl KeyIndex {
         self.flags[slot.at()] & bit != 0
     }
 
-    /// Whether several operations sent the value, against the rule that values are unique.
+    /// Whether every operation that sent the value is ok.
+    pub(crate) fn was_always_acknowledged(&self, slot: Slot) -> bool {
+        self.flags[slot.at()] & (SENT_OK | SENT_FAIL | SENT_INFO) == SENT_OK
+    }
+
+    /// Whether the slot is that of tombstones.
+    pub(crate) fn is_tombstone(&self, slot: Slot) -> bool {
+        self.tombstone == Some(slot)
+    }
+
+    /// The index of a record in the version order: that of its value, or for a tombstone that of its offset.
+    #[inline]
+    pub(crate) fn index_of(&self, (slot, offset): (Slot, Option<i64>)) -> Option<u32> {
+        if self.is_tombstone(slot) {
+            offset.map(|at| self.index_from(at))
+        } else {
+            self.index(slot)
+        }
+    }
+
+    /// Whether the value does not identify its record: several operations sent it, or it is a tombstone.
     pub(crate) fn was_sent_again(&self, slot: Slot) -> bool {
         self.flags[slot.at()] & SENT_AGAIN != 0
     }
@@ -267,6 +289,14 @@ impl KeyIndex {
     /// Notes that the value was also sent to the topic without a partition.
     pub(super) fn send_unplaced(&mut self, slot: Slot) {
         self.flags[slot.at()] |= SENT_AGAIN | SENT_UNPLACED;
+    }
+
+    /// Notes that records with this value are tombstones.
+    pub(super) fn mark_tombstone(&mut self, value: ValueId) {
+        self.tombstone = self.slot_of(value);
+        if let Some(slot) = self.tombstone {
+            self.flags[slot.at()] |= SENT_AGAIN;
+        }
     }
 
     /// Adds a send of a completion.

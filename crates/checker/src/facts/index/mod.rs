@@ -39,13 +39,18 @@ mod key;
 mod misnamed;
 mod older;
 mod tables;
+mod tombstones;
 mod unplaced;
 
 pub(crate) use build::own;
 pub(crate) use key::{KeyIndex, Slot};
 pub(crate) use misnamed::{Misnamed, take_out};
+pub(crate) use tombstones::mark_tombstones;
 pub(crate) use unplaced::{mark_unplaced, unplaced_keys};
 
+use crate::facts::faults::FaultTimeline;
+use crate::facts::promises::Promises;
+use crate::options::Options;
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
@@ -73,7 +78,9 @@ pub(crate) struct Index<'h> {
 impl<'h> Index<'h> {
     /// Builds the tables with at most `threads` threads.
     pub(crate) fn build(history: &'h History, threads: usize) -> Self {
-        Self::complete(history, Self::tables(history, threads), false, threads, &Peers::default())
+        let promises = Promises::new(history, &FaultTimeline::default(), &Options::default());
+        let tables = Self::tables(history, threads);
+        Self::complete(history, tables, promises.shows_uncommitted(), threads, &Peers::default())
     }
 
     /// The tables by key, before their logs are ordered. Those of other shards are empty.
@@ -81,15 +88,15 @@ impl<'h> Index<'h> {
         build::tables(history, threads)
     }
 
-    /// The index from these tables. `reads_uncommitted` says that some consumer of transactions is known to be `read_uncommitted`.
+    /// The index from these tables. See [`Promises::shows_uncommitted`].
     pub(crate) fn complete(
         history: &'h History,
         tables: Vec<KeyIndex>,
-        reads_uncommitted: bool,
+        shows_uncommitted: bool,
         threads: usize,
         peers: &Peers<'_>,
     ) -> Self {
-        build::complete(history, tables, reads_uncommitted, threads, peers)
+        build::complete(history, tables, shows_uncommitted, threads, peers)
     }
 
     /// Whether the records of this key are here and not in another shard.

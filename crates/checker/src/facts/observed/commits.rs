@@ -72,7 +72,8 @@ impl Commits {
             let since = given.iter().rposition(own).unwrap_or(0);
             let later = |(_, generation): &&(usize, i64)| Some(*generation) > commit.generation;
             let closed = given[since..].iter().find(later).map(|(row, _)| *row);
-            commit.closed = commit.generation.and(closed);
+            // Generation -1 is accepted whenever the group has no members.
+            commit.closed = commit.generation.filter(|own| *own >= 0).and(closed);
         }
     }
 
@@ -92,6 +93,11 @@ impl Commits {
             *at = best;
         }
         self.latest = ends;
+    }
+
+    /// The rows of the commits of matching offsets.
+    pub(crate) fn rows(&self, is_it: impl Fn(i64) -> bool) -> impl Iterator<Item = usize> {
+        self.known.iter().chain(&self.unknown).filter(move |c| is_it(c.offset)).map(|c| c.row)
     }
 
     /// Whether any commit that was invoked before this row has this offset.

@@ -13,7 +13,7 @@ use members::Members;
 use perjury_history::{F, History, Kind, OpError, Payload, Process, Scalar};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use words::{covers, names};
+use words::{Asked, asked_end, covers, figure, names};
 
 /// The prefixes of admin functions that remove groups or their offsets, or set offsets.
 const REMOVALS: [&str; 7] = [
@@ -76,7 +76,37 @@ pub(crate) fn unsettles(f: &F, error: Option<&OpError>) -> bool {
 
 /// An offset, alone or with metadata. For none the protocol says -1, and librdkafka -1001.
 pub(crate) fn offset_in(value: &Value) -> Option<i64> {
-    value.get("offset").unwrap_or(value).as_i64().filter(|offset| *offset >= 0)
+    figure(value).filter(|offset| *offset >= 0)
+}
+
+/// Whether this is an offset, or says that there is none. An error, or a form that is not understood, says neither.
+fn is_offset_or_none(value: &Value) -> bool {
+    let has_error =
+        value.get("error").is_some_and(|error| error.is_string() || error.as_i64() > Some(0));
+    let is_none = value.get("offset").unwrap_or(value).is_null() || figure(value).is_some();
+    offset_in(value).is_some() || (is_none && !has_error)
+}
+
+/// The last rows of the commits that may have happened and do not say which offsets they stored, as Java's `commitSync()` does not.
+pub(crate) fn commits_without_offsets(history: &History) -> impl Iterator<Item = usize> {
+    let is_clear = move |asked: &Map<String, Value>| {
+        history.header.workload.is_some()
+            || (!asked.is_empty() && asked.values().all(is_offset_or_none))
+    };
+    history.rows_of(|f| f.as_str() == "commit").filter(move |row| {
+        (history.kind(*row) != Kind::Invoke || history.pair(*row).is_none())
+            && !asked_offsets(history, *row).is_some_and(is_clear)
+            && !has_failed(history, *row, false)
+    })
+}
+
+/// Whether the coordinator confirmed the commit of this row. A call may return before it answers, or return an error for a partition.
+pub(crate) fn is_confirmed(history: &History, row: usize) -> bool {
+    let is_set = |name: &&str| extension(history, row, name).is_some_and(|is| is == true);
+    let is_open = matches!(history.f(row), F::Other(_))
+        && history.header.workload.is_none()
+        && (history.error(row).is_some() || ["async", "asynchronous"].iter().any(is_set));
+    history.kind(row) == Kind::Ok && !is_open
 }
 
 /// Whether an operation certainly had no effect. Of several things that it asked for, some may have been done.
@@ -278,7 +308,8 @@ pub(crate) fn text<'h>(history: &'h History, row: usize, name: &str) -> Option<&
 }
 
 /// The fields in which an operation names its group.
-const GROUPS: [&str; 3] = ["group", "group_id", "group-id"];
+pub(crate) const GROUPS: [&str; 7] =
+    ["group", "group_id", "group-id", "group.id", "groupId", "consumer_group", "consumer-group"];
 
 /// The group that the operation of this row names, by a string or a number.
 pub(crate) fn group_of(history: &History, row: usize) -> Option<String> {
@@ -351,13 +382,15 @@ impl Observed {
         all
     }
 
-    /// Whether the returned offset matches a commit that may be for the same group, because the commit or the query names no group.
-    pub(crate) fn has_unnamed_source(&self, seen: &Committed) -> bool {
-        let (group, key) = &seen.at;
+    /// Whether an offset that was seen in this row matches a commit that may be for the same group, because one of the two names no group.
+    pub(crate) fn has_unnamed_source(
+        &self,
+        (group, key): &(String, String),
+        offset: i64,
+        row: usize,
+    ) -> bool {
         self.commits.iter().any(|((other, of), commits)| {
-            of == key
-                && other.is_empty() != group.is_empty()
-                && seen.offset.is_some_and(|offset| commits.has(offset, seen.row))
+            of == key && other.is_empty() != group.is_empty() && commits.has(offset, row)
         })
     }
 
@@ -410,7 +443,8 @@ impl Observed {
             ("committed", Kind::Ok) => {
                 let group = members.group(history, row);
                 let Some(invoked) = history.pair(row) else { return };
-                for (key, offset) in object(history, row).into_iter().flatten() {
+                let answers = object(history, row).into_iter().flatten();
+                for (key, offset) in answers.filter(|(_, offset)| is_offset_or_none(offset)) {
                     let at = (group.clone(), key.clone());
                     let offset = offset_in(offset);
                     self.committed.push(Committed { at, invoked, row, offset });
@@ -442,9 +476,14 @@ impl Observed {
         };
         for (key, reply) in object(history, row).into_iter().flatten() {
             let one = |name: &str| reply.get(name).and_then(offset_in);
-            let end = offset_in(reply).or_else(|| one("end"));
+            let (end, beginning) = match asked_end(history, row, key) {
+                Asked::End => (offset_in(reply), None),
+                Asked::Beginning => (None, offset_in(reply)),
+                Asked::Other => continue,
+            };
+            let end = end.or_else(|| one("end"));
             let figures = [end, one("high_watermark"), one("last_stable"), one("leader_epoch")];
-            let beginning = one("beginning");
+            let beginning = beginning.or_else(|| one("beginning"));
             self.ends.push(Ends { key: key.clone(), invoked, row, process, figures, beginning });
         }
     }
@@ -480,7 +519,7 @@ impl Observed {
         }
         let group = members.group(history, row);
         let invoked = history.pair(row).filter(|_| kind.is_completion()).unwrap_or(row);
-        let ended = (kind == Kind::Ok).then_some(row);
+        let ended = is_confirmed(history, row).then_some(row);
         let generation = extension(history, row, "generation").and_then(Value::as_i64);
         for (key, offset) in asked.into_iter().flatten() {
             let Some(offset) = offset_in(offset) else { continue };

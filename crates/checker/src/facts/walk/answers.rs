@@ -2,7 +2,7 @@
 
 use super::Keep;
 use super::key::{At, Moved};
-use crate::facts::index::{KeyIndex, NONE, Slot};
+use crate::facts::index::{KeyIndex, NONE};
 use crate::facts::observed::{moves, rebalance_log};
 use perjury_history::{History, KeyId, Kind, RecordsRef};
 
@@ -16,8 +16,8 @@ pub(super) fn run(table: &KeyIndex, group: RecordsRef<'_>) -> Option<(At, At)> {
     Some((at(first)?, at(last)?))
 }
 
-pub(super) fn delta(table: &KeyIndex, from: Slot, to: Slot) -> i64 {
-    match (table.index(from), table.index(to)) {
+pub(super) fn delta(table: &KeyIndex, from: At, to: At) -> i64 {
+    match (table.index_of(from), table.index_of(to)) {
         (Some(a), Some(b)) => i64::from(b) - i64::from(a),
         _ => 1,
     }
@@ -35,7 +35,7 @@ pub(super) fn passed_over(
         (Some(a), Some(b)) => (table.index_from(a.saturating_add(1)), table.index_from(b)),
         _ => (table.first_and_last(from.0)?.1 + 1, table.first_and_last(to.0)?.0),
     };
-    let committed = |place: u32| table.was_sent(table.picked_at(place), Kind::Ok);
+    let committed = |place: u32| table.was_always_acknowledged(table.picked_at(place));
     let counts = !shows_uncommitted || (first..end).any(committed);
     (first < end && counts).then_some((first, end))
 }

@@ -94,7 +94,7 @@ impl KeyState {
             return;
         }
         let from = std::mem::replace(&mut self.sends.last, at);
-        let delta = delta(table, from.0, at.0);
+        let delta = delta(table, from, at);
         if delta == 1 {
             return;
         }
@@ -166,7 +166,7 @@ impl KeyState {
             return;
         }
         let from = std::mem::replace(&mut self.polls.last, at);
-        if let (Some(a), Some(b)) = (table.index(from.0), table.index(at.0))
+        if let (Some(a), Some(b)) = (table.index_of(from), table.index_of(at))
             && a + 1 == b
         {
             if is_apart(from, at) && moved(history, self.polls.row as usize, self.id) == Moved::Not
@@ -202,7 +202,7 @@ impl KeyState {
                 self.gaps.push(Gap { row, first, end });
             }
         }
-        let delta = delta(table, from.0, to.0);
+        let delta = delta(table, from, to);
         let jump = Jump { key: self.id, before: row, row, from, to, delta };
         if delta > 1 {
             self.walk.int_poll_skip.add(passed.is_some(), -delta, jump.at(), jump);
@@ -230,7 +230,7 @@ impl KeyState {
         if to.0.0 == NONE {
             return;
         }
-        let delta = delta(table, from.0, to.0);
+        let delta = delta(table, from, to);
         let still = !stand.moved && moved == Moved::Not;
         let is_sure = still && (!is_silent || self.keep.has_all_members);
         if delta == 1 {
@@ -273,7 +273,7 @@ impl KeyState {
     /// unknown outcome may take effect at any later time.
     pub(super) fn continue_sends(&mut self, history: &History, table: &KeyIndex, before: Stand) {
         let (from, to) = (before.last, self.sends.first);
-        let delta = delta(table, from.0, to.0);
+        let delta = delta(table, from, to);
         if delta < 1 {
             let row = self.sends.row;
             let jump = Jump { key: self.id, before: before.row, row, from, to, delta };

@@ -1,0 +1,13 @@
+//! Records without a value. All tombstones of a topic-partition share one slot, so only their offsets tell them apart.
+
+use super::KeyIndex;
+use crate::options::Contract;
+use perjury_history::{History, Scalar};
+
+/// Marks the slot of tombstones in each table. The reference checker takes them for an ordinary value.
+pub(crate) fn mark_tombstones(history: &History, tables: &mut [KeyIndex], contract: Contract) {
+    let value = history.value_id(&Scalar::TOMBSTONE.into());
+    if let Some(value) = value.filter(|_| contract == Contract::Kafka) {
+        tables.iter_mut().for_each(|table| table.mark_tombstone(value));
+    }
+}

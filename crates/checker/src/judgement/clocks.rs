@@ -1,0 +1,114 @@
+//! Judges the cases that rest on the order of different clients' operations, if that order may come from clocks that disagree.
+//!
+//! Besides what `facts::clocks` reads, two things show such clocks: time that goes back, and several records that were polled before they
+//! were sent. A single early read stays a violation. What polls and offsets prove by themselves, such as a lost record, needs no clock.
+
+use super::contract::Judge;
+use super::coverage::CoverageCheck;
+use crate::catalogue::Entry;
+use crate::facts::Context;
+use crate::facts::tally::Excuse;
+use crate::report::{Example, Judgement};
+use crate::rules::Found;
+use perjury_history::{ProblemKind, wellformed};
+use std::collections::BTreeSet;
+
+/// The anomalies whose cases say that one of their operations came before another.
+const OF_ORDER: [&str; 9] = [
+    "early-read",
+    "realtime-order",
+    "stale-read",
+    "offset-regression",
+    "zombie-write",
+    "zombie-commit",
+    "deleted-record-read",
+    "wrong-offset-for-time",
+    "lost-last-value",
+];
+
+/// The anomalies whose cases also depend on when every commit to their topic-partition was made.
+const OF_COMMITS: [&str; 4] =
+    ["commit-regression", "phantom-commit", "redelivery-outside-window", "skipped-past-commit"];
+
+const APART: &str =
+    "The case rests on the order of operations of different clients, whose clocks may disagree.";
+
+/// The same cases, but those that another order of the clients' rows may explain no longer count as violations: they make the verdict unknown.
+pub(crate) fn by_clocks(
+    ctx: &Context<'_>,
+    judge: &Judge<'_>,
+    entry: &Entry,
+    mut found: Found,
+    gate: &mut CoverageCheck,
+) -> Found {
+    let name = entry.name;
+    let is_cycle = name.ends_with("-realtime") || name.starts_with("strong-");
+    let applies = found.sound > 0
+        && !ctx.clocks.are_trusted
+        && (is_cycle || OF_ORDER.contains(&name) || OF_COMMITS.contains(&name))
+        && judge.rule(entry).judgement == Judgement::Violation;
+    let Some(why) = applies.then(|| doubt(ctx)).flatten() else { return found };
+    let sound = found.sound_examples();
+    let cases = &mut found.cases[..sound];
+    for case in &mut *cases {
+        let is_sure = ctx.clocks.are_of_one(ctx.history, rows(ctx, name, &case.example));
+        case.excuse = (!is_sure).then(|| Excuse::unspecified(APART));
+    }
+    cases.sort_by_key(|case| case.excuse.is_some());
+    let left = cases.partition_point(|case| case.excuse.is_none());
+    if left < sound {
+        // Cases that are not listed cannot be examined, so they do not count.
+        found.sound = left as u64;
+        let message = format!(
+            "Operations of different clients are in an impossible order ({name}), but {why}: clocks that disagree may explain it. \
+             Clients that share a clock can say so with the same `host` in their rows."
+        );
+        gate.reason("clocks-may-disagree", message);
+    }
+    found
+}
+
+/// Why the rows may not be in the order of real time, as the end of a sentence.
+fn doubt(ctx: &Context<'_>) -> Option<&'static str> {
+    let goes_back =
+        || wellformed::check(ctx.history).iter().any(|p| p.kind == ProblemKind::ReversedTime);
+    ctx.clocks
+        .several
+        .or_else(|| {
+            goes_back().then_some("time goes back, as where the logs of clients are joined")
+        })
+        .or_else(|| {
+            are_reads_early(ctx).then_some("several records were polled before they were sent")
+        })
+}
+
+/// Whether records of several sends were polled before these were invoked. No cluster knows what a client is going to send.
+fn are_reads_early(ctx: &Context<'_>) -> bool {
+    let mut sends = BTreeSet::new();
+    for (_, key) in ctx.index.keys() {
+        let unique = key.slots().filter(|slot| !ctx.was_written_again(key, *slot));
+        let rows = unique.filter_map(|slot| key.first_read(slot).zip(key.sent_at(slot)));
+        sends.extend(rows.filter(|(read, sent)| read < sent).map(|(_, sent)| sent));
+    }
+    let own: Vec<usize> = sends.into_iter().take(2).collect();
+    ctx.peers.union(own).collect::<BTreeSet<usize>>().len() > 1
+}
+
+/// The rows on whose order a case rests.
+fn rows(ctx: &Context<'_>, name: &str, example: &Example) -> Vec<usize> {
+    let mut rows: Vec<usize> =
+        example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect();
+    if name == "lost-last-value" {
+        // Only polls after this row count as the final read.
+        rows.extend(ctx.around.final_read.as_ref().map(|read| read.begin));
+    }
+    if OF_COMMITS.contains(&name) {
+        // An offset that nobody ever committed is wrong in any order.
+        let matters = |offset: i64| name != "phantom-commit" || Some(offset) == example.offset;
+        let all = ctx.observed().commits.iter();
+        let of_key = all.filter(|((_, key), _)| Some(key) == example.key.as_ref());
+        rows.extend(of_key.flat_map(|(_, commits)| commits.rows(matters)));
+        rows.extend(&ctx.observed().removals);
+    }
+    rows
+}
