@@ -3,7 +3,7 @@
 //!
 //! On a compacted topic (`compacted` in the header's configuration), sends also carry their record key (`record_key`) and whether
 //! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
-//! topics may be compacted too. A record whose key nobody saw may supersede any record before it.
+//! topics may be compacted too. On a compacted topic, a record whose key nobody saw may supersede any record before it.
 
 use crate::facts::Context;
 use crate::facts::index::{Slot, writes_count};
@@ -110,9 +110,7 @@ impl Removals {
                 last.insert(id, Keyed { acknowledged: false, ..send });
             } else if let Some(name) = named.map(to_text).or_else(|| shown.get(&at).cloned()) {
                 self.registers.entry((id, name)).or_default().sends.push(send);
-            } else if (is_shared || !key.was_polled(send.slot))
-                && (self.is_compacted || !ctx.history.has_field("record_key"))
-            {
+            } else if self.is_compacted && (is_shared || !key.was_polled(send.slot)) {
                 self.superseded.insert((id, send.slot), true);
                 let highest = self.unkeyed.entry(id).or_insert(i64::MIN);
                 *highest = send.offset.unwrap_or(i64::MAX).max(*highest);
