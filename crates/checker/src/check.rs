@@ -1,6 +1,6 @@
 //! Turns a history into a report: runs the analyses, judges their results, and assembles the report.
 
-use crate::catalogue;
+use crate::catalogue::{self, Entry, Rules};
 use crate::causes;
 use crate::facts::Context;
 use crate::facts::availability;
@@ -16,11 +16,13 @@ use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
 use crate::judgement::{Judge, conclude, record};
 use crate::options::{Contract, Model, Options};
+use crate::par;
 use crate::peers::{Exchange, ExchangeError, Peers};
 use crate::report::{
-    Availability, ContractReport, RealtimeLag, Report, RuleReport, SCHEMA, Verdict,
+    Availability, ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, SCHEMA, Verdict,
 };
-use crate::rules::{Found, RULES, cycles};
+use crate::rules::cycles::{self, Cycles};
+use crate::rules::{Found, RULES, Rule};
 use perjury_history::{History, SHRUNK_FROM};
 use perjury_linear::{Budget, Limits};
 use std::collections::BTreeMap;
@@ -80,26 +82,17 @@ fn check_among(
     let judged = unknown.is_none() || (is_apart && !general::reconfigures(history, &around));
     let lone = coverage::lone_shard(history).filter(|_| peers.is_alone());
     let (judged, unknown) = (judged && lone.is_none(), lone.or(unknown));
-    let mut gate = coverage::gate(history, &around, options, model == Model::Kafka && judged);
-    if let Some(reason) = unknown {
-        gate.reason(&reason.code, reason.message);
-    }
-    if model == Model::Kafka && promises.shares {
-        let message = "The consumers belong to share groups, whose members take turns on a partition, so delivery of every record is not \
-                       checked. Read the topic with a consumer group as well.";
-        gate.reason("share-group", message);
-    }
     let judge = Judge { promises: &promises, options };
-    let mut report = blank(history, &judge);
-    report.model = model.as_str().into();
+    // If cases are judged one by one, all of them are needed.
+    let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
+    let wide = Options { examples_max, ..options.clone() };
+    let facts = || Context::new(history, &around, &promises, &wide, peers);
+    let (context, (mut report, mut gate)) = par::join(
+        options.threads,
+        || (model == Model::Kafka && judged).then(|| attempt(facts)),
+        || survey(history, &around, &judge, (model, judged), (unknown, asked)),
+    );
     report.contract.options = chosen;
-    gate.notes.extend(asked.note());
-    report.availability = measured(history, &around, &mut gate);
-    if model != Model::Kafka && judged {
-        gate.notes.extend(general::numbers_as_text(history));
-        gate.notes.extend(general::failed_unanswered(history));
-    }
-    report.counts = guarded(&mut gate, "counts", || counts::rows(history)).unwrap_or_default();
     match model {
         _ if !judged => {
             let own = report.counts.polled_records;
@@ -109,8 +102,8 @@ fn check_among(
             report.contract.rules.clear();
         }
         Model::Kafka => {
-            let given = Given { history, around: &around, promises: &promises, options, peers };
-            kafka(given, budget, &mut report, &mut gate);
+            let context = context.and_then(|context| noted(&mut gate, "index", context));
+            kafka(context, options, budget, &mut report, &mut gate);
         }
         Model::Transactions(workload) => {
             let open = guarded(&mut gate, workload.as_str(), || {
@@ -131,6 +124,35 @@ fn check_among(
     report.goals =
         guarded(&mut gate, "goals", || goals::measure(history, &report)).unwrap_or_default();
     conclude(report, gate, &SummaryWriter { around: &around, rules: asked })
+}
+
+/// The first draft of the report, and the doubts about it: all that needs no index. `unknown` says what the model cannot check.
+fn survey(
+    history: &History,
+    around: &FaultTimeline,
+    judge: &Judge<'_>,
+    (model, judged): (Model, bool),
+    (unknown, asked): (Option<ReasonDetail>, &Rules),
+) -> (Report, CoverageCheck) {
+    let mut gate = coverage::gate(history, around, judge.options, model == Model::Kafka && judged);
+    if let Some(reason) = unknown {
+        gate.reason(&reason.code, reason.message);
+    }
+    if model == Model::Kafka && judge.promises.shares {
+        let message = "The consumers belong to share groups, whose members take turns on a partition, so delivery of every record is not \
+                       checked. Read the topic with a consumer group as well.";
+        gate.reason("share-group", message);
+    }
+    let mut report = blank(history, judge);
+    report.model = model.as_str().into();
+    gate.notes.extend(asked.note());
+    report.availability = measured(history, around, &mut gate);
+    if model != Model::Kafka && judged {
+        gate.notes.extend(general::numbers_as_text(history));
+        gate.notes.extend(general::failed_unanswered(history));
+    }
+    report.counts = guarded(&mut gate, "counts", || counts::rows(history)).unwrap_or_default();
+    (report, gate)
 }
 
 /// The availability that clients saw, as far as their times show it.
@@ -154,30 +176,28 @@ fn fitted(options: &Options, history: &History) -> Options {
     Options { rules: options.rules.among(is_there), ..options.clone() }
 }
 
-/// The inputs of a check.
-#[derive(Clone, Copy)]
-struct Given<'a> {
-    history: &'a History,
-    around: &'a FaultTimeline,
-    promises: &'a Promises,
-    options: &'a Options,
-    peers: &'a Peers<'a>,
-}
-
-/// Runs all analyses of Kafka histories.
-fn kafka(given: Given<'_>, budget: &mut dyn Budget, report: &mut Report, gate: &mut CoverageCheck) {
-    let Given { history, around, promises, options, peers } = given;
-    let availability = report.availability.clone();
-    // If cases are judged one by one, all of them are needed.
-    let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
-    let wide = Options { examples_max, ..options.clone() };
-    let context = guarded(gate, "index", || {
-        Context::new(history, around, &availability, promises, &wide, peers)
-    });
+/// Runs all analyses of Kafka histories. There is no context if building it panicked.
+fn kafka(
+    context: Option<Context<'_>>,
+    options: &Options,
+    budget: &mut dyn Budget,
+    report: &mut Report,
+    gate: &mut CoverageCheck,
+) {
     match context {
-        Some(context) if has_comparable_values(&context, gate) => {
-            analyse(&context, options, report, gate);
-            search_cycles(&context, options, budget, report, gate);
+        Some(mut context) if has_comparable_values(&context, gate) => {
+            context.availability = report.availability.clone();
+            // Shards must make their exchanges in the same order.
+            let threads = if context.peers.is_alone() { options.threads } else { 1 };
+            let rules: Vec<_> = asked_rules(&context).collect();
+            let (cycles, found) = par::join(
+                threads,
+                || attempt(|| cycles::search(&context, budget)),
+                || par::map(rules.len(), threads, |at| attempt(|| rules[at].1(&context))),
+            );
+            analyse(&context, found, options, report, gate);
+            let cycles = noted(gate, "cycles", cycles);
+            judge_cycles(&context, cycles, options, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
             causes::put(&context, report, found.unwrap_or_default());
         }
@@ -203,15 +223,14 @@ fn has_comparable_values(ctx: &Context<'_>, gate: &mut CoverageCheck) -> bool {
     false
 }
 
-/// Searches for cycles among operations.
-fn search_cycles(
+/// Judges what the search for cycles among operations found, if it ended.
+fn judge_cycles(
     ctx: &Context<'_>,
+    searched: Option<Cycles>,
     options: &Options,
-    budget: &mut dyn Budget,
     report: &mut Report,
     gate: &mut CoverageCheck,
 ) {
-    let searched = guarded(gate, "cycles", || cycles::search(ctx, budget));
     let Some(searched) = searched else {
         report.analyses.insert("cycles".into(), Verdict::Unknown);
         return;
@@ -272,29 +291,47 @@ fn blank(history: &History, judge: &Judge<'_>) -> Report {
     }
 }
 
-/// Runs `work`; a panic becomes the reason `checker-panic` and returns `None`.
-fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) -> Option<T> {
-    match catch_unwind(AssertUnwindSafe(work)) {
-        Ok(done) => Some(done),
-        Err(panic) => {
-            let text = panic.downcast_ref::<&str>().map(|s| (*s).to_owned());
-            let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-            let text = text.unwrap_or_else(|| "no message".into());
-            let message =
-                format!("The analysis {what} panicked, so its result is unknown: {text}.");
-            gate.reason("checker-panic", message);
-            None
-        }
-    }
+/// Runs `work`; a panic becomes its message.
+fn attempt<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
+        let text = panic.downcast_ref::<&str>().map(|s| (*s).to_owned());
+        let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
+        text.unwrap_or_else(|| "no message".into())
+    })
 }
 
-fn analyse(ctx: &Context<'_>, options: &Options, report: &mut Report, gate: &mut CoverageCheck) {
+/// The result of an [`attempt`]; a panic becomes the reason `checker-panic` and returns `None`.
+fn noted<T>(gate: &mut CoverageCheck, what: &str, done: Result<T, String>) -> Option<T> {
+    let note = |text| {
+        let message = format!("The analysis {what} panicked, so its result is unknown: {text}.");
+        gate.reason("checker-panic", message);
+    };
+    done.map_err(note).ok()
+}
+
+/// Runs `work` as an [`attempt`] whose result is [`noted`].
+fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) -> Option<T> {
+    noted(gate, what, attempt(work))
+}
+
+fn asked_rules(ctx: &Context<'_>) -> impl Iterator<Item = (&'static Entry, Rule)> {
+    RULES.into_iter().filter(|(entry, _)| ctx.options.rules.looks_for(entry.name))
+}
+
+/// Judges what the [`asked_rules`] found in all shards, and completes the figures of the report.
+fn analyse(
+    ctx: &Context<'_>,
+    found: Vec<Result<Found, String>>,
+    options: &Options,
+    report: &mut Report,
+    gate: &mut CoverageCheck,
+) {
     let judge = Judge { promises: ctx.promises, options };
-    let rules = || RULES.iter().filter(|(e, _)| ctx.options.rules.looks_for(e.name));
-    let own: Vec<_> = rules().map(|(entry, run)| guarded(gate, entry.name, || run(ctx))).collect();
+    let own = asked_rules(ctx).zip(found).map(|((entry, _), found)| noted(gate, entry.name, found));
+    let own: Vec<_> = own.collect();
     let shards = guarded(gate, "shards", || ctx.peers.gather(own)).unwrap_or_default();
     let mut shards: Vec<_> = shards.into_iter().map(Vec::into_iter).collect();
-    for (entry, _) in rules() {
+    for (entry, _) in asked_rules(ctx) {
         let all = shards.iter_mut().map(|shard| shard.next().flatten());
         let merge = |one: Option<Found>, other: Option<Found>| {
             Some(one?.merge(other?, ctx.options.examples_max))

@@ -3,9 +3,27 @@
 //! Results never depend on scheduling: each item is processed by one thread, and results are stored by item number. A panic
 //! in a worker propagates to the caller.
 
-use perjury_history::KeyId;
+use perjury_history::{History, KeyId};
 use std::panic::resume_unwind;
 use std::thread;
+
+/// With fewer micro-operations per row than this, most of a pass over the rows is the same for all keys.
+const MOPS_PER_HEAVY_ROW: usize = 4;
+
+/// Runs `here` on this thread and `beside` on another, or one after the other if there is only one thread.
+pub(crate) fn join<A, B: Send>(
+    threads: usize,
+    here: impl FnOnce() -> A,
+    beside: impl FnOnce() -> B + Send,
+) -> (A, B) {
+    if threads < 2 {
+        return (here(), beside());
+    }
+    thread::scope(|scope| {
+        let beside = scope.spawn(beside);
+        (here(), beside.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
+}
 
 /// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they return: item `i` of the result
 /// is item `i / shards` of shard `i % shards`. Each shard must return one item for every number below `len` that it owns.
@@ -48,11 +66,16 @@ impl Keys {
 }
 
 /// Distributes the wanted keys over threads, each of which returns one item per key. The result has one item for every key.
+///
+/// Each of these threads passes over all rows. Where rows are light, that leaves half of the cores to other passes.
 pub(crate) fn by_key<T: Send + Default>(
+    history: &History,
     wanted: &[bool],
     threads: usize,
     work: impl Fn(&Keys) -> Vec<T> + Sync,
 ) -> Vec<T> {
+    let is_heavy = history.mops_len() >= history.len() * MOPS_PER_HEAVY_ROW;
+    let threads = if is_heavy { threads } else { threads.div_ceil(2) };
     let all: Vec<KeyId> =
         (0..).zip(wanted).filter(|(_, is)| **is).map(|(id, _)| KeyId(id)).collect();
     let done = shards(all.len(), threads, |shard, shards| {

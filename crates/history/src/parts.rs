@@ -42,7 +42,6 @@ pub struct Parts {
     builder: HistoryBuilder,
     /// Where the first and the last part belong.
     ends: Option<[Part; 2]>,
-    time: i64,
 }
 
 impl Parts {
@@ -57,7 +56,6 @@ impl Parts {
         match self.ends {
             None => {
                 self.builder = HistoryBuilder::new(Header { part: None, ..part.header.clone() });
-                self.time = i64::MIN;
             }
             Some(_) if part.header.part.is_some() && !self.is_of_same_run(&part.header) => {
                 return Err(error(ReadErrorKind::ForeignPart));
@@ -82,11 +80,11 @@ impl Parts {
             }
         }
         let ours = !part.header.other.contains_key(SOURCE);
-        let times = (0..part.len()).filter_map(|row| part.time(row));
-        if let Some(time) = times.clone().next().filter(|time| ours && *time < self.time) {
-            return Err(error(ReadErrorKind::ReversedTime { time, before: self.time }));
+        let first = (0..part.len()).find_map(|row| part.time(row));
+        let before = self.builder.so_far().latest().unwrap_or(i64::MIN);
+        if let Some(time) = first.filter(|time| ours && *time < before) {
+            return Err(error(ReadErrorKind::ReversedTime { time, before }));
         }
-        self.time = times.fold(self.time, i64::max);
         self.ends = Some([self.ends.map_or(place, |[first, _]| first), place]);
         if part.torn {
             self.builder.mark_torn(part.torn_bytes);

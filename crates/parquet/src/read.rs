@@ -4,11 +4,13 @@ use crate::columns::{Column, try_map};
 use crate::items;
 use crate::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
 use crate::words::{Name, Words};
+use crate::write::ROWS;
 use crate::{AGAIN_PER_ITEM, room};
 use parquet::basic::{Compression, Encoding};
 use parquet::column::reader::{ColumnReaderImpl, get_typed_column_reader};
 use parquet::data_type::{ByteArrayType, DataType, Int32Type, Int64Type};
 use parquet::errors::ParquetError;
+use parquet::file::metadata::RowGroupMetaData;
 use parquet::file::reader::{ChunkReader, FileReader, RowGroupReader, SerializedFileReader};
 use perjury_history::{
     Extra, ExtraCache, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, NO_TIME,
@@ -17,12 +19,14 @@ use perjury_history::{
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::sync_channel;
+use std::thread;
 
 /// How many rows are decoded at a time.
 const BATCH: usize = 4096;
 
 /// Reads a history that [`write`](crate::write) wrote. `name` is only for messages. The source is a file, or bytes in memory. Only
-/// one decoded batch is held at a time.
+/// a few decoded batches are held at a time.
 ///
 /// # Errors
 /// Names the row at which the content breaks the schema or the operation model, counted from 1; 0 when no row is to blame.
@@ -69,13 +73,26 @@ fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result
     let file = SerializedFileReader::new(source)?;
     let mut state = begin(&file)?;
     state.again_left = fits(&file, size)?.saturating_mul(AGAIN_PER_ITEM);
-    let rows: i64 = file.metadata().row_groups().iter().map(|group| group.num_rows()).sum();
-    state.builder.reserve(usize::try_from(rows).unwrap_or(0));
-    for at in 0..file.num_row_groups() {
-        let group = file.get_row_group(at)?;
-        state.group(group.as_ref(), options)?;
+    let sizes = || file.metadata().row_groups().iter().map(rows_of);
+    let rows: usize = sizes().sum();
+    state.builder.reserve(rows);
+    let open = |at, batch| Group::open(file.get_row_group(at)?.as_ref(), batch);
+    // Only one thread may read the file, so the one that decodes ahead must finish each row group.
+    if rows as u64 >= options.ahead_from && sizes().all(|rows| rows <= ROWS) {
+        thread::scope(|scope| {
+            let (ahead, groups) = sync_channel(1);
+            let mut all = (0..file.num_row_groups()).map(|at| open(at, ROWS));
+            scope.spawn(move || all.all(|group| ahead.send(group).is_ok()));
+            groups.into_iter().try_for_each(|group| state.group(group?, options))
+        })?;
+    } else {
+        (0..file.num_row_groups()).try_for_each(|at| state.group(open(at, BATCH)?, options))?;
     }
     Ok(state.builder.finish())
+}
+
+fn rows_of(group: &RowGroupMetaData) -> usize {
+    usize::try_from(group.num_rows()).unwrap_or(0)
 }
 
 /// Checks the metadata against the size of the file, before any memory is reserved. Returns how many more rows and items the file
@@ -233,6 +250,8 @@ impl<T: DataType> Field<T> {
 
 /// The columns of a row group.
 pub(crate) struct Group {
+    /// How many rows follow the current batch.
+    left: usize,
     time: Field<Int64Type>,
     process: Field<Int64Type>,
     kind: Words<Option<Kind>>,
@@ -248,9 +267,11 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    fn open(group: &dyn RowGroupReader) -> Result<Self, Bad> {
+    /// Opens the columns, and decodes a first batch of at most this many rows.
+    fn open(group: &dyn RowGroupReader, batch: usize) -> Result<Self, Bad> {
         let are_void = &check_pages(group)?;
-        Ok(Group {
+        let mut columns = Group {
+            left: rows_of(group.metadata()),
             time: Field::open(group, are_void, column::TIME)?,
             process: Field::open(group, are_void, column::PROCESS)?,
             kind: Words::open(group, are_void, column::TYPE, kind_of)?,
@@ -263,10 +284,15 @@ impl Group {
             value: Field::open(group, are_void, column::VALUE)?,
             value_text: Field::open(group, are_void, column::VALUE_TEXT)?,
             meta: Field::open(group, are_void, column::META)?,
-        })
+        };
+        columns.next(batch)?;
+        Ok(columns)
     }
 
-    fn next(&mut self, rows: usize) -> Result<(), Bad> {
+    /// Replaces the current batch with at most this many of the next rows.
+    fn next(&mut self, batch: usize) -> Result<(), Bad> {
+        let rows = self.left.min(batch);
+        self.left -= rows;
         self.time.next(rows)?;
         self.process.next(rows)?;
         self.kind.read(|numbers| numbers.next(rows))?;
@@ -292,14 +318,12 @@ struct State {
 }
 
 impl State {
-    fn group(&mut self, group: &dyn RowGroupReader, options: &ReadOptions) -> Result<(), Bad> {
-        let mut columns = Group::open(group)?;
-        let mut left = usize::try_from(group.metadata().num_rows()).unwrap_or(0);
-        while left > 0 {
-            let rows = left.min(BATCH);
-            left -= rows;
-            columns.next(rows)?;
-            self.rows(&columns, options)?;
+    /// Appends the current batch and all that follow it.
+    fn group(&mut self, mut group: Group, options: &ReadOptions) -> Result<(), Bad> {
+        self.rows(&group, options)?;
+        while group.left > 0 {
+            group.next(BATCH)?;
+            self.rows(&group, options)?;
         }
         Ok(())
     }

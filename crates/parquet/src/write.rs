@@ -17,7 +17,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 /// A row group ends with the row that reaches one of these limits.
-const ROWS: usize = 1 << 16;
+pub(crate) const ROWS: usize = 1 << 16;
 const ITEMS: usize = 1 << 20;
 
 /// Writes a history as Parquet. [`read`](crate::read) returns an equal history: header, events in order, torn end.

@@ -1,7 +1,7 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, has_data, own};
+use crate::facts::index::{KeyIndex, Totals, has_data, own};
 use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use perjury_history::{F, History, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
@@ -93,16 +93,8 @@ fn natural(key: &str) -> (String, i64) {
 }
 
 fn of_key(name: String, key: &KeyIndex, lost: u64) -> KeyCounts {
-    let (mut acknowledged, mut read, mut unseen) = (0, 0, 0);
-    for slot in key.slots() {
-        let (acked, was_read) = (key.was_sent(slot, Kind::Ok), key.first_read(slot).is_some());
-        acknowledged += u64::from(acked);
-        read += u64::from(was_read);
-        unseen += u64::from(acked && !was_read);
-    }
-    let last = u32::try_from(key.len()).ok().and_then(|n| n.checked_sub(1));
-    let highest_offset = last.map(|i| key.offset_at(i));
-    KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset }
+    let Totals { acknowledged, read, unseen } = key.totals;
+    KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset: key.highest() }
 }
 
 /// The change in the number of acknowledged but unread values up to each of 256 rows, spread evenly over the history.

@@ -10,7 +10,7 @@
 //! The phase of an operation that only sends is its invocation, that of one that only polls its completion. A history
 //! of plain sends and polls then has no edge against the phases but a poll that saw a record before it was sent.
 
-use crate::facts::index::{Index, KeyIndex, Slot};
+use crate::facts::index::{Index, KeyIndex, Sign, Slot};
 use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
 use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind};
@@ -70,15 +70,10 @@ impl Kafka<'_, '_> {
         if self.ww || self.history.has(|f| *f == F::Txn) {
             return false;
         }
-        let mut was_polled = false;
-        let mut is_in_order = |(_, key): (KeyId, &KeyIndex)| {
-            key.slots().all(|slot| {
-                let ends = source(key, slot).zip(key.first_read(slot));
-                was_polled |= ends.is_some();
-                ends.is_none_or(|(sent, read)| key.sent_at(slot).unwrap_or(sent) < read)
-            })
-        };
-        let is_in_order = self.index.keys().all(&mut is_in_order);
+        let is_polled = |key, slot| source(key, slot).and(key.first_read(slot)).is_some();
+        let keys = || self.index.keys().map(|(_, key)| key);
+        let is_in_order = !keys().any(|key| key.slots_with(Sign::Early).any(|s| is_polled(key, s)));
+        let was_polled = keys().any(|key| key.slots().any(|slot| is_polled(key, slot)));
         let shards = peers.gather((is_in_order, was_polled));
         shards.iter().all(|shard| shard.0) && shards.iter().any(|shard| shard.1)
     }

@@ -3,7 +3,7 @@
 
 use super::Context;
 use super::faults::FinalRead;
-use super::index::{KeyIndex, NONE, Slot};
+use super::index::{KeyIndex, NONE, Sign, Slot};
 use super::observed::{Ends, HIGH_WATERMARK};
 use super::passed_over::cover;
 use super::promises::is_printed;
@@ -186,8 +186,10 @@ fn wrote(ctx: &Context<'_>, writer: usize, together: bool) -> bool {
 /// Everything that is lost, by key and slot.
 pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
     let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
-        let Some((bound, _)) = bound(key) else { return Vec::new() };
-        let unread = key.slots().filter(|s| key.first_read(*s).is_none());
+        let unread = key.slots_with(Sign::Unread);
+        let Some((bound, _)) = (unread.len() > 0).then(|| bound(key)).flatten() else {
+            return Vec::new();
+        };
         let (rows, stretches, turns) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
         // Whether it would have been read, and stays in its log.
         let is_missing = |slot: Slot, writer: usize| match key.first_and_last(slot) {
@@ -346,7 +348,7 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
         else {
             continue;
         };
-        if reached < target {
+        if reached < target || (key.totals.unseen == 0 && key.highest() < Some(*reached)) {
             continue;
         }
         let end = End {

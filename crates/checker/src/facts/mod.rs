@@ -63,8 +63,8 @@ pub(crate) struct Context<'a> {
     pub(crate) positions: Positions,
     /// Faults, leaders, final read.
     pub(crate) around: &'a FaultTimeline,
-    /// How the faults affected clients.
-    pub(crate) availability: &'a Availability,
+    /// How the faults affected clients. It is measured beside the other facts, and filled in afterwards.
+    pub(crate) availability: Availability,
     /// What the configuration promises.
     pub(crate) promises: &'a Promises,
     /// The options of the check.
@@ -130,7 +130,6 @@ impl<'a> Context<'a> {
     pub(crate) fn new(
         history: &'a History,
         around: &'a FaultTimeline,
-        availability: &'a Availability,
         promises: &'a Promises,
         options: &'a Options,
         peers: &'a Peers<'a>,
@@ -174,7 +173,7 @@ impl<'a> Context<'a> {
             walk,
             positions,
             around,
-            availability,
+            availability: Availability::default(),
             promises,
             options,
             peers,

@@ -1,6 +1,6 @@
 //! Facts across all topic-partitions that the per-partition rules depend on.
 
-use crate::facts::index::{Index, KeyIndex, Slot};
+use crate::facts::index::{Index, KeyIndex, Sign, Slot};
 use crate::facts::removals;
 use crate::peers::Peers;
 use perjury_history::{KeyId, Scalar};
@@ -25,7 +25,7 @@ impl Overall {
     pub(super) fn find(index: &Index<'_>, peers: &Peers<'_>) -> Self {
         let history = index.history;
         let repeated = |(id, key): (KeyId, &KeyIndex)| {
-            let slot = key.slots().find(|s| key.was_sent_again(*s) && !key.is_tombstone(*s))?;
+            let slot = key.slots_with(Sign::Repeated).find(|slot| !key.is_tombstone(*slot))?;
             Some((id, history.value(key.value(slot))))
         };
         let retyped = |(id, key): (KeyId, &KeyIndex)| {
@@ -37,9 +37,7 @@ impl Overall {
             })
         };
         let own = Overall {
-            has_reads: index
-                .keys()
-                .any(|(_, key)| key.slots().any(|s| key.first_read(s).is_some())),
+            has_reads: index.keys().any(|(_, key)| key.totals.read > 0),
             names_keys: removals::names_keys(history),
             newest: history.record_metas().filter_map(|meta| meta.ts).max(),
             repeated: index.keys().find_map(repeated),

@@ -16,7 +16,7 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::observed::{LAST_STABLE, extension};
 use crate::facts::tally::Tally;
 use crate::report::Example;
@@ -137,7 +137,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let has_commits = ctx.history.has_field("commit_at");
     for (id, key) in ctx.index.keys() {
-        for slot in key.slots() {
+        let is_suspect = has_commits || key.slots_with(Sign::Early).len() > 0;
+        for slot in key.slots().take_while(|_| is_suspect) {
             if let Some((read, before)) = reversed(ctx, key, slot, has_commits) {
                 tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
             }

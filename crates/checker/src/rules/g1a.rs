@@ -11,7 +11,7 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::facts::index::{Sign, Slot};
 use crate::facts::observed::extension;
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
@@ -57,12 +57,9 @@ fn is_divided(ctx: &Context<'_>, row: usize) -> bool {
 
 /// The sends of all values that were read although a send of theirs had failed.
 fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
-    let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
-        let is_read = |s: &Slot| key.was_sent(*s, Kind::Fail) && key.first_read(*s).is_some();
-        let suspects = key.slots().filter(is_read).map(|slot| ((id, slot), Sends::default()));
-        suspects.collect::<Vec<_>>()
-    });
-    let mut all: FxHashMap<(KeyId, Slot), Sends> = per_key.into_iter().flatten().collect();
+    let keys = ctx.index.keys();
+    let refused = keys.flat_map(|(id, key)| key.slots_with(Sign::Refused).map(move |s| (id, s)));
+    let mut all: FxHashMap<_, _> = refused.map(|record| (record, Sends::default())).collect();
     if all.is_empty() {
         return all;
     }

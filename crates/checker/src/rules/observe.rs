@@ -2,7 +2,7 @@
 
 use crate::facts::Context;
 use crate::facts::index::{Slot, reads_count, writes_count};
-use perjury_history::{KeyId, MopRef};
+use perjury_history::{KeyId, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 
 /// The rows that put one value at one offset.
@@ -44,19 +44,24 @@ impl Observations {
             return found;
         }
         by_key.iter_mut().for_each(|offsets| offsets.sort_unstable());
-        let is_wanted = |key: KeyId, offset: i64| {
-            let offsets = &by_key[key.index()];
-            let inside = offsets.first().is_some_and(|o| *o <= offset)
-                && offsets.last().is_some_and(|o| *o >= offset);
-            inside && offsets.binary_search(&offset).is_ok()
-        };
         for i in ctx.index.data_completions() {
-            found.look(ctx, i, &is_wanted);
+            found.look(ctx, i, &by_key);
         }
         found
     }
 
-    fn look(&mut self, ctx: &Context<'_>, i: usize, is_wanted: &impl Fn(KeyId, i64) -> bool) {
+    fn look(&mut self, ctx: &Context<'_>, i: usize, by_key: &[Vec<i64>]) {
+        let is_wanted =
+            |key: KeyId, offset: i64| by_key[key.index()].binary_search(&offset).is_ok();
+        // Most answers are ruled out without a look at their records.
+        let may_hold = |group: &RecordsRef<'_>| {
+            let wanted = &by_key[group.key.index()];
+            !wanted.is_empty()
+                && group.consecutive_from().is_none_or(|first| {
+                    let next = wanted.get(wanted.partition_point(|offset| *offset < first));
+                    next.is_some_and(|next| next.abs_diff(first) < group.len() as u64)
+                })
+        };
         let f = ctx.history.f(i);
         for mop in ctx.history.mops(i) {
             match mop {
@@ -68,7 +73,7 @@ impl Observations {
                     }
                 }
                 MopRef::Poll(Some(poll)) if reads_count(f) => {
-                    for group in poll.groups() {
+                    for group in poll.groups().filter(may_hold) {
                         let table = ctx.index.key(group.key);
                         let records = group.iter().filter_map(|(o, v)| Some((o?, v)));
                         for (offset, value) in records.filter(|(o, _)| is_wanted(group.key, *o)) {

@@ -13,7 +13,7 @@ use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
 use crate::facts::expiry::{is_anywhere_in, topic_of};
-use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use perjury_history::{KeyId, Scalar};
@@ -47,8 +47,7 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
         // The first tombstone may be older than the history.
         let sent = || key.slots().filter(|s| sender(key, *s).is_some() && !key.is_tombstone(*s));
         let first = LazyCell::new(|| sent().filter_map(place).min());
-        for slot in key.slots().filter(|slot| sender(key, *slot).is_none() && key.was_polled(*slot))
-        {
+        for slot in key.slots_with(Sign::Unsent) {
             let is_before = place(slot).is_some_and(|place| {
                 key.offset_at(place) >= 0 && first.is_none_or(|first| place < first)
             });

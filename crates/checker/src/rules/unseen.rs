@@ -27,8 +27,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut count = 0;
     for (id, key) in ctx.index.keys() {
-        let unseen = key.slots().filter(|s| is_unseen(key, *s)).count() as u64;
-        let unseen = unseen + never_sent(ctx, id);
+        let unseen = key.totals.unseen + never_sent(ctx, id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
             tally.add(true, -weight, ctx.at(0, id), (id, unseen));

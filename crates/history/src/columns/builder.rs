@@ -2,7 +2,7 @@
 
 use super::heads::{FunctionId, Heads, ProcessCode};
 use super::pairs::Pairing;
-use super::records::{Group, Logs, Offsets, Records, Stretch};
+use super::records::{Group, Logs, Offsets, Place, Records, Stretch};
 use super::rows::OTHERS;
 use super::{
     Extra, History, KEY_MASK, MopRow, NONE, POLL_DONE, POLL_OPEN, PROCESS_MAX, SEND_DONE, SEND_OPEN,
@@ -247,12 +247,20 @@ impl HistoryBuilder {
         self.polled.values.push(value.0);
     }
 
-    /// Appends all records of one key to the current poll.
-    pub(super) fn whole_group(&mut self, key: KeyId, records: Records<'_>) {
+    /// Appends all records of one key to the current poll, and returns their position in its log.
+    pub(super) fn whole_group(&mut self, key: KeyId, records: Records<'_>) -> Option<Place> {
         self.full |= key.0 > KEY_MASK;
         self.keep_polled();
-        let key = KeyId(key.0 & KEY_MASK);
-        self.history.groups.push(self.logs.keep(&mut self.history.stretches, key, records));
+        let group = self.logs.keep(&mut self.history.stretches, KeyId(key.0 & KEY_MASK), records);
+        self.history.groups.push(group);
+        group.place(&self.history.stretches)
+    }
+
+    /// Appends records that are stored already to the current poll.
+    #[inline]
+    pub(super) fn stored_group(&mut self, group: Group) {
+        self.keep_polled();
+        self.history.groups.push(group);
     }
 
     /// Begins the records of one key within a poll with `len` records that were polled before, from offset `first` on. Returns

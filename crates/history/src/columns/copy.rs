@@ -1,11 +1,17 @@
 //! Copies rows between histories, to split a history into parts and join them again.
 
 use super::builder::{ExtraId, HistoryBuilder};
+use super::heads::{FunctionId, Heads, ProcessCode};
+use super::records::Matched;
 use super::{History, MopRef, RecordsRef};
 use crate::header::Header;
 use crate::intern::{KeyId, ValueId, ValueTable};
 use crate::parts::Part;
 use rustc_hash::FxHashMap;
+use std::ops::Range;
+
+/// How many rows are finished at a time.
+const BATCH: usize = 4096;
 
 /// Appends rows, or pieces of them, to a history that has different ids for keys, values and extras.
 pub(super) struct Copier<'a> {
@@ -13,13 +19,18 @@ pub(super) struct Copier<'a> {
     pub(super) into: HistoryBuilder,
     keys: Vec<Option<KeyId>>,
     extras: FxHashMap<u32, ExtraId>,
+    /// For each stretch, the records that were copied before. Most polls repeat them, and need no comparison.
+    matched: Vec<Matched>,
 }
 
 impl<'a> Copier<'a> {
     pub(super) fn new(from: &'a History, into: HistoryBuilder) -> Self {
-        Copier { from, into, keys: vec![None; from.keys_len()], extras: FxHashMap::default() }
+        let (keys, matched) = (from.keys_len(), from.stretches_len());
+        let (keys, matched) = (vec![None; keys], vec![Matched::default(); matched]);
+        Copier { from, into, keys, extras: FxHashMap::default(), matched }
     }
 
+    #[inline]
     pub(super) fn key(&mut self, key: KeyId) -> KeyId {
         *self.keys[key.index()].get_or_insert_with(|| self.into.key(self.from.key(key)))
     }
@@ -28,6 +39,7 @@ impl<'a> Copier<'a> {
         if ValueTable::is_plain(value.0) { value } else { self.into.value(&self.from.value(value)) }
     }
 
+    #[inline]
     pub(super) fn mop(&mut self, mop: MopRef<'_>) {
         match mop {
             MopRef::Send { key, value, done, offset } => {
@@ -50,13 +62,25 @@ impl<'a> Copier<'a> {
     pub(super) fn group(&mut self, group: RecordsRef<'_>) {
         let key = self.key(group.key);
         if self.from.value_table.len() == 0 {
-            return self.into.whole_group(key, group.group.records(group.stretches));
+            return self.whole_group(key, group);
         }
         self.into.begin_group(key);
         for (offset, value, meta) in group.with_metas() {
             let value = self.value(value);
             self.into.record(offset, value, meta);
         }
+    }
+
+    /// Copies records whose values have the same ids in both histories.
+    #[inline]
+    fn whole_group(&mut self, key: KeyId, records: RecordsRef<'_>) {
+        let RecordsRef { group, stretches, .. } = records;
+        let matched = records.place().map(|place| &mut self.matched[place.stretch as usize]);
+        if let Some(same) = matched.as_ref().and_then(|matched| matched.translate(group, key)) {
+            return self.into.stored_group(same);
+        }
+        let place = self.into.whole_group(key, group.records(stretches));
+        matched.zip(place).into_iter().for_each(|(matched, place)| matched.add(group, place));
     }
 
     pub(super) fn extra(&mut self, row: usize) -> Option<ExtraId> {
@@ -71,10 +95,32 @@ impl<'a> Copier<'a> {
         self.into.finish_row_shared(time, process, from.kind(row), f, extra);
     }
 
-    fn row(&mut self, row: usize) {
-        self.from.mops(row).for_each(|mop| self.mop(mop));
-        let extra = self.extra(row);
-        self.finish_row(row, extra);
+    /// Copies whole rows. `extra` gives the extra of a row in the other history.
+    fn rows(&mut self, rows: Range<usize>, extra: impl Fn(&mut Self, usize) -> Option<ExtraId>) {
+        let from = self.from;
+        let mut ids: [Option<FunctionId>; 256] = [None; 256];
+        for first in rows.clone().step_by(BATCH) {
+            let batch = first..rows.end.min(first + BATCH);
+            let mut extras = Vec::new();
+            for row in batch.clone() {
+                from.mops(row).for_each(|mop| self.mop(mop));
+                self.into.end_mops();
+                extras.extend(extra(self, row).map(|id| (row - first, id)));
+            }
+            let functions = batch.clone().map(|row| {
+                let id = &mut ids[usize::from(from.f_id(row))];
+                *id.get_or_insert_with(|| self.into.function(from.f(row)))
+            });
+            let functions: Vec<FunctionId> = functions.collect();
+            let processes = from.processes[batch.clone()].iter().map(|code| ProcessCode(*code));
+            self.into.finish_rows(Heads {
+                times: &from.times[batch.clone()],
+                processes: &processes.collect::<Vec<_>>(),
+                kinds: &from.kinds[batch],
+                functions: &functions,
+                extras: &extras,
+            });
+        }
     }
 }
 
@@ -83,9 +129,9 @@ impl HistoryBuilder {
     /// completions are paired with their invocations, and records that were polled before are stored once.
     pub(crate) fn append(&mut self, mut part: History) {
         let moved = std::mem::take(&mut part.extras).into_iter().map(|extra| self.share(extra));
-        let extras = (0..).zip(moved).collect();
-        let mut copier = Copier { extras, ..Copier::new(&part, std::mem::take(self)) };
-        (0..part.len()).for_each(|row| copier.row(row));
+        let extras: Vec<ExtraId> = moved.collect();
+        let mut copier = Copier::new(&part, std::mem::take(self));
+        copier.rows(0..part.len(), |_, row| part.extra_id(row).map(|id| extras[id as usize]));
         *self = copier.into;
     }
 }
@@ -103,7 +149,7 @@ impl History {
                 if goes_on { self.header.clone() } else { self.marked_header().into_owned() };
             let header = Header { part: (count > 1).then_some(part), ..header };
             let mut copier = Copier::new(self, HistoryBuilder::new(header));
-            (first..self.len()).take(events).for_each(|row| copier.row(row));
+            copier.rows(first..self.len().min(first.saturating_add(events)), Copier::extra);
             copier.into.finish()
         })
     }

@@ -18,7 +18,7 @@ pub struct FunctionId {
 
 /// The process of a row, or its absence, in four bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ProcessCode(u32);
+pub struct ProcessCode(pub(super) u32);
 
 impl ProcessCode {
     /// For a row that names no process.

@@ -85,6 +85,41 @@ impl Group {
     }
 }
 
+/// A range of a stretch whose records were found in the log of another history.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Matched {
+    from: u32,
+    end: u32,
+    /// The stretch that has them there, and how much higher their positions are, modulo 2³².
+    stretch: u32,
+    shift: u32,
+}
+
+impl Matched {
+    /// The same records in the other history, in which their key has this id; `None` unless all are in the range.
+    #[inline]
+    pub(super) fn translate(self, group: Group, key: KeyId) -> Option<Group> {
+        let is_inside = group.len > 0 && self.from <= group.at && group.at + group.len <= self.end;
+        is_inside.then(|| Group {
+            head: key.0 | group.head & CONSECUTIVE,
+            stretch: self.stretch,
+            at: group.at.wrapping_add(self.shift),
+            len: group.len,
+        })
+    }
+
+    /// Notes that the records of `group` are at this place in the other history.
+    pub(super) fn add(&mut self, group: Group, Place { stretch, at }: Place) {
+        let (from, end, shift) = (group.at, group.at + group.len, at.wrapping_sub(group.at));
+        let touches = from <= self.end && self.from <= end;
+        *self = if touches && (stretch, shift) == (self.stretch, self.shift) {
+            Matched { from: from.min(self.from), end: end.max(self.end), stretch, shift }
+        } else {
+            Matched { from, end, stretch, shift }
+        };
+    }
+}
+
 /// The metadata of records, by ascending position.
 pub(super) type Metas = [(u32, RecordMeta)];
 

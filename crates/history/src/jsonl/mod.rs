@@ -26,11 +26,17 @@ pub struct ReadOptions {
     pub line_bytes_max: usize,
     /// The greatest number of events.
     pub events_max: u64,
+    /// In a file in columns with at least this many events, a second thread decodes ahead.
+    pub ahead_from: u64,
 }
 
 impl Default for ReadOptions {
     fn default() -> Self {
-        ReadOptions { line_bytes_max: LINE_BYTES_MAX, events_max: u64::from(u32::MAX) - 1 }
+        ReadOptions {
+            line_bytes_max: LINE_BYTES_MAX,
+            events_max: u64::from(u32::MAX) - 1,
+            ahead_from: 1 << 22,
+        }
     }
 }
 

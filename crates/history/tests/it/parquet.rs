@@ -108,6 +108,19 @@ fn several_row_groups_and_batches_are_one_history() {
 }
 
 #[test]
+fn a_thread_that_decodes_ahead_changes_neither_the_history_nor_its_errors() {
+    let before = plain(120_000);
+    let bytes = Bytes::from(written(&before));
+    let ahead = ReadOptions { ahead_from: 0, ..ReadOptions::default() };
+    let after = perjury_parquet::read(bytes.clone(), "h.parquet", &ahead).unwrap();
+    assert_eq!(native(&before), native(&after));
+    // The reader stops in the first row group, while the other thread still has more to hand over.
+    let few = ReadOptions { events_max: 10, ..ahead };
+    let error = perjury_parquet::read(bytes, "h.parquet", &few).unwrap_err();
+    assert!(matches!(error.kind, ReadErrorKind::TooMany { limit: 10 }), "{error}");
+}
+
+#[test]
 fn a_torn_end_and_an_empty_history_are_kept() {
     let text = "{\"perjury\":\"history\",\"format\":\"1.0\",\"config\":{}}\n{\"index\":0,\"ti";
     let before = jsonl::read(text.as_bytes(), "torn", &ReadOptions::default()).unwrap();

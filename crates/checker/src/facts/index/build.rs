@@ -5,7 +5,6 @@ use super::{Index, has_data, reads_count, writes_count};
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind, MopRef, RecordsRef};
-use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// For each key, whether the history has its records.
@@ -15,7 +14,7 @@ pub(crate) fn own(history: &History) -> Vec<bool> {
 }
 
 pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
-    par::by_key(&own(history), threads, |mine| fill(history, mine))
+    par::by_key(history, &own(history), threads, |mine| fill(history, mine))
 }
 
 pub(super) fn complete<'h>(
@@ -75,13 +74,14 @@ fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
 }
 
 /// The keys that assignments and subscriptions name, ascending, by the id of their extra.
-fn named(history: &History) -> FxHashMap<u32, Vec<KeyId>> {
-    let mut all = FxHashMap::default();
+fn named(history: &History) -> Vec<Option<Box<[KeyId]>>> {
+    let mut all = Vec::new();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
-        let Some(extra) = history.extra_id(row) else { continue };
-        all.entry(extra).or_insert_with(|| {
+        let Some(extra) = history.extra_id(row).map(|id| id as usize) else { continue };
+        all.resize(all.len().max(extra + 1), None);
+        all[extra].get_or_insert_with(|| {
             let keys = history.keys_of(row).unwrap_or_default().iter();
-            let mut ids: Vec<KeyId> = keys.filter_map(|key| history.key_id(key)).collect();
+            let mut ids: Box<[KeyId]> = keys.filter_map(|key| history.key_id(key)).collect();
             ids.sort_unstable();
             ids
         });

@@ -27,6 +27,29 @@ const POLLED: u8 = 1 << 5;
 const ODD: u8 = 1 << 6;
 const SENT_UNPLACED: u8 = 1 << 7;
 
+/// What makes a value worth a closer look. In a healthy log no value has any of these.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Sign {
+    /// See [`KeyIndex::was_sent_again`].
+    Repeated,
+    /// It was polled, and nobody sent it.
+    Unsent,
+    /// An ok operation read it, and one of its sends failed.
+    Refused,
+    /// An ok operation read it no later than its send began.
+    Early,
+    /// No ok operation read it, and an operation that sent it must have committed.
+    Unread,
+}
+
+/// How many values of a key were acknowledged, were read by an ok operation, and were acknowledged and not read.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Totals {
+    pub(crate) acknowledged: u64,
+    pub(crate) read: u64,
+    pub(crate) unseen: u64,
+}
+
 /// What is known of one key.
 #[derive(Debug, Default)]
 pub(crate) struct KeyIndex {
@@ -42,6 +65,8 @@ pub(crate) struct KeyIndex {
     /// The picked slot of each place, in offset order.
     picked: Vec<u32>,
     offsets: Vec<i64>,
+    /// The last of them, which is here so that asking for it loads no page of the tables.
+    highest: Option<i64>,
     /// Places of the slots that are not simply at the one place where they were picked, ascending.
     odd: FxHashMap<u32, Vec<u32>>,
     /// Places with several values, ascending by place; the values ascend by slot.
@@ -58,6 +83,9 @@ pub(crate) struct KeyIndex {
     pub(super) older: Option<i64>,
     /// The slot that all tombstones share.
     tombstone: Option<Slot>,
+    /// The values that have each [`Sign`], ascending.
+    signs: [Vec<Slot>; 5],
+    pub(crate) totals: Totals,
 }
 
 impl KeyIndex {
@@ -65,6 +93,11 @@ impl KeyIndex {
     pub(crate) fn slots(&self) -> impl ExactSizeIterator<Item = Slot> + use<> {
         let len = u32::try_from(self.values.len()).unwrap_or(NONE);
         (0..len).map(Slot)
+    }
+
+    /// The slots that have this sign, ascending.
+    pub(crate) fn slots_with(&self, sign: Sign) -> impl ExactSizeIterator<Item = Slot> {
+        self.signs[sign as usize].iter().copied()
     }
 
     /// The slot of a value, if the value appears for this key.
@@ -194,6 +227,11 @@ impl KeyIndex {
     /// The offset of a place.
     pub(crate) fn offset_at(&self, index: u32) -> i64 {
         self.offsets[index as usize]
+    }
+
+    /// The offset of the last place.
+    pub(crate) fn highest(&self) -> Option<i64> {
+        self.highest
     }
 
     /// The index of a value in the version order: the highest at which it was picked.
@@ -434,6 +472,31 @@ impl KeyIndex {
             self.conflicts.push((index, slots));
         }
         self.values.shrink_to_fit();
+        self.highest = self.offsets.last().copied();
+        self.survey(committed);
+    }
+
+    /// Counts the values and finds their signs, while the tables are in the cache.
+    fn survey(&mut self, committed: impl Fn(u32) -> bool) {
+        let rows = self.writers.iter().zip(&self.invocations).zip(&self.first_reads);
+        for (slot, (((&writer, &invoked), &read), &flags)) in (0..).zip(rows.zip(&self.flags)) {
+            let (is_acknowledged, is_read) = (flags & SENT_OK != 0, read != NONE);
+            self.totals.acknowledged += u64::from(is_acknowledged);
+            self.totals.read += u64::from(is_read);
+            self.totals.unseen += u64::from(is_acknowledged & !is_read);
+            let is_written = || is_acknowledged || (flags & SENT_INFO != 0 && committed(writer));
+            for (sign, has) in [
+                (Sign::Repeated, flags & SENT_AGAIN != 0),
+                (Sign::Unsent, (writer == NONE) & (flags & POLLED != 0)),
+                (Sign::Refused, is_read & (flags & SENT_FAIL != 0)),
+                (Sign::Early, (writer != NONE) & (read <= invoked.min(writer))),
+                (Sign::Unread, !is_read && is_written()),
+            ] {
+                if has {
+                    self.signs[sign as usize].push(Slot(slot));
+                }
+            }
+        }
     }
 
     /// Records that a value is at a place. Places come in ascending order.

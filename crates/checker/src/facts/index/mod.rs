@@ -12,6 +12,8 @@
 //!   which the value was picked, and nothing for a value that was never picked (or never placed).
 //! - **Writers and readers.** [`KeyIndex::writer`]: the row of the last completion that sent the value.
 //!   [`KeyIndex::first_read`]: the row of the first *ok* operation that polled it.
+//! - **Signs.** Which [`Sign`]s of trouble any of its values has. A rule visits only the keys that have its sign, so the tables of
+//!   all others can stay on disk.
 //!
 //! # What counts (Jepsen `tests.kafka`)
 //! The log takes the polls of *every* completion, whatever its type, and the sends with a known offset of operations
@@ -43,7 +45,7 @@ mod tombstones;
 mod unplaced;
 
 pub(crate) use build::own;
-pub(crate) use key::{KeyIndex, Slot};
+pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
 pub(crate) use tombstones::mark_tombstones;
 pub(crate) use unplaced::{mark_unplaced, unplaced_keys};
@@ -54,7 +56,6 @@ use crate::options::Options;
 use crate::par;
 use crate::peers::Peers;
 use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
-use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// Means "no slot", "no row" or "no index" in the arrays.
@@ -68,7 +69,7 @@ pub(crate) struct Index<'h> {
     keys: Vec<KeyIndex>,
     /// For each key, whether its records are here and not in another shard.
     pub(super) own: Vec<bool>,
-    named: FxHashMap<u32, Vec<KeyId>>,
+    named: Vec<Option<Box<[KeyId]>>>,
     /// The info completions that must have committed, each with the first read of one of its sends.
     proved: BTreeMap<usize, usize>,
     /// Whether consumers may see records of aborted transactions, so that a read proves no commit.
@@ -107,7 +108,8 @@ impl<'h> Index<'h> {
 
     /// The keys of the assignment or subscription that completed at row `i`, ascending.
     pub(crate) fn named(&self, i: usize) -> &[KeyId] {
-        self.history.extra_id(i).and_then(|id| self.named.get(&id)).map_or(&[], Vec::as_slice)
+        let named = self.history.extra_id(i).and_then(|id| self.named.get(id as usize));
+        named.and_then(Option::as_deref).unwrap_or_default()
     }
 
     /// How many keys there are. Their ids are dense from 0.
