@@ -15,8 +15,9 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::rc::Rc;
 use zip::ZipArchive;
 
-/// A run directory has some tens of members, with the logs of its nodes some hundreds.
-pub(crate) const MEMBERS_MAX: usize = 10_000;
+/// The most files that an archive or a folder may have. A run directory has some tens, with the logs of its nodes some hundreds, and
+/// after days about a thousand segments.
+pub const MEMBERS_MAX: usize = 10_000;
 /// The list of the members of a zip archive is never longer, in bytes. In memory it takes ten times as much.
 const DIRECTORY_BYTES_MAX: u64 = 4 << 20;
 /// A name is never longer, in bytes.

@@ -8,11 +8,12 @@ mod archive;
 mod segments;
 mod unpack;
 
-pub use archive::open_zip;
+pub use archive::{MEMBERS_MAX, open_zip};
 pub use segments::{join_segments, read_run, read_segment};
 
 use perjury_history::formats::{self, Format};
-use perjury_history::{History, Parts, ReadError, ReadOptions};
+use perjury_history::parts::SEGMENTS;
+use perjury_history::{History, ReadError, ReadOptions};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -109,6 +110,29 @@ pub fn open(paths: &[PathBuf], scratch: &Path) -> Result<(Vec<InputFile>, PathBu
     Ok((files, first.unwrap_or_default()))
 }
 
+/// Reads the history of a folder that is not on this machine. `names` are those of all its files, relative to it and in order; `open`
+/// fetches the one at a position. Only those that hold the history are fetched, and segments only a few at a time.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_members(
+    folder: &str,
+    names: &[String],
+    open: impl Fn(usize) -> Result<InputFile, IntakeError> + Sync,
+    format: Option<Format>,
+    scratch: &Path,
+) -> Result<History, IntakeError> {
+    let chosen = archive::choose(folder, names)?;
+    let plain = |at| unpack::plain(open(at)?, scratch);
+    let is_segment = |at: &usize| names[*at].rsplit('/').nth(1) == Some(SEGMENTS);
+    if matches!(&chosen[..], [first, .., last] if is_segment(first) && !is_segment(last)) {
+        let read = |at: usize| Ok((read_files(plain(at)?, format)?, names[at].clone()));
+        return Ok(segments::joined(chosen.into_iter(), read)?.finish());
+    }
+    let files: Result<Vec<_>, _> = chosen.into_iter().map(plain).collect();
+    read_files(files?.into_iter().flatten().collect(), format)
+}
+
 /// Reads a history from a stream, such as standard input.
 ///
 /// # Errors
@@ -157,11 +181,8 @@ pub fn read_files(files: Vec<InputFile>, format: Option<Format>) -> Result<Histo
         .first_mut()
         .map(|(_, reader)| formats::detect(reader.fill_buf().unwrap_or_default(), ""));
     if let Some(Some(Format::Jsonl | Format::Parquet)) = begins {
-        let mut parts = Parts::default();
-        for (name, reader) in readers {
-            parts.push(read_one(&name, reader, format)?, &name)?;
-        }
-        return Ok(parts.finish());
+        let read = |(name, reader): (String, _)| Ok((read_one(&name, reader, format)?, name));
+        return Ok(segments::joined(readers.into_iter(), read)?.finish());
     }
     let mut sources: Vec<(&str, &mut dyn BufRead)> = readers
         .iter_mut()

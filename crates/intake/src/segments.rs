@@ -35,20 +35,32 @@ pub fn join_segments(last: History, path: &Path, name: &str) -> Result<History, 
     if before == 0 || !folder.join(SEGMENTS).is_dir() {
         return Ok(last);
     }
-    let mut parts = Parts::default();
-    let ahead = thread::available_parallelism().map_or(1, |cores| cores.get().min(AHEAD_MAX));
-    thread::scope(|scope| {
-        let mut unread = (0..before).map(|n| (n, scope.spawn(move || read_segment(folder, n))));
-        let mut reading: VecDeque<_> = unread.by_ref().take(ahead).collect();
-        while let Some((number, segment)) = reading.pop_front() {
-            let segment = segment.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-            reading.extend(unread.next());
-            parts.push(segment, &segment_names(number)[0])?;
-        }
-        Ok::<(), IntakeError>(())
-    })?;
+    let segment = |number: u64| {
+        let [name, _] = segment_names(number);
+        Ok((read_segment(folder, number)?, name))
+    };
+    let mut parts = joined(0..before, segment)?;
     parts.push(last, name)?;
     Ok(parts.finish())
+}
+
+/// Joins the parts that `read` returns with their names. Other threads read the next ones while one is appended.
+pub(crate) fn joined<T: Send>(
+    all: impl Iterator<Item = T>,
+    read: impl Fn(T) -> Result<(History, String), IntakeError> + Sync,
+) -> Result<Parts, IntakeError> {
+    let ahead = thread::available_parallelism().map_or(1, |cores| cores.get().min(AHEAD_MAX));
+    let (mut parts, read) = (Parts::default(), &read);
+    thread::scope(|scope| {
+        let mut unread = all.map(|one| scope.spawn(move || read(one)));
+        let mut reading: VecDeque<_> = unread.by_ref().take(ahead).collect();
+        while let Some(part) = reading.pop_front() {
+            let (part, name) = part.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+            reading.extend(unread.next());
+            parts.push(part, &name)?;
+        }
+        Ok(parts)
+    })
 }
 
 /// Reads only the segment with this number.

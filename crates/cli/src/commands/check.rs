@@ -26,8 +26,8 @@ const EVENTS_A_THREAD: usize = 4_000_000;
 /// Arguments of `perjury check`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The history: a file, a run directory such as store/latest, a Jepsen store directory, an archive of one, or -
-    /// for stdin.
+    /// The history: a file, a run directory such as store/latest, a Jepsen store directory, an archive of one, the URL of any
+    /// of these in a bucket (s3://, gs://, az://), or - for stdin.
     ///
     /// Several files, or a directory of them, are the logs of Kafka's verifiable clients in one run: producer-*.log
     /// consumer-*.log.
@@ -231,18 +231,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 /// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
 fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
     let store = stores::made(&args.store)?;
-    let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
-    let (files, first) =
-        perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
-    let same = match files.as_slice() {
-        [one] => native(&one.file)?,
-        _ => None,
+    let (mut history, same) = match from_bucket(&args.paths, args.format)? {
+        Some(history) => (history, None),
+        None => with_original(args)?,
     };
-    let history = perjury_intake::read_files(files, args.format).map_err(to_usage)?;
-    let same = same.filter(|_| history.header.part.is_none() && options.is_empty());
-    let name_of_first = first.display().to_string();
-    let mut history =
-        perjury_intake::join_segments(history, &first, &name_of_first).map_err(to_usage)?;
+    let same = same.filter(|_| options.is_empty());
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;
     let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
@@ -257,6 +250,21 @@ fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
     file.flush()?;
     run.mark_complete(Utc::now())?;
     Ok(run.path().to_owned())
+}
+
+/// Reads a history on this machine, and opens its file again if that is all of it and in the native format.
+fn with_original(args: &Args) -> Result<(History, Option<File>)> {
+    let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
+    let (files, first) =
+        perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
+    let same = match files.as_slice() {
+        [one] => native(&one.file)?,
+        _ => None,
+    };
+    let history = perjury_intake::read_files(files, args.format).map_err(to_usage)?;
+    let same = same.filter(|_| history.header.part.is_none());
+    let history = perjury_intake::join_segments(history, &first, &first.display().to_string());
+    Ok((history.map_err(to_usage)?, same))
 }
 
 /// Refuses a history of which the least that a page needs, its header or one event, would take too much of a server's memory.
@@ -309,6 +317,18 @@ fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
     Ok(())
 }
 
+/// Reads the history from object storage, if that is where it is.
+fn from_bucket(paths: &[PathBuf], format: Option<Format>) -> Result<Option<History>> {
+    let Some(url) = paths.iter().find_map(|path| perjury_bucket::as_url(path)) else {
+        return Ok(None);
+    };
+    if paths.len() > 1 {
+        return Err(usage("give only one URL: that of the directory which holds all the files"));
+    }
+    let history = perjury_bucket::read(url, format, &std::env::temp_dir());
+    history.map(Some).map_err(|error| usage(error.to_string()))
+}
+
 /// Reads the history that these paths refer to, and returns the file that holds it.
 pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
     let scratch = std::env::temp_dir();
@@ -318,6 +338,9 @@ pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History
         let stdin = std::io::stdin().lock();
         let history = perjury_intake::read_stream(stdin, "standard input", format, &scratch);
         return Ok((history.map_err(|e| usage(e.to_string()))?, path.clone()));
+    }
+    if let Some(history) = from_bucket(paths, format)? {
+        return Ok((history, paths[0].clone()));
     }
     for path in paths {
         std::fs::metadata(path).map_err(|e| {
