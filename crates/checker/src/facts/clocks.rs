@@ -1,8 +1,8 @@
 //! Whether one clock timed all clients.
 //!
 //! The order of rows is real time only if one recorder wrote them all. Logs of several machines are merged by their clocks, which may be
-//! apart by any amount. A history may be such a merge if its clients name different hosts, or its times are Unix times instead of times since
-//! the start of a run. Then only the rows of one process, or of processes on one host, are certainly in order.
+//! apart by any amount. A history whose clients name different hosts may be such a merge. Then only the rows of one process, or of processes
+//! on one host, are certainly in order. Unix times alone show nothing: many a single recorder writes them.
 
 use super::observed::to_text;
 use super::promises::is_printed;
@@ -26,8 +26,10 @@ pub(crate) struct Clocks {
     /// Whether the order of rows counts as real time whatever they show: the recorder is Perjury's, the reference checker assumes it, or the
     /// reader of Kafka's tools has already dealt with it.
     pub(crate) are_trusted: bool,
-    /// What suggests that there are several, as the end of a sentence.
-    pub(crate) several: Option<&'static str>,
+    /// Whether the clients name different hosts.
+    pub(crate) are_several: bool,
+    /// Whether no host is named and the times are Unix times, by which the logs of several machines can be merged.
+    pub(crate) are_unix: bool,
     hosts: BTreeMap<Process, String>,
     /// Whether clients name a single host, which is then also that of the nemesis.
     has_one_host: bool,
@@ -41,14 +43,11 @@ impl Clocks {
             return Clocks { are_trusted: true, ..Clocks::default() };
         }
         let hosts = hosts(history).unwrap_or_default();
-        let is_unix = !history.is_empty() && history.time(0).is_some_and(is_unix);
+        let are_unix =
+            hosts.is_empty() && !history.is_empty() && history.time(0).is_some_and(is_unix);
         let count = hosts.values().collect::<BTreeSet<_>>().len();
-        let several = if count > 1 {
-            Some("the clients ran on several hosts")
-        } else {
-            is_unix.then_some("the times are Unix times, which several machines may have given")
-        };
-        Clocks { are_trusted: false, several, hosts, has_one_host: count == 1 }
+        let (are_several, has_one_host) = (count > 1, count == 1);
+        Clocks { are_trusted: false, are_several, are_unix, hosts, has_one_host }
     }
 
     /// Whether these rows are of one process or one host.
@@ -70,7 +69,7 @@ impl Clocks {
 
     /// Whether the order of these rows is their order in real time.
     pub(crate) fn agree(&self, history: &History, rows: impl IntoIterator<Item = usize>) -> bool {
-        self.several.is_none() || self.are_of_one(history, rows)
+        !self.are_several || self.are_of_one(history, rows)
     }
 }
 

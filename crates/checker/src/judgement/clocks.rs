@@ -1,12 +1,13 @@
 //! Judges the cases that rest on the order of different clients' operations, if that order may come from clocks that disagree.
 //!
-//! Besides what `facts::clocks` reads, two things show such clocks: time that goes back, and several records that were polled before they
-//! were sent. A single early read stays a violation. What polls and offsets prove by themselves, such as a lost record, needs no clock.
+//! Besides the hosts that `facts::clocks` reads, two things show such clocks: time that goes back, and records that were polled before they
+//! were sent; with Unix times one is enough. What polls and offsets prove by themselves, such as a lost record, needs no clock.
 
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
+use crate::facts::index::Sign;
 use crate::facts::tally::Excuse;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
@@ -33,6 +34,9 @@ const OF_COMMITS: [&str; 4] =
 const APART: &str =
     "The case rests on the order of operations of different clients, whose clocks may disagree.";
 
+const ASSUMED: &str = "The order of rows counts as real time. If they were merged from several machines by their Unix times, give each \
+                       client's `host` in its rows.";
+
 /// The same cases, but those that another order of the clients' rows may explain no longer count as violations: they make the verdict unknown.
 pub(crate) fn by_clocks(
     ctx: &Context<'_>,
@@ -47,7 +51,11 @@ pub(crate) fn by_clocks(
         && !ctx.clocks.are_trusted
         && (is_cycle || OF_ORDER.contains(&name) || OF_COMMITS.contains(&name))
         && judge.rule(entry).judgement == Judgement::Violation;
-    let Some(why) = applies.then(|| doubt(ctx)).flatten() else { return found };
+    let Some(why) = applies.then(|| doubt(ctx)).flatten() else {
+        let is_assumed = applies && ctx.clocks.are_unix && !gate.notes.iter().any(|n| n == ASSUMED);
+        gate.notes.extend(is_assumed.then(|| ASSUMED.into()));
+        return found;
+    };
     let sound = found.sound_examples();
     let cases = &mut found.cases[..sound];
     for case in &mut *cases {
@@ -70,28 +78,32 @@ pub(crate) fn by_clocks(
 
 /// Why the rows may not be in the order of real time, as the end of a sentence.
 fn doubt(ctx: &Context<'_>) -> Option<&'static str> {
-    let goes_back =
-        || wellformed::check(ctx.history).iter().any(|p| p.kind == ProblemKind::ReversedTime);
-    ctx.clocks
-        .several
-        .or_else(|| {
-            goes_back().then_some("time goes back, as where the logs of clients are joined")
-        })
-        .or_else(|| {
-            are_reads_early(ctx).then_some("several records were polled before they were sent")
-        })
+    if ctx.clocks.are_several {
+        return Some("the clients ran on several hosts");
+    }
+    if wellformed::check(ctx.history).iter().any(|p| p.kind == ProblemKind::ReversedTime) {
+        return Some("time goes back, as where the logs of clients are joined");
+    }
+    match early_sends(ctx) {
+        0 => None,
+        1 => ctx
+            .clocks
+            .are_unix
+            .then_some("by its Unix times a record was polled before it was sent"),
+        _ => Some("several records were polled before they were sent"),
+    }
 }
 
-/// Whether records of several sends were polled before these were invoked. No cluster knows what a client is going to send.
-fn are_reads_early(ctx: &Context<'_>) -> bool {
+/// Of how many sends records were polled before they were invoked: none, one, or more. No cluster knows what a client is going to send.
+fn early_sends(ctx: &Context<'_>) -> usize {
     let mut sends = BTreeSet::new();
     for (_, key) in ctx.index.keys() {
-        let unique = key.slots().filter(|slot| !ctx.was_written_again(key, *slot));
+        let unique = key.slots_with(Sign::Early).filter(|slot| !ctx.was_written_again(key, *slot));
         let rows = unique.filter_map(|slot| key.first_read(slot).zip(key.sent_at(slot)));
         sends.extend(rows.filter(|(read, sent)| read < sent).map(|(_, sent)| sent));
     }
     let own: Vec<usize> = sends.into_iter().take(2).collect();
-    ctx.peers.union(own).collect::<BTreeSet<usize>>().len() > 1
+    ctx.peers.union(own).collect::<BTreeSet<usize>>().len()
 }
 
 /// The rows on whose order a case rests.
