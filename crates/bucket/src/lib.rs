@@ -27,6 +27,12 @@ const CLIENT: [(ClientConfigKey, &str); 3] = [
 /// Enough for a passing failure, and few enough that a wrong endpoint is reported in seconds.
 const RETRIES: usize = 4;
 
+/// The variables that name a server, and those that go into the headers of requests.
+const ENDPOINTS: [&str; 4] =
+    ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AZURE_STORAGE_ENDPOINT"];
+const IN_HEADERS: [&str; 4] =
+    ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"];
+
 const S3: &str = "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL give access; \
                   AWS_SKIP_SIGNATURE=true reads a public bucket";
 const GOOGLE: &str =
@@ -44,6 +50,9 @@ pub enum BucketError {
     /// The URL has a password or a query, which reports would repeat.
     #[error("a URL must hold no credentials and no query: they come from the environment")]
     Credentials,
+    /// A variable of the environment is malformed.
+    #[error("{0} must be {1}")]
+    Variable(&'static str, &'static str),
     /// The storage is not configured, cannot be reached, or refuses.
     #[error("cannot read {url}: {why}. {advice}")]
     Refused {
@@ -123,6 +132,7 @@ impl<'a> Bucket<'a> {
         }
         let (scheme, root) =
             ObjectStoreScheme::parse(&parsed).map_err(|_| BucketError::NoBucket)?;
+        check_variables()?;
         // It fails only if a provider is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let (store, advice) = match scheme {
@@ -175,6 +185,22 @@ impl<'a> Bucket<'a> {
         file.rewind()?;
         Ok(file)
     }
+}
+
+/// `object_store` panics on values from which it cannot build a request.
+fn check_variables() -> Result<(), BucketError> {
+    let is_word = |value: &str| value.bytes().all(|byte| byte.is_ascii_graphic());
+    let is_server = |value: &str| {
+        let is_plain =
+            |url: Url| matches!(url.scheme(), "http" | "https") && url.password().is_none();
+        is_word(value) && value.contains("://") && Url::parse(value).is_ok_and(is_plain)
+    };
+    let check = |names: [&'static str; 4], is_right: &dyn Fn(&str) -> bool, form| {
+        let wrong = names.into_iter().find(|name| std::env::var(name).is_ok_and(|v| !is_right(&v)));
+        wrong.map_or(Ok(()), |name| Err(BucketError::Variable(name, form)))
+    };
+    check(ENDPOINTS, &is_server, "a URL without a password, such as http://HOST:9000")?;
+    check(IN_HEADERS, &is_word, "one word, without spaces or line breaks")
 }
 
 fn refused(url: &str, error: &Error, advice: &'static str) -> BucketError {

@@ -148,10 +148,19 @@ fn what_cannot_be_read_from_a_bucket_gets_advice_and_no_verdict() {
         (KEY_ID, &format!("s3://runs/nightly?token={TOKEN}"), "come from the environment"),
         ("another", "s3://runs/nightly/one", "SignatureDoesNotMatch"),
         ("another", "s3://runs/nightly/one", "AWS_ACCESS_KEY_ID"),
+        ("the-key-id\n", "s3://runs/nightly/one", "AWS_ACCESS_KEY_ID must be one word"),
     ] {
         let output = server.perjury(key_id, &["check", url]);
         let said = stderr(&output);
         assert!(said.contains(expected) && !said.contains(TOKEN), "{url}: {said}");
         assert_eq!((output.status.code(), stdout(&output)), (Some(254), String::new()), "{url}");
     }
+}
+
+#[test]
+fn an_endpoint_without_its_scheme_is_named() {
+    let output =
+        ended(binary().env("AWS_ENDPOINT_URL", "127.0.0.1:1").args(["check", "s3://runs/one"]));
+    assert!(stderr(&output).contains("AWS_ENDPOINT_URL must be a URL"), "{}", stderr(&output));
+    assert_eq!(output.status.code(), Some(254));
 }
