@@ -22,6 +22,9 @@ const HOST_NAMES: [&str; 11] = [
     "listeners",
 ];
 
+/// The fields in which a client names its own machine.
+const CLIENT_HOSTS: [&str; 4] = ["host", "hostname", "machine", "pod"];
+
 /// Addresses that are recognisable in running text: IPv4, IPv6 in brackets, and names with dots before a port.
 static ADDRESS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(
@@ -99,6 +102,8 @@ impl Dictionary {
         if let Some(sent) = event.ext.get_mut(RECORD_KEY).filter(|_| self.redaction.keys) {
             self.sent_key(sent);
         }
+        let hosts = CLIENT_HOSTS.iter().filter_map(|name| event.ext.get(*name)?.as_str());
+        hosts.for_each(|host| self.host(host));
         let derived = event.ext.get_mut(DERIVED).and_then(Value::as_array_mut);
         for list in derived.into_iter().flatten().filter_map(Value::as_array_mut) {
             for pair in list.chunks_exact_mut(2) {
@@ -174,7 +179,10 @@ impl Dictionary {
     }
 
     fn value(&mut self, value: &mut Scalar) {
-        if !self.redaction.values {
+        // A tombstone holds no data, and is judged by what it is.
+        if !self.redaction.values
+            || matches!(value, Scalar::Str(text) if &**text == Scalar::TOMBSTONE)
+        {
             return;
         }
         match value {

@@ -149,6 +149,18 @@ fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
 }
 
 #[test]
+fn the_hosts_of_clients_are_redacted_and_still_tell_their_clocks_apart() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let path = root.join("../../histories/commit-regression/own-commit-on-several-hosts.jsonl");
+    let options = EvidenceOptions { redaction: all(), anomaly: None };
+    let made = bundle(Source::history(&path).unwrap(), &options, None).unwrap();
+    let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
+    let text = String::from_utf8(open.history().unwrap().to_vec()).unwrap();
+    assert!(!text.contains("app-"), "{text}");
+    assert!(text.contains(r#""host":"node-1""#) && text.contains(r#""host":"node-2""#), "{text}");
+}
+
+#[test]
 fn the_page_alone_is_verified_and_small() {
     let key = SecretKey::generate().unwrap();
     let (_dir, source) = support::run_source();
