@@ -270,6 +270,8 @@ fn blank(history: &History, judge: &Judge<'_>) -> Report {
         operations: history.operations(),
         events: history.len() as u64,
         headline: String::new(),
+        answer: None,
+        ledger: None,
         story: Vec::new(),
         anomalies: BTreeMap::new(),
         findings: Vec::new(),

@@ -368,6 +368,8 @@ pub(crate) fn transactions(
             title,
             analysis: workload.as_str().into(),
             examples: anomaly.examples.into_iter().map(transaction_example).collect(),
+            places: Vec::new(),
+            harmless: false,
         };
         report.anomalies.insert(name, anomaly);
     }

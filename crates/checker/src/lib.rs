@@ -68,6 +68,7 @@ mod general;
 pub mod graph;
 mod judged;
 mod judgement;
+pub mod ledger;
 pub mod linearizable;
 mod options;
 mod par;

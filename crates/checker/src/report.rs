@@ -2,6 +2,7 @@
 
 use crate::catalogue;
 use crate::finding::Finding;
+use crate::ledger::{Answer, Ledger, Place};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -149,6 +150,12 @@ pub struct Anomaly {
     /// The clearest cases first, up to the limit in the options.
     #[serde(default)]
     pub examples: Vec<Example>,
+    /// The topic-partitions of all cases, those with the most first. If there are violations, legal cases are left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub places: Vec<Place>,
+    /// Whether it is only an observation that correct clusters show too, and that harms nobody.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub harmless: bool,
 }
 
 impl Anomaly {
@@ -443,6 +450,12 @@ pub struct Report {
     /// The verdict in one line.
     #[serde(default)]
     pub headline: String,
+    /// What was lost or duplicated, for how long writes were unavailable, and what would have prevented it; absent without a ledger.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answer: Option<Answer>,
+    /// What became of every acknowledged record; absent if the history is not one of Kafka or could not be checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<Ledger>,
     /// The verdict in three to eight sentences.
     #[serde(default)]
     pub story: Vec<Sentence>,

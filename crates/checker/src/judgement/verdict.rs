@@ -59,6 +59,8 @@ pub(crate) fn record(
         title: entry.title.into(),
         analysis: analysis.into(),
         examples,
+        places: Vec::new(),
+        harmless: false,
     };
     report.anomalies.insert(entry.name.into(), anomaly);
     if judgement == Judgement::Violation { Verdict::Invalid } else { Verdict::Valid }
