@@ -48,7 +48,7 @@ fn of_campaign(run: &CampaignRun) -> Option<DeletedRun> {
     }
     let id = run.run.clone()?;
     let started_ms = started_ms(&id);
-    Some(DeletedRun { id, started_ms, verdict: run.verdict.clone(), cluster: None })
+    Some(DeletedRun { id, started_ms, verdict: run.verdict.clone(), cluster: None, ledger: None })
 }
 
 fn started_ms(id: &str) -> i64 {
@@ -75,6 +75,7 @@ pub(crate) fn note(campaigns: &CampaignStore, run: &RunSummary) -> Result<(), St
         started_ms: at.map_or_else(|| started_ms(&run.id), |at| at.timestamp_millis()),
         verdict: run.verdict.clone(),
         cluster: run.cluster.clone(),
+        ledger: run.ledger,
     };
     let path = list_path(campaigns, &run.name);
     let failed = |source| StoreError::Io { action: "write", path: path.clone(), source };

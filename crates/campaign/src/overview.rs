@@ -1,9 +1,12 @@
 //! A campaign's results so far, by setting: the matrix of its runs, how likely each setting is to break a promise, what
-//! changed since the previous campaign of the same name, and how long the rest will take.
+//! changed since the previous campaign of the same name, how long the rest will take, and the conclusion.
 
-use crate::campaign_store::{Campaign, CampaignRun, RunState};
+mod conclusion;
+
+use crate::campaign_store::{Campaign, CampaignRun, CampaignStore, RunState};
 use chrono::{DateTime, Utc};
-use perjury_store::Estimate;
+use perjury_checker::ledger::Tone;
+use perjury_store::{Estimate, Index, IndexError, LedgerSum, RunLedger, RunSummary};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +20,23 @@ pub struct RunFacts {
     pub started: Option<DateTime<Utc>>,
     /// When it ended.
     pub finished: Option<DateTime<Utc>>,
+    /// Its acknowledged records by their fate.
+    pub ledger: Option<RunLedger>,
+}
+
+impl From<&RunSummary> for RunFacts {
+    fn from(run: &RunSummary) -> RunFacts {
+        let time = |text: &Option<String>| {
+            Some(DateTime::parse_from_rfc3339(text.as_ref()?).ok()?.with_timezone(&Utc))
+        };
+        let violations = run.findings.iter().filter(|finding| finding.is_violation());
+        RunFacts {
+            findings: violations.map(|f| f.signature.clone()).collect(),
+            started: time(&run.started),
+            finished: time(&run.finished),
+            ledger: run.ledger,
+        }
+    }
 }
 
 impl RunFacts {
@@ -33,6 +53,12 @@ pub type Facts = BTreeMap<String, RunFacts>;
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[schemars(rename = "CampaignOverview")]
 pub struct Overview {
+    /// What its runs add up to so far, in one sentence.
+    pub conclusion: String,
+    /// How worried the reader of that sentence should be.
+    pub tone: Tone,
+    /// The ledgers of its runs together.
+    pub ledger: LedgerSum,
     /// The columns.
     pub columns: Vec<Column>,
     /// The rows.
@@ -61,6 +87,8 @@ pub struct Setting {
     pub name: String,
     /// The probability that a run has a violation.
     pub estimate: Estimate,
+    /// The ledgers of its runs together.
+    pub ledger: LedgerSum,
     /// A run for each column, where there is one.
     pub cells: Vec<Option<Cell>>,
     /// The changes since the previous campaign; absent if that lacked this setting or had no verdict for any of its runs.
@@ -75,6 +103,8 @@ pub struct Cell {
     pub run: usize,
     /// Its worst violation.
     pub finding: Option<String>,
+    /// Its acknowledged records by their fate.
+    pub ledger: Option<RunLedger>,
 }
 
 /// The latest earlier campaign of the same name.
@@ -108,6 +138,23 @@ pub struct SettingChange {
 type Row<'a> = BTreeMap<Column, &'a CampaignRun>;
 
 impl Overview {
+    /// The overview of a campaign as the store has it now. It refreshes the index.
+    ///
+    /// # Errors
+    /// [`IndexError`] when the index cannot be read.
+    pub fn read(
+        campaign: &Campaign,
+        campaigns: &CampaignStore,
+        index: &Index,
+    ) -> Result<Overview, IndexError> {
+        let before = campaigns.before(campaign);
+        index.refresh()?;
+        let runs = before.iter().chain([campaign]).flat_map(|c| &c.runs);
+        let ids: Vec<&str> = runs.filter_map(|r| r.run.as_deref()).collect();
+        let facts = index.of_ids(&ids)?.iter().map(|run| (run.id.clone(), run.into())).collect();
+        Ok(Overview::of(campaign, before.as_ref(), &facts, Utc::now()))
+    }
+
     /// The overview of a campaign, compared with the one `before` it.
     pub fn of(
         campaign: &Campaign,
@@ -124,13 +171,19 @@ impl Overview {
         let settings = rows.iter().map(|(name, row)| Setting {
             name: (*name).to_owned(),
             estimate: judged(row),
+            ledger: row.values().filter_map(|run| ledger(run, facts)).collect(),
             cells: columns.iter().map(|c| row.get(c).map(|run| cell(run, facts))).collect(),
             change: earlier.get(name).and_then(|old| change(old, row, facts)),
         });
         let names: BTreeSet<&str> = rows.iter().map(|(name, _)| *name).collect();
         let dropped = earlier.keys().filter(|name| !names.contains(*name));
         let dropped = dropped.map(|name| (*name).to_owned()).collect();
+        let ledger = campaign.runs.iter().filter_map(|run| ledger(run, facts)).collect();
+        let (conclusion, tone) = conclusion::of(campaign, facts, &ledger);
         Overview {
+            conclusion,
+            tone,
+            ledger,
             settings: settings.collect(),
             before: before.map(|c| Before {
                 id: c.id.clone(),
@@ -167,7 +220,12 @@ fn rows_of_names(campaign: &Campaign) -> BTreeMap<&str, Row<'_>> {
 
 fn cell(run: &CampaignRun, facts: &Facts) -> Cell {
     let finding = findings(run, facts).first().cloned();
-    Cell { run: run.index, finding }
+    Cell { run: run.index, finding, ledger: ledger(run, facts) }
+}
+
+/// A report counts once the campaign has taken its verdict.
+fn ledger(run: &CampaignRun, facts: &Facts) -> Option<RunLedger> {
+    facts.get(run.run.as_ref().filter(|_| run.verdict.is_some())?)?.ledger
 }
 
 /// The violations of a run. Other findings in a run that broke no promise do not count.
@@ -300,7 +358,7 @@ mod tests {
         let fact = |(id, findings, took): &(&str, &[&str], i64)| {
             let findings = findings.iter().map(|f| (*f).to_owned()).collect();
             let finished = (*took > 0).then(|| at(*took));
-            ((*id).to_owned(), RunFacts { findings, started: Some(at(0)), finished })
+            ((*id).to_owned(), RunFacts { findings, started: Some(at(0)), finished, ledger: None })
         };
         of.iter().map(fact).collect()
     }
@@ -379,6 +437,56 @@ mod tests {
             overview.settings[0].change.as_ref().unwrap().gone.is_empty(),
             "it may still be found"
         );
+    }
+
+    /// The conclusion of runs of 10,000 records, each as setting, verdict and the number of lost records if it has a ledger.
+    fn concluded(runs: &[(&str, &str, Option<u64>)]) -> (String, Tone) {
+        let state = |verdict: &str| if verdict.is_empty() { Queued } else { Done };
+        let planned: Vec<_> = runs.iter().map(|r| (r.0, 1, state(r.1), r.1)).collect();
+        let known = runs.iter().enumerate().map(|(index, run)| {
+            let of = |lost| RunLedger { acknowledged: 10_000, lost, ..RunLedger::default() };
+            let (findings, ledger) = (vec!["acknowledged-early".to_owned()], run.2.map(of));
+            (format!("b/{index}"), RunFacts { findings, ledger, ..RunFacts::default() })
+        });
+        let overview = Overview::of(&campaign("b", &planned), None, &known.collect(), at(0));
+        (overview.conclusion, overview.tone)
+    }
+
+    #[test]
+    fn the_conclusion_says_what_was_broken_and_lost_and_claims_no_more_than_is_known() {
+        let clean = ("x", "valid", Some(0));
+        for (other, sentence, tone) in [
+            (
+                clean,
+                "No promise was broken in 2 runs, and nothing was lost or duplicated among 20,000 acknowledged records.",
+                Tone::Good,
+            ),
+            (("x", "valid", None), "No promise was broken in 2 runs.", Tone::Good),
+            (
+                ("y", "valid", Some(3512)),
+                "No promise was broken in 2 runs, but 1 run lost 3,512 acknowledged records.",
+                Tone::Warning,
+            ),
+            (
+                ("y", "invalid", Some(1005)),
+                "1 of 2 runs broke a promise (acknowledged-early), only with y; 1 run lost 1,005 acknowledged records.",
+                Tone::Bad,
+            ),
+            (
+                ("x", "invalid", None),
+                "1 of 2 runs broke a promise (acknowledged-early).",
+                Tone::Bad,
+            ),
+            (
+                ("x", "unknown", None),
+                "No promise was broken in 1 run; 1 run was inconclusive.",
+                Tone::Unknown,
+            ),
+        ] {
+            assert_eq!(concluded(&[clean, other]), (sentence.to_owned(), tone));
+        }
+        let waiting = "No run has been conclusive yet; 1 run is still to come.";
+        assert_eq!(concluded(&[("x", "", None)]), (waiting.to_owned(), Tone::Unknown));
     }
 
     #[test]

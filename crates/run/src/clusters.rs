@@ -132,7 +132,7 @@ impl Clusters {
     }
 
     /// The settings that describe a cluster.
-    pub(crate) fn described(&self, name: &str) -> Option<&Settings> {
+    pub fn described(&self, name: &str) -> Option<&Settings> {
         self.described.get(name)
     }
 

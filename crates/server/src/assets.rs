@@ -60,7 +60,7 @@ fn is_page(path: &str) -> bool {
                 | "calibration"
                 | "glossary"
                 | "login"]
-            | ["campaigns", _]
+            | ["campaigns" | "findings", _]
             | ["runs", _, _]
     )
 }
@@ -109,6 +109,7 @@ mod tests {
         for page in pages.into_iter().chain([
             "campaigns",
             "campaigns/new",
+            "findings/lost-write",
             "calibration",
             "compare",
             "login",

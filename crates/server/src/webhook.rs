@@ -5,7 +5,7 @@ use crate::AppState;
 use crate::live::Tail;
 use crate::routes::events::under_way;
 use chrono::{TimeDelta, Utc};
-use perjury_store::{RunDir, RunFinding, RunQuery};
+use perjury_store::{RunAnswer, RunDir, RunFinding, RunLedger, RunQuery};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,13 +38,19 @@ struct Message {
     text: String,
     /// The run's page on this server.
     path: String,
+    /// What was lost or duplicated; only with the verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    answer: Option<RunAnswer>,
+    /// The acknowledged records by their fate; only with the verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ledger: Option<RunLedger>,
 }
 
 impl Message {
     fn of(event: &'static str, run: String, finding: Option<String>, what: &str) -> Message {
         let text = format!("Perjury: {run} breaks a promise: {what}");
         let path = format!("/runs/{run}");
-        Message { event, run, verdict: "invalid", finding, text, path }
+        Message { event, run, verdict: "invalid", finding, text, path, answer: None, ledger: None }
     }
 }
 
@@ -119,7 +125,8 @@ fn look(state: &AppState, mut runs: Runs, sender: &Sender<Message>) -> Runs {
         if run.verdict.as_deref() == Some("invalid") {
             let finding = run.findings.into_iter().find(RunFinding::is_violation);
             let what = run.headline.unwrap_or_default();
-            notify(Message::of("verdict", run.id, finding.map(|f| f.signature), &what));
+            let message = Message::of("verdict", run.id, finding.map(|f| f.signature), &what);
+            notify(Message { answer: run.answer, ledger: run.ledger, ..message });
         }
     }
     runs
@@ -233,11 +240,12 @@ mod tests {
             ("violation", Some("inconsistent-offsets"))
         );
         assert!(waiting.try_recv().is_err(), "it is told once");
-        let report = serde_json::json!({"schema": "perjury.report/1", "verdict": "invalid", "headline": "INVALID"});
+        let report = serde_json::json!({"schema": "perjury.report/1", "verdict": "invalid", "ledger": {"lost": 7}});
         dir.write_report(&report).unwrap();
         dir.mark_complete(chrono::Utc::now()).unwrap();
         assert!(look(&state, runs, &sender).awaited.is_empty());
         let message = waiting.try_recv().unwrap();
+        assert_eq!(message.ledger.map(|ledger| ledger.lost), Some(7));
         assert_eq!((message.event, message.path), ("verdict", format!("/runs/{}", dir.id())));
     }
 

@@ -24,6 +24,7 @@ mod atomic;
 mod error;
 mod id;
 mod index;
+mod ledger;
 mod logs;
 mod retention;
 mod run_dir;
@@ -39,6 +40,7 @@ pub use index::{
     DeletedRun, Estimate, Group, Index, IndexError, Interval, KnownFinding, Refreshed, RunPage,
     RunQuery, SeenRun, Sort, Trend, TrendPoint, VerdictCounts, VersionSeen, VersionTrend, wilson,
 };
+pub use ledger::{LedgerSum, RunAnswer, RunLedger};
 pub use logs::{LogLine, LogQuery, Stream, read_logs};
 pub use retention::{Policy, Retention, may_be_deleted};
 pub use run_dir::{FileEntry, RunDir};

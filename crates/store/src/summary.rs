@@ -1,6 +1,7 @@
 //! The summary of each run in the list.
 
 use crate::id::RunId;
+use crate::ledger::{RunAnswer, RunLedger};
 use crate::run_dir::RunDir;
 use crate::status::WriterState;
 use chrono::{DateTime, SecondsFormat, Utc};
@@ -56,6 +57,10 @@ pub struct ReportView {
     pub operations: u64,
     /// A one-line summary.
     pub headline: String,
+    /// What was lost or duplicated.
+    pub answer: Option<RunAnswer>,
+    /// The acknowledged records by their fate.
+    pub ledger: Option<RunLedger>,
     /// Each anomaly that was found, by name.
     pub anomalies: BTreeMap<String, AnomalyView>,
     /// The anomalies grouped by cause.
@@ -72,6 +77,8 @@ pub struct AnomalyView {
     pub violations: Option<u64>,
     /// `violation`, `allowed` or `unspecified`.
     pub judgement: String,
+    /// Whether it is only an observation that correct clusters show too.
+    pub harmless: bool,
 }
 
 impl AnomalyView {
@@ -79,6 +86,11 @@ impl AnomalyView {
     pub fn prohibited(&self) -> u64 {
         let whole = if self.judgement == "violation" { self.count } else { 0 };
         self.violations.unwrap_or(whole)
+    }
+
+    /// What a contract prohibits is an anomaly, however harmless it is.
+    fn is_observation(&self) -> bool {
+        self.harmless && self.prohibited() == 0
     }
 }
 
@@ -125,12 +137,18 @@ pub struct RunSummary {
     pub operations: Option<u64>,
     /// Each anomaly's name and count.
     pub anomalies: BTreeMap<String, u64>,
+    /// Each harmless observation's name and count. They are not anomalies.
+    pub observations: BTreeMap<String, u64>,
     /// How many cases of anomalies are violations of the contract.
     pub violations: u64,
     /// The findings, grouped by cause, worst first.
     pub findings: Vec<RunFinding>,
     /// A one-line summary.
     pub headline: Option<String>,
+    /// What was lost or duplicated, whatever the verdict; absent without a ledger.
+    pub answer: Option<RunAnswer>,
+    /// The acknowledged records by their fate; absent if the report has no ledger.
+    pub ledger: Option<RunLedger>,
     /// The workload's name.
     pub workload: Option<String>,
     /// The faults that were asked for.
@@ -139,6 +157,10 @@ pub struct RunSummary {
     pub seed: Option<u64>,
     /// The cluster driver and its version, such as `testbed 0.1.0`.
     pub cluster: Option<String>,
+    /// The cluster's name in `clusters.toml`, if it is described there.
+    pub cluster_name: Option<String>,
+    /// The bootstrap address of a cluster that was already running.
+    pub cluster_address: Option<String>,
     /// The bugs that were switched on.
     pub bugs: Vec<String>,
     /// Wall-clock start, RFC 3339.
@@ -147,6 +169,25 @@ pub struct RunSummary {
     pub finished: Option<String>,
     /// What is wrong with the directory and what to do about it.
     pub problem: Option<String>,
+}
+
+impl RunSummary {
+    /// The cluster's driver, by which findings are told apart; empty if the run does not say.
+    #[must_use]
+    pub fn driver(&self) -> &str {
+        cluster_parts(self.cluster.as_deref().unwrap_or_default()).0
+    }
+
+    /// The tone of its answer, if it has one.
+    #[must_use]
+    pub fn tone(&self) -> Option<&str> {
+        self.answer.as_ref().map(|answer| answer.tone.as_str())
+    }
+}
+
+/// Driver and version of a cluster as a summary names it.
+pub(crate) fn cluster_parts(cluster: &str) -> (&str, &str) {
+    cluster.split_once(' ').unwrap_or((cluster, ""))
 }
 
 /// What was read from a run directory, before its status is evaluated.
@@ -234,6 +275,13 @@ impl Look {
         let report = self.report.clone().unwrap_or_default();
         let has_report = self.report.is_some();
         let violations = report.anomalies.values().map(AnomalyView::prohibited).sum();
+        let counts = |harmless: bool| {
+            let all = report.anomalies.iter().filter(|(_, a)| a.is_observation() == harmless);
+            all.map(|(name, a)| (name.clone(), a.count)).collect()
+        };
+        let planned = &header["plan"]["cluster"];
+        // A cluster that was already running does not tell its version; its description may.
+        let version = text(&cluster["version"]).or_else(|| text(&planned["version"]));
         RunSummary {
             id: id.to_string(),
             name: id.name().to_owned(),
@@ -242,17 +290,22 @@ impl Look {
             verdict: has_report.then(|| report.verdict.clone()),
             operations: has_report.then_some(report.operations),
             violations,
-            anomalies: report.anomalies.iter().map(|(n, a)| (n.clone(), a.count)).collect(),
+            anomalies: counts(false),
+            observations: counts(true),
             findings: report.findings,
             reasons: report.reasons,
             headline: (!report.headline.is_empty()).then_some(report.headline),
+            answer: report.answer,
+            ledger: report.ledger,
             workload: text(&header["workload"]),
             nemesis: texts(&header["nemesis"]),
             seed: header["seed"].as_u64(),
-            cluster: text(&cluster["driver"]).map(|driver| match text(&cluster["version"]) {
+            cluster: text(&cluster["driver"]).map(|driver| match version {
                 Some(version) => format!("{driver} {version}"),
                 None => driver,
             }),
+            cluster_name: text(&planned["described_as"]),
+            cluster_address: text(&planned["bootstrap"]),
             bugs: texts(&cluster["bugs"]),
             started: self.started(id).map(rfc3339),
             finished: self.state.as_ref().and_then(|s| s.finished).map(rfc3339),

@@ -86,6 +86,35 @@ impl Triages {
         }
     }
 
+    /// The address of the ticket of a finding on this cluster ([`RunSummary::driver`](crate::RunSummary::driver)). There is none
+    /// once somebody has set the finding back to open.
+    ///
+    /// # Errors
+    /// As [`Triages::all`].
+    pub fn ticket(&self, cluster: &str, signature: &str) -> Result<Option<String>, StoreError> {
+        let triage = self.all()?.into_iter().find(|triage| triage.is_of(cluster, signature));
+        Ok(triage.filter(|triage| triage.status != Status::Open).and_then(|triage| triage.ticket))
+    }
+
+    /// Marks a finding on this cluster as reported in the ticket at this address.
+    ///
+    /// # Errors
+    /// As [`Triages::decide`].
+    pub fn mark_reported(
+        &self,
+        cluster: &str,
+        signature: &str,
+        ticket: &str,
+    ) -> Result<(), StoreError> {
+        self.decide(Triage {
+            cluster: cluster.to_owned(),
+            signature: signature.to_owned(),
+            status: Status::Reported,
+            ticket: Some(ticket.to_owned()),
+            decided: Utc::now(),
+        })
+    }
+
     /// Saves a decision, replacing any earlier one about the same finding.
     ///
     /// # Errors

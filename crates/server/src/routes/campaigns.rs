@@ -7,11 +7,11 @@ use crate::routes::plans::{PlanText, refused, resolve};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use chrono::{DateTime, Utc};
+use chrono::Utc;
 use perjury_campaign::{
-    Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState, RunFacts,
+    Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState,
 };
-use perjury_store::{Estimate, RunSummary};
+use perjury_store::Estimate;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -136,28 +136,11 @@ pub(crate) async fn show(
     let index = Arc::clone(&state.index);
     on_campaigns(&state, move |campaigns| {
         let (campaign, toml) = (campaigns.load(&id)?, campaigns.toml(&id)?);
-        let before = campaigns.before(&campaign);
-        index.refresh()?;
-        let runs = before.iter().chain([&campaign]).flat_map(|c| &c.runs);
-        let ids: Vec<&str> = runs.filter_map(|r| r.run.as_deref()).collect();
-        let facts = index.of_ids(&ids)?.into_iter().map(|run| (run.id.clone(), facts(&run)));
-        let overview = Overview::of(&campaign, before.as_ref(), &facts.collect(), Utc::now());
+        let overview = Overview::read(&campaign, campaigns, &index)?;
         let summary = CampaignSummary::of(&campaign);
         Ok(Json(CampaignDetail { summary, toml, overview, runs: campaign.runs }))
     })
     .await
-}
-
-fn facts(run: &RunSummary) -> RunFacts {
-    let time = |text: &Option<String>| {
-        Some(DateTime::parse_from_rfc3339(text.as_ref()?).ok()?.with_timezone(&Utc))
-    };
-    let violations = run.findings.iter().filter(|finding| finding.is_violation());
-    RunFacts {
-        findings: violations.map(|f| f.signature.clone()).collect(),
-        started: time(&run.started),
-        finished: time(&run.finished),
-    }
 }
 
 /// Pauses a campaign: no further run starts until it is resumed. The run in progress finishes.

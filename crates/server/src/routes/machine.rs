@@ -25,6 +25,10 @@ struct OfferedCluster {
     name: String,
     /// Its kind, such as attach for a cluster that is already running.
     kind: String,
+    /// Its bootstrap address, if it is already running.
+    address: Option<String>,
+    /// Its version, if its description states one.
+    version: Option<String>,
 }
 
 /// A workload.
@@ -97,8 +101,15 @@ pub(crate) struct Doctor {
 pub(crate) async fn choices(State(state): State<AppState>) -> Result<Json<Choices>, ApiError> {
     let offered = std::sync::Arc::clone(&state.clusters);
     let (clusters, problem) = tokio::task::spawn_blocking(move || offered.look()).await?;
-    let offer =
-        |(name, kind): (&str, &str)| OfferedCluster { name: name.into(), kind: kind.into() };
+    let offer = |(name, kind): (&str, &str)| {
+        let described = clusters.described(name);
+        OfferedCluster {
+            name: name.into(),
+            kind: kind.into(),
+            address: described.and_then(|settings| settings.bootstrap_server.clone()),
+            version: described.and_then(|settings| settings.cluster_version.clone()),
+        }
+    };
     let workload =
         |w: Workload| OfferedWorkload { name: w.describe().name, what: w.describe().what };
     Ok(Json(Choices {

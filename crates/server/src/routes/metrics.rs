@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use perjury_campaign::CampaignState;
-use perjury_store::RunQuery;
+use perjury_store::{LedgerSum, RunQuery};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -36,6 +36,11 @@ struct OfState {
     state: &'static str,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfFate {
+    fate: &'static str,
+}
+
 /// What the server counts of itself.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
@@ -56,7 +61,7 @@ impl Metrics {
     }
 }
 
-/// Counts of requests, runs and campaigns.
+/// Counts of requests, runs, their records, and campaigns.
 #[utoipa::path(get, path = "/metrics", tag = "service",
     responses((status = 200, description = "OpenMetrics text", content_type = "application/openmetrics-text")))]
 pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, ApiError> {
@@ -66,9 +71,9 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
         let page = index.list(&RunQuery { limit: 0, ..RunQuery::default() })?;
         let running =
             index.list(&RunQuery { status: vec!["running".into()], ..RunQuery::default() })?;
-        Ok::<_, ApiError>((page, running.total, campaigns.list()))
+        Ok::<_, ApiError>((page, running.total, index.ledger()?, campaigns.list()))
     });
-    let (page, running, campaigns) = looked.await??;
+    let (page, running, ledger, campaigns) = looked.await??;
     let mut registry = Registry::with_prefix("perjury");
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     registry.register("build", "The running version", Info::new(version));
@@ -89,6 +94,7 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
     let under_way = Gauge::<i64>::default();
     under_way.set(size(running));
     registry.register("runs_running", "Runs under way", under_way);
+    register_ledger(&mut registry, &ledger);
     let by_state = Family::<OfState, Gauge>::default();
     for state in [
         CampaignState::Queued,
@@ -109,4 +115,38 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
     encode(&mut text, &registry)
         .map_err(|e| ApiError::internal(format!("the metrics cannot be written: {e}")))?;
     Ok(([(header::CONTENT_TYPE, MEDIA_TYPE)], text).into_response())
+}
+
+/// Gauges, since runs can be deleted.
+fn register_ledger(registry: &mut Registry, ledger: &LedgerSum) {
+    let size = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
+    let all = ledger.records;
+    let by_fate = Family::<OfFate, Gauge>::default();
+    for (fate, n) in [
+        ("present", all.present),
+        ("lost", all.lost),
+        ("removed", all.removed),
+        ("undetermined", all.undetermined),
+    ] {
+        by_fate.get_or_create(&OfFate { fate }).set(size(n));
+    }
+    registry.register("records", "Acknowledged records of the runs in the store by fate", by_fate);
+    for (name, help, n) in [
+        ("records_duplicated", "Present records with more than one copy", all.duplicated),
+        (
+            "records_lost_after_read",
+            "Lost records that a consumer had received",
+            all.lost_after_read,
+        ),
+        ("runs_with_loss", "Runs that lost records, whatever their verdict", ledger.runs_with_loss),
+        (
+            "runs_with_duplicates",
+            "Runs that duplicated records, whatever their verdict",
+            ledger.runs_with_duplicates,
+        ),
+    ] {
+        let gauge = Gauge::<i64>::default();
+        gauge.set(size(n));
+        registry.register(name, help, gauge);
+    }
 }

@@ -9,7 +9,8 @@ use axum::http::StatusCode;
 use chrono::{DateTime, NaiveDate, SecondsFormat, Utc};
 use perjury_checker::Judgement;
 use perjury_store::{
-    Group, Interval, Run, RunId, RunPage, RunQuery, RunSummary, Trend, VersionTrend, may_be_deleted,
+    Group, Interval, LedgerSum, Run, RunId, RunLedger, RunPage, RunQuery, RunSummary, Trend,
+    VersionTrend, may_be_deleted,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -157,6 +158,8 @@ struct Point {
     verdict: Option<String>,
     /// Whether the run was deleted; a record of it still counts.
     gone: bool,
+    /// Its acknowledged records by their fate.
+    ledger: Option<RunLedger>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -166,9 +169,10 @@ struct Version {
     violations: u64,
     judged: u64,
     interval: Interval,
+    ledger: LedgerSum,
 }
 
-/// How often the runs of one name had a violation.
+/// How often the runs of one name had a violation, and what they lost.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Trend")]
 pub(crate) struct TrendAnswer {
@@ -178,6 +182,7 @@ pub(crate) struct TrendAnswer {
     judged: u64,
     interval: Interval,
     flakes: u64,
+    ledger: LedgerSum,
     by_version: Vec<Version>,
 }
 
@@ -192,12 +197,14 @@ impl From<Trend> for TrendAnswer {
             started: started(p.started_ms),
             verdict: Some(p.verdict).filter(|v| v != "none"),
             gone: p.is_gone,
+            ledger: p.ledger,
         });
         let version = |v: VersionTrend| Version {
             version: v.version.unwrap_or_else(|| "not stated".into()),
             violations: v.judged.violations,
             judged: v.judged.judged,
             interval: v.judged.interval,
+            ledger: v.ledger,
         };
         TrendAnswer {
             points: points.collect(),
@@ -205,6 +212,7 @@ impl From<Trend> for TrendAnswer {
             judged: trend.judged.judged,
             interval: trend.judged.interval,
             flakes: trend.flakes,
+            ledger: trend.ledger,
             by_version: trend.by_version.into_iter().map(version).collect(),
             name: trend.name,
         }
@@ -257,6 +265,8 @@ struct AnomalyPair {
     a: u64,
     b: u64,
     judgement: Judgement,
+    /// Whether it is only a harmless observation.
+    harmless: bool,
 }
 
 /// Two runs side by side.
@@ -306,7 +316,7 @@ fn side_by_side(a: Run, b: Run) -> Comparison {
     };
     let figures = |run: &Run| {
         let of = |name: &'static str| (name, run.report.as_ref().and_then(|r| r.get(name)));
-        leaves(&[of("operations"), of("counts"), of("availability"), of("coverage"), of("timings")])
+        leaves(&["ledger", "operations", "counts", "availability", "coverage", "timings"].map(of))
     };
     let (mut settings_a, mut settings_b) = (settings(&a), settings(&b));
     let paths: BTreeSet<String> = settings_a.keys().chain(settings_b.keys()).cloned().collect();
@@ -347,7 +357,15 @@ fn anomalies(a: &Run, b: &Run) -> Vec<AnomalyPair> {
         Judgement::deserialize(&run.report.as_ref()?["anomalies"][name]["judgement"]).ok()
     };
     let worst_first = [Judgement::Violation, Judgement::Unspecified, Judgement::Allowed];
-    let (of_a, of_b) = (&a.summary.anomalies, &b.summary.anomalies);
+    let all = |run: &Run| -> BTreeMap<String, u64> {
+        run.summary.anomalies.clone().into_iter().chain(run.summary.observations.clone()).collect()
+    };
+    let (of_a, of_b) = (all(a), all(b));
+    let is_harmless = |name: &String| {
+        let runs = [a, b];
+        runs.iter().any(|run| run.summary.observations.contains_key(name))
+            && runs.iter().all(|run| judgement(run, name) != Some(Judgement::Violation))
+    };
     let names: BTreeSet<&String> = of_a.keys().chain(of_b.keys()).collect();
     let pair = |name: &String| AnomalyPair {
         a: of_a.get(name).copied().unwrap_or(0),
@@ -357,6 +375,7 @@ fn anomalies(a: &Run, b: &Run) -> Vec<AnomalyPair> {
             .flatten()
             .min_by_key(|j| worst_first.iter().position(|k| k == j))
             .unwrap_or(Judgement::Unspecified),
+        harmless: is_harmless(name),
         name: name.clone(),
     };
     names.into_iter().map(pair).collect()

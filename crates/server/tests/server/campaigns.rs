@@ -41,7 +41,10 @@ async fn a_plan_is_validated_and_becomes_a_campaign() {
     let overview = &campaign["overview"];
     assert_eq!(overview["columns"], json!([{"seed": 1, "repeat": 1}, {"seed": 2, "repeat": 1}]));
     assert_eq!(overview["settings"][1]["name"], "testbed queue · acks-1");
-    assert_eq!(overview["settings"][1]["cells"][1], json!({"run": 3, "finding": null}));
+    assert_eq!(
+        overview["settings"][1]["cells"][1],
+        json!({"run": 3, "finding": null, "ledger": null})
+    );
     assert_eq!(overview["remaining_ms"], 4 * 38_000);
     for (verb, state) in [("pause", "paused"), ("resume", "queued"), ("cancel", "cancelled")] {
         let (status, answer) = post(&served, &format!("{path}/{verb}"), Body::empty()).await;
@@ -212,4 +215,30 @@ async fn metrics_are_openmetrics() {
     assert!(text.contains("perjury_build_info{version=") && text.ends_with("# EOF\n"), "{text}");
     let again = String::from_utf8(served.get("/metrics").await.bytes).unwrap();
     assert!(again.contains("perjury_http_requests_total{"), "{again}");
+}
+
+#[tokio::test]
+async fn loss_in_a_valid_run_reaches_list_trend_comparison_and_metrics() {
+    let served = Served::with_runs();
+    let (old, id) = ("lost/20261123T120431.207Z", "clean/20261121T000000.000Z");
+    let report = json!({
+        "schema": "perjury.report/1", "verdict": "valid",
+        "answer": {"tone": "warning", "records": "18 records lost, which acks=1 allows."},
+        "ledger": {"acknowledged": 100, "present": 82, "lost": 18, "lost_after_read": 5},
+        "anomalies": {"int-send-skip": {"count": 9, "judgement": "allowed", "harmless": true}},
+    });
+    std::fs::write(served.dir.path().join(id).join("report.json"), report.to_string()).unwrap();
+    let run = &served.ok("/api/v1/runs?name=clean").await["runs"][0];
+    assert_eq!((&run["answer"], &run["anomalies"]), (&report["answer"], &json!({})));
+    let trend = served.ok("/api/v1/trends?name=clean").await;
+    assert_eq!(trend["points"][0]["ledger"], run["ledger"]);
+    assert_eq!(trend["ledger"]["records"]["lost"], 18);
+    let compared = served.ok(&format!("/api/v1/compare?a={old}&b={id}")).await;
+    let lost = json!({"name": "ledger.lost", "unit": null, "a": null, "b": 18.0});
+    assert!(compared["figures"].as_array().unwrap().contains(&lost), "{compared}");
+    assert_eq!(compared["anomalies"][0]["harmless"], true);
+    let text = String::from_utf8(served.get("/metrics").await.bytes).unwrap();
+    for line in ["records{fate=\"lost\"} 18", "records_lost_after_read 5", "runs_with_loss 1"] {
+        assert!(text.contains(&format!("perjury_{line}\n")), "{text}");
+    }
 }

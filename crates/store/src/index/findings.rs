@@ -3,7 +3,7 @@
 use crate::id::RunId;
 use crate::index::query::summaries;
 use crate::index::{Index, IndexError};
-use crate::summary::{RunFinding, RunSummary, rfc3339};
+use crate::summary::{RunFinding, RunSummary, cluster_parts, rfc3339};
 use crate::triage::{Status, Triage, Triages};
 use chrono::DateTime;
 use rusqlite::Connection;
@@ -76,7 +76,7 @@ impl Index {
         let judged = judged(&db)?;
         let mut groups: BTreeMap<(String, String), Vec<Row>> = BTreeMap::new();
         for row in rows(&db)? {
-            let (driver, _) = parts(&row.cluster);
+            let (driver, _) = cluster_parts(&row.cluster);
             groups.entry((driver.to_owned(), row.signature.clone())).or_default().push(row);
         }
         let mut known = Vec::new();
@@ -109,7 +109,7 @@ impl Index {
     pub fn findings_of(&self, run: &RunId) -> Result<Vec<KnownFinding>, IndexError> {
         let Some(run) = summary(&self.db.lock(), &run.to_string())? else { return Ok(Vec::new()) };
         let all = self.findings()?;
-        let (driver, _) = parts(run.cluster.as_deref().unwrap_or_default());
+        let driver = run.driver();
         let known = |finding: &RunFinding| {
             let same =
                 |k: &&KnownFinding| k.cluster == driver && k.finding.signature == finding.signature;
@@ -117,11 +117,6 @@ impl Index {
         };
         Ok(run.findings.iter().filter(|f| f.is_violation()).filter_map(known).collect())
     }
-}
-
-/// Driver and version of a cluster as a summary names it.
-fn parts(cluster: &str) -> (&str, &str) {
-    cluster.split_once(' ').unwrap_or((cluster, ""))
 }
 
 fn seen(row: &Row) -> SeenRun {
@@ -168,7 +163,7 @@ fn versions(
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
     let mut versions: BTreeMap<&str, VersionSeen> = BTreeMap::new();
     for ((cluster, name), of) in judged {
-        let (its, version) = parts(cluster);
+        let (its, version) = cluster_parts(cluster);
         if its == driver && names.contains(name.as_str()) {
             let runs = rows.iter().filter(|r| r.cluster == *cluster && r.name == *name).count();
             let seen = versions.entry(version).or_insert_with(|| VersionSeen {

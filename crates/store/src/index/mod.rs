@@ -259,8 +259,7 @@ impl Changes {
 fn insert(db: &Transaction<'_>, line: &Line) -> Result<(), IndexError> {
     let s = &line.summary;
     db.prepare_cached("DELETE FROM runs WHERE id = ?1")?.execute([&s.id])?;
-    let sql =
-        "INSERT INTO runs VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)";
+    let sql = "INSERT INTO runs VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)";
     let verdict = s.verdict.as_deref().unwrap_or("none");
     let number = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
     db.prepare_cached(sql)?.execute(params![
@@ -269,7 +268,7 @@ fn insert(db: &Transaction<'_>, line: &Line) -> Result<(), IndexError> {
         line.started_ms,
         s.status.as_str(),
         verdict,
-        severity(verdict),
+        severity(verdict, s.tone()),
         s.workload,
         s.cluster,
         s.operations.map_or(-1, number),
@@ -278,12 +277,14 @@ fn insert(db: &Transaction<'_>, line: &Line) -> Result<(), IndexError> {
         serde_json::to_string(s)?,
         line.stamp,
         line.settled,
+        s.tone(),
+        s.ledger.as_ref().map(serde_json::to_string).transpose()?,
     ])?;
     for nemesis in &s.nemesis {
         db.prepare_cached("INSERT OR IGNORE INTO nemeses VALUES (?1, ?2)")?
             .execute(params![s.id, nemesis])?;
     }
-    for (anomaly, count) in &s.anomalies {
+    for (anomaly, count) in s.anomalies.iter().chain(&s.observations) {
         db.prepare_cached("INSERT INTO anomalies VALUES (?1, ?2, ?3)")?.execute(params![
             s.id,
             anomaly,
@@ -297,13 +298,14 @@ fn insert(db: &Transaction<'_>, line: &Line) -> Result<(), IndexError> {
     Ok(())
 }
 
-/// The order in which verdicts are looked at: what is broken first.
-fn severity(verdict: &str) -> i64 {
-    match verdict {
-        "invalid" => 0,
-        "unknown" => 1,
-        "valid" => 2,
-        _ => 3,
+/// The order in which verdicts are looked at: what is broken first, then what lost or duplicated records.
+fn severity(verdict: &str, tone: Option<&str>) -> i64 {
+    match (verdict, tone) {
+        ("invalid", _) => 0,
+        (_, Some("warning")) => 1,
+        ("unknown", _) => 2,
+        ("valid", _) => 3,
+        _ => 4,
     }
 }
 
@@ -317,7 +319,9 @@ fn words(run: &RunSummary) -> String {
         .into_iter()
         .flatten()
         .chain(lists.into_iter().flatten())
+        .chain([&run.cluster_name, &run.cluster_address].into_iter().flatten())
         .chain(run.anomalies.keys())
+        .chain(run.observations.keys())
         .chain(run.findings.iter().map(|finding| &finding.signature))
         .chain(&seed);
     for part in parts {

@@ -1,6 +1,7 @@
 //! A page of the list: searched, filtered, sorted, counted.
 
 use crate::index::{Index, IndexError};
+use crate::ledger::{LedgerSum, RunLedger};
 use crate::summary::RunSummary;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
@@ -109,6 +110,8 @@ pub struct Group {
     pub valid: usize,
     /// How many are unknown or have no report.
     pub unknown: usize,
+    /// How many lost or duplicated records without breaking a promise. They are also counted as valid or unknown.
+    pub warnings: usize,
     /// The newest of them.
     pub latest: RunSummary,
 }
@@ -239,7 +242,8 @@ impl Index {
         let Where { sql, values } = with_verdicts(query);
         // SQLite takes the other columns of a group from the row with the greatest start.
         let sql = format!(
-            "SELECT name, count(*), sum(verdict = 'invalid'), sum(verdict = 'valid'), summary, max(started_ms) AS newest
+            "SELECT name, count(*), sum(verdict = 'invalid'), sum(verdict = 'valid'), summary, max(started_ms) AS newest,
+             sum(tone IS 'warning')
              FROM runs{sql} GROUP BY name ORDER BY newest DESC, name"
         );
         let mut statement = db.prepare_cached(&sql)?;
@@ -249,9 +253,22 @@ impl Index {
             let (runs, invalid, valid) = (size(row, 1)?, size(row, 2)?, size(row, 3)?);
             let latest = serde_json::from_str(&row.get::<_, String>(4)?)?;
             let unknown = runs - invalid - valid;
-            groups.push(Group { name: row.get(0)?, runs, invalid, valid, unknown, latest });
+            let (name, warnings) = (row.get(0)?, size(row, 6)?);
+            groups.push(Group { name, runs, invalid, valid, unknown, warnings, latest });
         }
         Ok(groups)
+    }
+
+    /// The ledgers of all runs together.
+    ///
+    /// # Errors
+    /// As [`Index::list`].
+    pub fn ledger(&self) -> Result<LedgerSum, IndexError> {
+        let db = self.db.lock();
+        let mut statement =
+            db.prepare_cached("SELECT ledger FROM runs WHERE ledger IS NOT NULL")?;
+        let rows = statement.query_map([], |row| row.get::<_, String>(0))?;
+        rows.map(|text| Ok(serde_json::from_str::<RunLedger>(&text?)?)).collect()
     }
 
     /// The summaries of those of these runs that exist.

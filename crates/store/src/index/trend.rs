@@ -1,6 +1,7 @@
-//! How often the runs of one plan break a promise.
+//! How often the runs of one plan break a promise, and what they lose.
 
 use crate::index::{Index, IndexError};
+use crate::ledger::{LedgerSum, RunLedger};
 use rusqlite::Connection;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -59,6 +60,8 @@ pub struct TrendPoint {
     pub verdict: String,
     /// Whether the run's directory is no longer there.
     pub is_gone: bool,
+    /// Its acknowledged records by their fate, if its report has a ledger.
+    pub ledger: Option<RunLedger>,
 }
 
 /// The record of a deleted run: enough to count it.
@@ -72,6 +75,9 @@ pub struct DeletedRun {
     pub verdict: Option<String>,
     /// Driver and version, where they are known.
     pub cluster: Option<String>,
+    /// Its acknowledged records by their fate, where they are known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<RunLedger>,
 }
 
 /// The runs of one cluster driver and version.
@@ -82,6 +88,8 @@ pub struct VersionTrend {
     /// Its runs.
     #[serde(flatten)]
     pub judged: Estimate,
+    /// Their ledgers together.
+    pub ledger: LedgerSum,
 }
 
 /// The runs of one name over time. Flakes are neither violations nor proofs: they are counted separately.
@@ -96,6 +104,8 @@ pub struct Trend {
     pub judged: Estimate,
     /// Runs that ended without a verdict or with *unknown*. Runs in progress do not count.
     pub flakes: u64,
+    /// The ledgers of all runs together.
+    pub ledger: LedgerSum,
     /// By cluster driver and version.
     pub by_version: Vec<VersionTrend>,
 }
@@ -139,6 +149,7 @@ impl From<&DeletedRun> for Line {
             started_ms: gone.started_ms,
             verdict: gone.verdict.clone().unwrap_or_else(|| "none".into()),
             is_gone: true,
+            ledger: gone.ledger,
         };
         Line { point, running: false, version: gone.cluster.clone() }
     }
@@ -146,30 +157,34 @@ impl From<&DeletedRun> for Line {
 
 fn lines(db: &Connection, name: &str) -> Result<Vec<Line>, IndexError> {
     let mut statement = db.prepare_cached(
-        "SELECT id, started_ms, verdict, status = 'running', cluster FROM runs WHERE name = ?1",
+        "SELECT id, started_ms, verdict, status = 'running', cluster, ledger FROM runs WHERE name = ?1",
     )?;
-    let rows = statement.query_map([name], |row| {
+    let rows = statement.query_and_then([name], |row| -> Result<Line, IndexError> {
+        let ledger: Option<String> = row.get(5)?;
         let point = TrendPoint {
             id: row.get(0)?,
             started_ms: row.get(1)?,
             verdict: row.get(2)?,
             is_gone: false,
+            ledger: ledger.as_deref().map(serde_json::from_str).transpose()?,
         };
         Ok(Line { point, running: row.get(3)?, version: row.get(4)? })
     })?;
-    Ok(rows.collect::<Result<_, _>>()?)
+    rows.collect()
 }
 
 fn trend(name: &str, mut lines: Vec<Line>) -> Trend {
     let versions: BTreeSet<Option<String>> = lines.iter().map(|l| l.version.clone()).collect();
     let by_version = versions.into_iter().map(|version| {
-        let judged = judged(lines.iter().filter(|line| line.version == version));
-        VersionTrend { version, judged }
+        let its = || lines.iter().filter(|line| line.version == version);
+        let (judged, ledger) = (judged(its()), its().filter_map(|l| l.point.ledger).collect());
+        VersionTrend { version, judged, ledger }
     });
     Trend {
         name: name.to_owned(),
         judged: judged(lines.iter()),
         flakes: lines.iter().filter(|line| !line.running && !line.is_judged()).count() as u64,
+        ledger: lines.iter().filter_map(|line| line.point.ledger).collect(),
         by_version: by_version.collect(),
         points: lines
             .split_off(lines.len().saturating_sub(POINTS_MAX))

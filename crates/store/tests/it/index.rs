@@ -219,6 +219,7 @@ fn runs_that_are_gone_still_count_in_a_trend_and_none_counts_twice() {
         started_ms: at(second).timestamp_millis(),
         verdict: verdict.map(str::to_owned),
         cluster: version.map(str::to_owned),
+        ledger: None,
     };
     let records = [
         gone("a/first".into(), 1, Some("valid"), Some("testbed 1")),
@@ -310,4 +311,96 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
         (again.id().to_string(), "Node 20 did.")
     );
     assert_eq!(index.findings_of(again.id()).unwrap()[0].first.run, known.first.run);
+}
+
+/// A valid run of an attached cluster that lost this many of 1,000 records.
+fn lossy(store: &Store, second: i64, lost: u64) -> RunDir {
+    let run = finished(store, "a", second, "valid", "1");
+    let planned = json!({"described_as": "staging", "bootstrap": "k1:9092", "version": "3.9.1"});
+    let header = json!({"perjury": "history", "cluster": {"driver": "attach"}, "plan": {"cluster": planned}});
+    fs::write(run.history_path(), format!("{header}\n")).unwrap();
+    run.write_report(&json!({
+        "schema": "perjury.report/1", "verdict": "valid",
+        "answer": {"tone": if lost > 0 { "warning" } else { "good" }, "records": "Counted."},
+        "ledger": {"acknowledged": 1000, "present": 1000 - lost, "lost": lost, "partitions": []},
+        "anomalies": {
+            "int-send-skip": {"count": 300, "judgement": "allowed", "harmless": true},
+            "lost-write": {"count": 1, "judgement": "allowed"},
+        },
+    }))
+    .unwrap();
+    run
+}
+
+#[test]
+fn loss_that_breaks_no_promise_reaches_the_list_its_order_and_the_trend() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, index) = opened(&dir);
+    let damaged = lossy(&store, 1, 180).id().to_string();
+    lossy(&store, 2, 0);
+    finished(&store, "a", 3, "unknown", "1");
+    agree(&store, &index);
+    let by_verdict = RunQuery { sort: "verdict".parse().unwrap(), ..RunQuery::default() };
+    assert_eq!(found(&index, by_verdict)[0], damaged);
+    let run = index.of_ids(&[&damaged]).unwrap().remove(0);
+    assert_eq!((run.tone(), run.ledger.map(|l| l.lost)), (Some("warning"), Some(180)));
+    assert_eq!(run.anomalies.keys().collect::<Vec<_>>(), ["lost-write"]);
+    assert_eq!(run.observations["int-send-skip"], 300);
+    assert_eq!(index.groups(&RunQuery::default()).unwrap()[0].warnings, 1);
+    let sum = index.ledger().unwrap();
+    assert_eq!((sum.runs, sum.runs_with_loss, sum.records.acknowledged), (2, 1, 2000));
+    assert_eq!(index.trend("a", &[]).unwrap().ledger, sum);
+    let before = r#"{"id":"a/old","started_ms":1,"verdict":"valid","cluster":null}"#;
+    let old: DeletedRun = serde_json::from_str(before).unwrap();
+    let new = DeletedRun { id: "a/new".into(), ledger: run.ledger, ..old.clone() };
+    assert_eq!(index.trend("a", &[old, new]).unwrap().ledger.records.lost, 360);
+}
+
+#[test]
+fn an_attached_cluster_is_listed_and_found_by_name_address_and_version() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, index) = opened(&dir);
+    lossy(&store, 1, 0);
+    agree(&store, &index);
+    let run = index.all().unwrap().remove(0);
+    assert_eq!((run.driver(), run.cluster.as_deref()), ("attach", Some("attach 3.9.1")));
+    let q = vec!["staging".into(), "k1:9092".into()];
+    assert_eq!(found(&index, RunQuery { q, ..RunQuery::default() }), [run.id]);
+}
+
+#[test]
+fn an_index_from_before_the_ledger_is_rebuilt() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, index) = opened(&dir);
+    lossy(&store, 1, 180);
+    agree(&store, &index);
+    drop(index);
+    let old = rusqlite::Connection::open(store.root().join(".index/index.sqlite")).unwrap();
+    old.execute_batch(
+        "ALTER TABLE runs DROP COLUMN tone; ALTER TABLE runs DROP COLUMN ledger;
+         UPDATE runs SET settled = 1, summary = json_remove(summary, '$.ledger', '$.answer', '$.observations');
+         PRAGMA user_version = 3;",
+    )
+    .unwrap();
+    drop(old);
+    let index = Index::open(Arc::clone(&store)).unwrap();
+    agree(&store, &index);
+    assert_eq!(index.ledger().unwrap().records.lost, 180);
+}
+
+#[test]
+fn a_reported_finding_keeps_its_ticket_until_it_is_opened_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, index) = opened(&dir);
+    finished(&store, "a", 1, "invalid", "1");
+    agree(&store, &index);
+    let (triages, url) = (Triages::of(&store), "https://bugs.example/7");
+    let ticket = |cluster| triages.ticket(cluster, "cut-by-leader").unwrap();
+    assert_eq!(ticket("testbed"), None);
+    triages.mark_reported("testbed", "cut-by-leader", url).unwrap();
+    assert_eq!((ticket("testbed").as_deref(), ticket("kafka")), (Some(url), None));
+    assert_eq!(index.findings().unwrap()[0].status, FindingStatus::Reported);
+    let reported = triages.all().unwrap().remove(0);
+    triages.decide(Triage { status: FindingStatus::Open, ..reported }).unwrap();
+    assert_eq!(ticket("testbed"), None);
 }
