@@ -4,7 +4,7 @@
 import { pathToFileURL } from "node:url";
 import { expect, type Page, type Route, test } from "@playwright/test";
 import type { Anomaly, Example, Judgement, Progress, Report, RunDetail } from "../src/api/types";
-import { FINDING, json, mock, refuse, RUNS } from "./support/mock";
+import { FINDING, json, LEDGER, LOSSY, mock, refuse, RUNS } from "./support/mock";
 import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS, unfold } from "./support/page";
 
 const [summary] = RUNS;
@@ -275,7 +275,7 @@ test("the longest linearizable prefix and operations of every outcome are drawn"
   await expect(proof.getByRole("link", { name: /^11 .*fail, by process 0/ })).toBeVisible();
   await expect(proof.getByLabel("Leaders of orders-0")).toBeVisible();
   await proof.getByText("Show as a table").click();
-  await expect(proof.getByRole("row", { name: /op 9/ })).toContainText("info");
+  await expect(proof.getByRole("row", { name: /op 9/ })).toContainText("timed out");
   await page.screenshot({ path: `${SHOTS}/prefix.png`, fullPage: true });
   await page.setViewportSize({ width: 400, height: 800 });
   await expectNoOverflow(page);
@@ -365,7 +365,9 @@ const PROVED: Report = { ...REPORT, findings: [{ ...FINDING, anomaly: "G1c", exp
 test("what one cause explains is folded under its finding", async ({ page }) => {
   await open(page, "complete", [], { report: PROVED });
   const folded = page.getByRole("article", { name: "nonlinearizable" });
-  await expect(page.getByText("With the same cause: nonlinearizable (1 case)")).toBeVisible();
+  await expect(
+    page.getByRole("article", { name: "G1c" }).getByText("Consequences: nonlinearizable (1 case)"),
+  ).toBeVisible();
   await expect(folded).toBeHidden();
   await page.keyboard.press("p");
   await expect(folded.getByTestId("anomaly-example")).toBeFocused();
@@ -379,7 +381,93 @@ test("a cause that is not proved says what would prove it", async ({ page }) => 
 
 test("the decisive line is shown however much was printed before it", async ({ page }) => {
   await open(page, "complete", [], { report: PROVED, nodes: ["3"] });
-  await expect(page.locator(".log-lines .here")).toContainText("decisive node 3 at 800 ms");
+  await expect(page.locator(".log-lines .here")).toContainText("decisive broker 3 at 800 ms");
+});
+
+const at = (...ranges: [number, number][]) => ({ ranges, more: 0 });
+
+/** Valid under acks=1, and yet records are gone. */
+const ALLOWED: Report = {
+  ...REPORT,
+  verdict: "valid",
+  headline: "VALID · 19,150 acknowledged records · acks=1",
+  answer: {
+    tone: "warning",
+    records: LOSSY.answer?.records ?? "",
+    availability: "Writes were unavailable for 2.4 s.",
+    remedy: "With acks=all they would have been safe.",
+  },
+  ledger: {
+    ...LEDGER,
+    partitions: [
+      {
+        key: "orders-0",
+        ...LEDGER,
+        offsets: {
+          present: at([0, 15_637]),
+          lost: at([4, 43], [9000, 12_471]),
+          removed: at(),
+          undetermined: at(),
+          duplicated: at(),
+        },
+      },
+    ],
+  },
+  anomalies: {
+    "lost-write": {
+      ...anomaly("allowed", "lost records", { sentence: "It is gone.", key: "orders-0", offset: 4, ops: [3] }),
+      count: 3512,
+      places: [{ key: "orders-0", count: 3512, offsets: at([4, 43], [9000, 12_471]) }],
+    },
+    "int-send-skip": { ...anomaly("allowed", "a gap", { sentence: "Another wrote.", ops: [5] }), harmless: true },
+  },
+  findings: [{ signature: "lost-write", anomaly: "lost-write", judgement: "allowed", count: 3512, why: "", chain: [] }],
+};
+
+test("loss that the configuration allows comes first, in amber, with its ledger", async ({ page }) => {
+  const errors = complaints(page);
+  await open(page, "complete", [], { report: ALLOWED, nodes: ["3"] });
+  await expect(page.getByTestId("verdict")).toContainText("3,512 records lost, which acks=1 allows.");
+  await expect(page.getByTestId("verdict").locator(".verdict-warning")).toHaveText("Valid, with loss");
+  await expect(page.getByTestId("answer")).toContainText(/With acks=all.*unavailable for 2.4 s/);
+  await expect(page.locator(".hero-facts dt")).toHaveText(["Promise", "Fault", "Extent"]);
+  const ledger = page.locator("#ledger");
+  await expect(ledger.locator(".figure-alarm")).toHaveText([/^Lost3,512/, /^Lost after being read40/]);
+  await expect(ledger.getByRole("row", { name: /orders-0/ })).toContainText("3,512 · offsets 4–43, 9000–12471");
+  await expect(page.locator("#anomalies")).toContainText("3,512 cases on orders-0 (offsets 4–43, 9000–12471)");
+  await expect(page.locator("#anomalies")).not.toContainText("int-send-skip");
+  await unfold(page, "observations");
+  await expect(page.locator("#observations")).toContainText("int-send-skip");
+  // A valid report does not open on the brokers' errors.
+  await expect(page.locator(".cursor-log")).toHaveCount(0);
+  await page.getByRole("button", { name: "Show the brokers’ log lines" }).click();
+  await expect(page.locator(".log-lines li").first()).toBeVisible();
+  await expectAccessibleInBoth(page);
+  await page.setViewportSize({ width: 390, height: 800 });
+  await expectNoOverflow(page);
+  expect(errors).toEqual([]);
+});
+
+test("the log marks all that was lost, and keeps two values of one offset apart", async ({ page }) => {
+  await open(page, "complete", [], { report: ALLOWED });
+  const seen = (i: number, value: number, final = false) => ({ i, process: 1, type: "ok", value, t: 1, final });
+  const rows = [
+    { offset: 4, writes: [seen(3, 1320), seen(5, 3309)], reads: [seen(7, 1320), seen(9, 3309, true)], hidden_reads: 0 },
+    { offset: 5, writes: [seen(11, 1321)], reads: [seen(7, 1321)], hidden_reads: 0 },
+  ];
+  await page.route("**/log?*", json({ key: "orders-0", from: 0, to: 199, highest: 15_637, observers: [1], rows }));
+  await unfold(page, "log");
+  await expect(page.locator("#log tr.here .written")).toHaveText("✕ 1320, then 3309");
+  await expect(page.locator("#log .state-vanished")).toContainText("read, then lost");
+  await expect(page.getByRole("img", { name: /damaged offsets: 4–43, 9000–12471;/ })).toBeVisible();
+});
+
+test("a history without times gets no time axis", async ({ page }) => {
+  await open(page, "complete");
+  await page.route("**/timeline*", json({ ...TIMELINE, duration: 0, to: 0, points: [], bands: [], leaders: [] }));
+  await page.reload();
+  await expect(page.locator("#timeline")).toContainText("This history has no times");
+  await expect(page.locator("#timeline canvas")).toHaveCount(0);
 });
 
 test("a dark page is printed light, and its picture can be read as a file", async ({ page }, info) => {

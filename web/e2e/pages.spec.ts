@@ -2,7 +2,7 @@
 
 import { expect, test } from "@playwright/test";
 import type { CampaignState } from "../src/api/types";
-import { campaign, CHOICES, json, mock, refuse, RUNS, SESSION } from "./support/mock";
+import { campaign, CHOICES, DOCTOR, json, mock, refuse, RUNS, SESSION } from "./support/mock";
 import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
 
 test("an empty store says what to do next", async ({ page }) => {
@@ -43,6 +43,7 @@ test("runs are filtered, grouped, and compared", async ({ page }) => {
   await expectAccessibleInBoth(page);
   await page.getByRole("button", { name: "nightly" }).click();
   await expect(page.getByRole("region", { name: "Trend of nightly" })).toContainText("with 95 % confidence between");
+  await expect(page.getByRole("region", { name: "Trend of nightly" })).toContainText("3,512 lost in 1 run");
   await expectAccessibleInBoth(page);
   await page.screenshot({ path: `${SHOTS}/trend.png`, fullPage: true });
 
@@ -52,6 +53,9 @@ test("runs are filtered, grouped, and compared", async ({ page }) => {
   await page.getByRole("button", { name: "Compare", exact: true }).click();
   await expect(page.getByRole("article", { name: "Run B" })).toContainText("valid");
   await expect(page.getByRole("row", { name: /workload.rate/ })).toContainText("800");
+  await expect(page.locator("#ledger").getByRole("row", { name: /^lost/ })).toContainText("3");
+  await expect(page.locator("#anomalies")).not.toContainText("int-send-skip");
+  await expect(page.locator("#observations")).toContainText("int-send-skip");
   await expect(page.getByRole("row", { name: /longest gap/ })).toContainText("−21 %");
   await expectAccessibleInBoth(page);
   await page.screenshot({ path: `${SHOTS}/compare.png`, fullPage: true });
@@ -113,7 +117,14 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await expect(setting).toContainText("1 of 1");
   await expect(setting).toContainText("1 run worse");
   await expect(setting.getByRole("link", { name: "acknowledged-before-replication" })).toBeVisible();
-  await expect(page.getByTestId("campaign-cell")).toHaveText([/acknowledged/, "running", "valid", "queued"]);
+  await expect(page.getByTestId("campaign-cell")).toHaveText([
+    /acknowledged/,
+    "running",
+    /valid\s*3,512 lost/,
+    "queued",
+  ]);
+  await expect(page.getByTestId("campaign-cell").nth(2)).toHaveClass(/verdict-warning/);
+  await expect(page.getByTestId("conclusion")).toContainText("1 of 2 runs broke a promise");
   await expect(page.getByTestId("time-left")).toContainText("about 50 s left");
   await expect(page).toHaveTitle(/^✕ lost-write/);
   await page.getByText("Runs in order").click();
@@ -142,10 +153,65 @@ test("a cluster of one's own is described for the server's machine, and never se
   expect(await text.inputValue()).not.toContain("broker-7");
 
   // It is looked for again and again.
-  described = [...clusters, { name: "my-cluster", kind: "attach" }];
+  described = [...clusters, { name: "my-cluster", kind: "attach", address: "broker-7:9094", version: null }];
   await own.getByRole("button", { name: "my-cluster is described: choose it" }).click({ timeout: 20_000 });
   await expect(text).toHaveValue(/\[run\]\ncluster = "my-cluster"/);
   expect(errors).toEqual([]);
+});
+
+test("a valid run that lost records is amber in the list, and its cluster has a name", async ({ page }) => {
+  await mock(page);
+  await page.goto("/");
+  const row = page.getByRole("row", { name: /acks-1/ });
+  await expect(row.locator(".verdict-warning")).toHaveText("valid, with loss");
+  await expect(row.locator(".verdict-valid")).toHaveCount(0);
+  await expect(row).toContainText("3,512 records lost, which acks=1 allows.");
+  await expect(row).toContainText("staging · broker-1:9092 · 3.9.1");
+  await expect(row).not.toContainText(/attach|int-send-skip/);
+});
+
+test("a plan loses the faults that its new cluster cannot take, and cannot start beside an error", async ({ page }) => {
+  const faults = DOCTOR.faults.map((f) => ({ ...f, possible: false, why: "Perjury did not start this cluster" }));
+  let findings = [{ severity: "error", what: "broker 2 does not answer", fix: "start it" }];
+  await mock(page, {
+    "/plans/doctor": (route) =>
+      json(route.request().postData()?.includes("staging") ? { healthy: false, findings, faults } : DOCTOR)(route),
+  });
+  await page.goto("/campaigns/new");
+  const start = page.getByRole("button", { name: "Start the campaign" });
+  const text = page.getByRole("textbox", { name: "Plan, as TOML" });
+  await expect(start).toBeEnabled();
+  await page.getByRole("radio", { name: /staging.*broker-1:9092 · version 3.9.1/ }).check();
+  await expect(text).toHaveValue(/nemesis = \["none"\]/);
+  await expect(page.getByText("kill cannot be injected into this cluster")).toBeVisible();
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await expect(start).toBeDisabled();
+  findings = [];
+  await page.getByRole("button", { name: "Examine again" }).click();
+  await expect(start).toBeEnabled();
+  // What is written by hand stays, and is refused.
+  await text.fill((await text.inputValue()).replace('["none"]', '["pause"]'));
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await expect(page.getByTestId("obstacle")).toHaveText("First remove pause from the plan.");
+  await expect(start).toBeDisabled();
+});
+
+test("a duration that is typed while the plan is being checked stays", async ({ page }) => {
+  await mock(page);
+  await page.goto("/campaigns/new");
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  let answer = () => {};
+  const typed = new Promise<void>((resolve) => (answer = resolve));
+  await page.route("**/plans/validate", (route) => typed.then(() => route.fallback()));
+  await page.getByRole("button", { name: /^pauses/ }).click();
+  await expect(page.getByTestId("plan-ok")).toHaveCount(0);
+  const duration = page.getByLabel("Duration of a run");
+  await duration.fill("45s");
+  answer();
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await expect(duration).toHaveValue("45s");
+  await duration.blur();
+  await expect(page.getByRole("textbox", { name: "Plan, as TOML" })).toHaveValue(/time_limit = "45s"/);
 });
 
 test("a campaign is paused, resumed and cancelled", async ({ page }) => {
@@ -165,11 +231,20 @@ test("a campaign is paused, resumed and cancelled", async ({ page }) => {
   for (const [press, then] of [
     ["Pause", "paused"],
     ["Resume", "running"],
-    ["Cancel", "cancelled"],
   ] as const) {
     await page.getByRole("button", { name: press, exact: true }).click();
     await expect(page.getByTestId("campaign")).toContainText(then);
   }
+  const question = page.getByRole("alertdialog");
+  await page.getByRole("button", { name: "Cancel …" }).click();
+  await expect(question).toContainText("cannot be resumed");
+  await expect(question).toContainText("1 queued run will never start");
+  await expectAccessibleInBoth(page);
+  await question.getByRole("button", { name: "Keep the campaign" }).click();
+  expect(state).toBe("running");
+  await page.getByRole("button", { name: "Cancel …" }).click();
+  await question.getByRole("button", { name: "Cancel it for good" }).click();
+  await expect(page.getByTestId("campaign")).toContainText("cancelled");
   await expect(page.getByRole("button", { name: "Pause" })).toHaveCount(0);
   expect(errors).toEqual([]);
 });

@@ -53,7 +53,7 @@ test("from the list to the operations of an anomaly", async ({ page }) => {
   await expect(example).toHaveAttribute("aria-expanded", "true");
   const operations = page.locator(".example-body").getByTestId("operation");
   await expect(operations.first()).toBeVisible();
-  await expect(operations.first()).toContainText(/ok|fail|info|open/);
+  await expect(operations.first()).toContainText(/ok|failed|timed out|never completed/);
   expect(page.url()).toMatch(/#anomaly=[^/]+\/0$/);
   await page.screenshot({ path: `${SHOTS}/anomaly.png`, fullPage: true });
 
@@ -102,8 +102,10 @@ for (const [name, screens] of [
     await page.goto(`/runs/${run?.id}`);
     await drawn(page);
     // What comes last is there, too.
-    await expect(page.locator(".log-lines li").first()).toBeVisible();
-    if (run?.verdict === "invalid") await expect(page.getByTestId("known-finding").first()).toBeVisible();
+    if (run?.verdict === "invalid") {
+      await expect(page.locator(".log-lines li").first()).toBeVisible();
+      await expect(page.getByTestId("known-finding").first()).toBeVisible();
+    }
     const length = await page.evaluate(() => document.documentElement.scrollHeight / innerHeight);
     expect(length).toBeLessThanOrEqual(screens);
 
@@ -135,7 +137,7 @@ test("three clicks lead from the list to the log line that proves the cause, one
 
 test("log lines follow the cursor, and those that prove the cause are marked", async ({ page }) => {
   await openInvalid(page);
-  const lines = page.getByRole("region", { name: "Node log lines at the cursor" });
+  const lines = page.getByRole("region", { name: "Broker log lines at the cursor" });
   await lines
     .getByRole("button", { name: /^elected/ })
     .first()

@@ -132,8 +132,8 @@ test("an anomaly is found by search and followed to its operations, its fault an
   await expect(body.getByText(/Nearby: fault \d+, kill/)).toBeVisible();
   await body.getByRole("button", { name: "Show on the charts" }).click();
   await expect(page).toHaveURL(/from=\d+&to=\d+/);
-  await body.getByText("Node log lines from 2 s before").click();
-  await expect(body.getByRole("region", { name: "Node log lines" }).getByRole("listitem").first()).toBeVisible();
+  await body.getByText("Broker log lines from 2 s before").click();
+  await expect(body.getByRole("region", { name: "Broker log lines" }).getByRole("listitem").first()).toBeVisible();
   await page.screenshot({ path: `${SHOTS}/use-anomaly.png`, fullPage: true });
 
   const meaning = page.locator("#anomalies .meaning").first();
@@ -205,7 +205,13 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   await expectAccessibleInBoth(page);
   await page.screenshot({ path: `${SHOTS}/use-findings.png` });
   await row.getByRole("link", { name }).click();
+  await expect(page).toHaveURL(`/findings/${name}?cluster=testbed`);
+  await expect(page.getByRole("link", { name: "ticket 7" })).toBeVisible();
+  await expect(page.locator("#latest svg").first()).toBeVisible();
+  await expect(page.locator("#meaning")).toContainText("Likely causes");
   await expect(page.getByRole("row", { name: /e2e-broken/ }).first()).toBeVisible();
+  await expectAccessibleInBoth(page);
+  await page.screenshot({ path: `${SHOTS}/use-finding.png`, fullPage: true });
   expect(errors).toEqual([]);
 });
 

@@ -7,6 +7,7 @@ import { CalibrationPage } from "./pages/calibration";
 import { CampaignPage } from "./pages/campaign";
 import { CampaignsPage } from "./pages/campaigns";
 import { ComparePage } from "./pages/compare";
+import { FindingPage } from "./pages/finding";
 import { FindingsPage } from "./pages/findings";
 import { GlossaryPage } from "./pages/glossary";
 import { ListPage } from "./pages/list";
@@ -80,6 +81,8 @@ export function App() {
       return <CalibrationPage />;
     case "findings":
       return <FindingsPage />;
+    case "finding":
+      return <FindingPage key={route.signature} signature={route.signature} />;
     case "glossary":
       return <GlossaryPage />;
     case "login":

@@ -11,9 +11,11 @@ import type {
   Estimate,
   Finding,
   Glossary,
+  LedgerSum,
   PlanCheck,
   PlanChoices,
   Progress,
+  RunLedger,
   RunList,
   RunSummary,
   Session,
@@ -37,6 +39,9 @@ const run = (name: string, time: string, verdict: string | null, more: Partial<R
   reasons: [],
   operations: 20_144,
   anomalies: verdict === "invalid" ? { "lost-write": 3, unseen: 3 } : {},
+  observations: {},
+  answer: null,
+  ledger: null,
   violations: verdict === "invalid" ? 3 : 0,
   findings: [],
   headline:
@@ -49,6 +54,8 @@ const run = (name: string, time: string, verdict: string | null, more: Partial<R
   nemesis: ["kill"],
   seed: 7,
   cluster: "testbed",
+  cluster_name: null,
+  cluster_address: null,
   bugs: verdict === "invalid" ? ["ack-before-replication"] : [],
   started: "2026-11-23T12:04:31.207Z",
   finished: verdict === null ? null : "2026-11-23T12:05:31.207Z",
@@ -59,11 +66,34 @@ const run = (name: string, time: string, verdict: string | null, more: Partial<R
 const NEWEST = run("nightly", "20261123T120431.207Z", "invalid");
 const BEFORE = run("nightly", "20261122T120431.207Z", "valid");
 
+export const LEDGER: RunLedger = {
+  acknowledged: 19_150,
+  present: 15_638,
+  lost: 3512,
+  removed: 0,
+  undetermined: 0,
+  duplicated: 0,
+  lost_after_read: 40,
+};
+
+/** A valid run on a cluster of the user's own, which lost records as its configuration allows. */
+export const LOSSY = run("acks-1", "20261123T100431.207Z", "valid", {
+  answer: { tone: "warning", records: "3,512 records lost, which acks=1 allows." },
+  ledger: LEDGER,
+  observations: { "int-send-skip": 300 },
+  cluster: "attach 3.9.1",
+  cluster_name: "staging",
+  cluster_address: "broker-1:9092",
+});
+
+const sum: LedgerSum = { runs: 1, runs_with_loss: 1, runs_with_duplicates: 0, records: LEDGER };
+
 export const RUNS = [
   NEWEST,
   BEFORE,
   run("nightly", "20261121T120431.207Z", "unknown", { reasons: ["no-fault-witnessed"] }),
   run("smoke", "20261123T110431.207Z", "valid"),
+  LOSSY,
 ];
 
 export const SESSION: Session = { authenticated: false, role: null, open: true, csrf: "c5rf", only: null };
@@ -77,12 +107,14 @@ export const TREND: Trend = {
     started: `2026-11-${10 + i}T12:04:31.207Z`,
     verdict: i % 4 === 3 ? "invalid" : i % 7 === 5 ? "unknown" : "valid",
     gone: false,
+    ledger: i === 0 ? LEDGER : null,
   })),
   ...estimate,
   flakes: 2,
+  ledger: sum,
   by_version: [
-    { version: "2.9.0", violations: 3, judged: 6, interval: [0.1181, 0.8819] },
-    { version: "2.10.4", violations: 0, judged: 6, interval: [0, 0.4593] },
+    { version: "2.9.0", violations: 3, judged: 6, interval: [0.1181, 0.8819], ledger: sum },
+    { version: "2.10.4", violations: 0, judged: 6, interval: [0, 0.4593], ledger: { ...sum, runs: 0 } },
   ],
 };
 
@@ -96,9 +128,12 @@ export const COMPARISON: Comparison = {
   figures: [
     { name: "operations", unit: null, a: 20_144, b: 40_102 },
     { name: "longest gap", unit: "ms", a: 812, b: 640 },
-    { name: "lost", unit: null, a: 3, b: 0 },
+    { name: "ledger.lost", unit: null, a: 3, b: 0 },
   ],
-  anomalies: [{ name: "lost-write", a: 3, b: 0, judgement: "violation" }],
+  anomalies: [
+    { name: "lost-write", a: 3, b: 0, judgement: "violation", harmless: false },
+    { name: "int-send-skip", a: 9, b: 7, judgement: "allowed", harmless: true },
+  ],
 };
 
 export const PLAN = `name = "leader-kills"
@@ -176,6 +211,9 @@ const judged = (violations: number): Estimate => ({
 
 /** Two settings, two seeds: the first of them is worse than in the campaign before. */
 const OVERVIEW: CampaignOverview = {
+  conclusion: "1 of 2 runs broke a promise (acknowledged-before-replication); 1 run lost 3,512 acknowledged records.",
+  tone: "bad",
+  ledger: sum,
   columns: [
     { seed: 100, repeat: 1 },
     { seed: 101, repeat: 1 },
@@ -184,18 +222,20 @@ const OVERVIEW: CampaignOverview = {
     {
       name: "testbed queue · acks-1",
       estimate: judged(1),
+      ledger: { ...sum, runs: 0 },
       cells: [
-        { run: 0, finding: "acknowledged-before-replication" },
-        { run: 2, finding: null },
+        { run: 0, finding: "acknowledged-before-replication", ledger: null },
+        { run: 2, finding: null, ledger: null },
       ],
       change: { before: judged(0), worse: 1, better: 0, new: ["acknowledged-before-replication"], gone: [] },
     },
     {
       name: "testbed queue · acks-all",
       estimate: judged(0),
+      ledger: sum,
       cells: [
-        { run: 1, finding: null },
-        { run: 3, finding: null },
+        { run: 1, finding: null, ledger: LEDGER },
+        { run: 3, finding: null, ledger: null },
       ],
       change: null,
     },
@@ -295,7 +335,7 @@ export const GLOSSARY: Glossary = {
 };
 
 export const CHOICES: PlanChoices = {
-  clusters: [{ name: "staging", kind: "attach" }],
+  clusters: [{ name: "staging", kind: "attach", address: "broker-1:9092", version: "3.9.1" }],
   clusters_file: "/etc/perjury/clusters.toml",
   problem: null,
   kafka_version: "4.4.0",
@@ -305,7 +345,7 @@ export const CHOICES: PlanChoices = {
   ],
 };
 
-const DOCTOR: Doctor = {
+export const DOCTOR: Doctor = {
   healthy: true,
   findings: [{ severity: "warning", what: "the disk is nearly full", fix: "free some of it" }],
   faults: [
@@ -357,13 +397,14 @@ export const FINDING: Finding = {
 
 /** The whole API over a store with a few runs; `more` replaces single routes, by the path after /api/v1. */
 export async function mock(page: Page, more: Record<string, (route: Route) => Promise<void>> = {}): Promise<void> {
-  const verdicts = { invalid: 1, valid: 2, unknown: 1, none: 0 };
+  const verdicts = { invalid: 1, valid: 3, unknown: 1, none: 0 };
   const groups = ["nightly", "smoke"].map((name) => ({
     name,
     runs: name === "nightly" ? 14 : 1,
     invalid: name === "nightly" ? 3 : 0,
     valid: name === "nightly" ? 9 : 1,
     unknown: name === "nightly" ? 2 : 0,
+    warnings: name === "nightly" ? 1 : 0,
     latest: RUNS.find((r) => r.name === name) ?? NEWEST,
   }));
   const count = RUNS.length;

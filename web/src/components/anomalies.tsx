@@ -1,5 +1,6 @@
 // Every anomaly, the worst first; an example opens its operations, its place in the log, and what surrounded it.
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { api } from "../api/client";
 import type { Example, Json, Operation, Report } from "../api/types";
@@ -8,9 +9,10 @@ import { clock, integer, millis, nanos, plural } from "../lib/format";
 import { plain } from "../lib/json";
 import { bootstrap, kcat } from "../lib/kcat";
 import { jsonl, last, show } from "../lib/operation";
-import { fieldsOf, type Fold, foldsOf, type Found, ranked } from "../lib/report";
+import { fieldsOf, type Fold, foldsOf, type Found, placesText, toldOnce } from "../lib/report";
 import { open, permalink, place, printing, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
+import { fieldName } from "../lib/words";
 import { CopyButton, JudgementBadge, Loading, OpLinks, Problem } from "./basics";
 import { Explained } from "./facts";
 import { NodeLines } from "./logs";
@@ -20,25 +22,34 @@ import { Proof, useOperations } from "./proof";
 import { useRun } from "./run-context";
 
 export function Anomalies({ report }: { report: Report }) {
-  const anomalies = ranked(report);
-  const prohibited = anomalies.filter((a) => a.judgement === "violation");
-  const others = anomalies.filter((a) => a.judgement !== "violation");
-  const follows = (a: Found) => (report.findings ?? []).some((f) => f.explains?.includes(a.name));
+  const { findings, others } = toldOnce(report);
+  const analyses = plural(Object.keys(report.analyses).length, "analysis", "analyses");
   return (
     <>
-      {anomalies.length === 0 ? (
-        <p>None was found by {plural(Object.keys(report.analyses).length, "analysis", "analyses")}.</p>
-      ) : (
+      {findings.length + others.length === 0 && <p>None was found by {analyses}.</p>}
+      {findings.length > 0 && (
         <div class="anomalies">
-          {prohibited
-            .filter((a) => !follows(a))
-            .map((a) => (
-              <Group key={a.name} anomaly={a} />
-            ))}
+          {findings.map(({ anomaly, consequences }) => (
+            <Group key={anomaly.name} anomaly={anomaly}>
+              <Aside title="Consequences" anomalies={consequences} printed />
+            </Group>
+          ))}
         </div>
       )}
-      <Aside title="With the same cause" anomalies={prohibited.filter(follows)} printed />
-      <Aside title="No violations here" anomalies={others} />
+      <Aside title="Not prohibited by this configuration" anomalies={others} />
+    </>
+  );
+}
+
+export function Observations({ found }: { found: Found[] }) {
+  return (
+    <>
+      <p class="quiet">Correct clusters show these too. They harm nobody and do not affect the verdict.</p>
+      <div class="anomalies">
+        {found.map((a) => (
+          <Group key={a.name} anomaly={a} judged={false} />
+        ))}
+      </div>
     </>
   );
 }
@@ -49,7 +60,11 @@ function Aside({ title, anomalies, printed = false }: { title: string; anomalies
   if (anomalies.length === 0) return null;
   const wanted = (printed && printing.value) || anomalies.some((a) => a.name === place.value.anomaly?.name);
   return (
-    <details open={shown || wanted} onToggle={(e) => printing.value || setShown(e.currentTarget.open)}>
+    <details
+      class="consequences"
+      open={shown || wanted}
+      onToggle={(e) => printing.value || setShown(e.currentTarget.open)}
+    >
       <summary>
         {title}: {anomalies.map((a) => `${a.name} (${plural(a.count, "case")})`).join(", ")}
       </summary>
@@ -65,7 +80,14 @@ function Aside({ title, anomalies, printed = false }: { title: string; anomalies
 /** How many folds of a kind are listed until the user asks for the rest. */
 const FIRST = 2;
 
-function Group({ anomaly }: { anomaly: Found }) {
+interface GroupProps {
+  anomaly: Found;
+  /** Whether the contract's judgement is shown. */
+  judged?: boolean;
+  children?: ComponentChildren;
+}
+
+function Group({ anomaly, judged = true, children }: GroupProps) {
   const [all, setAll] = useState(false);
   const chosen = place.value.anomaly;
   const opened = chosen?.name === anomaly.name ? chosen.example : null;
@@ -80,6 +102,7 @@ function Group({ anomaly }: { anomaly: Found }) {
   const folds = everything.filter((f) => f.members.some(inSight));
   const aside = everything.length - folds.length;
   const beyond = opened !== null && folds.findIndex((f) => f.members.includes(opened)) >= FIRST;
+  const places = placesText(anomaly);
   const shown = all || beyond ? folds : folds.slice(0, FIRST);
   return (
     <article class="anomaly" aria-label={anomaly.name}>
@@ -93,8 +116,9 @@ function Group({ anomaly }: { anomaly: Found }) {
             anomaly.violations < anomaly.count &&
             `, ${integer(anomaly.violations)} of them prohibited`}
         </span>
-        <JudgementBadge judgement={anomaly.judgement} />
+        {judged && <JudgementBadge judgement={anomaly.judgement} />}
       </header>
+      {places !== "" && <p class="anomaly-places">{places}</p>}
       <Meaning anomaly={anomaly} />
       <ol class="examples">
         {shown.map((fold) => (
@@ -111,14 +135,15 @@ function Group({ anomaly }: { anomaly: Found }) {
       )}
       {shown.length < folds.length && (
         <button type="button" class="link more" onClick={() => setAll(true)}>
-          Show {integer(folds.length - shown.length)} more
+          Show more examples
         </button>
       )}
       {anomaly.count > anomaly.examples.length && shown.length === folds.length && shown.length > 0 && (
         <p class="quiet">
-          The {integer(anomaly.examples.length)} most telling of {integer(anomaly.count)} are listed.
+          The {integer(anomaly.examples.length)} most telling of {plural(anomaly.count, "case")} are listed.
         </p>
       )}
+      {children}
     </article>
   );
 }
@@ -162,7 +187,7 @@ function Folded({ name, fold, examples, open: chosen }: FoldedProps) {
       {!spread && rest.length > 0 && (
         <li>
           <button type="button" class="link more" onClick={() => setWide(true)}>
-            {plural(rest.length, "more case")} of the same: {fold.label}
+            {plural(rest.length, "more example")} {fold.label}
           </button>
         </li>
       )}
@@ -249,7 +274,7 @@ function ExampleDetail({ name, at, example }: { name: string; at: number; exampl
       )}
       {center !== null && (
         <details>
-          <summary>Node log lines from 2 s before to 2 s after</summary>
+          <summary>Broker log lines from 2 s before to 2 s after</summary>
           <NodeLines from={center - 2e9} to={Math.max(...moments.filter((t) => t - center < 10e9), center) + 2e9} />
         </details>
       )}
@@ -280,7 +305,7 @@ function Facts({ example }: { example: Example }) {
   if (example.value !== undefined) facts.push(["value", show(example.value)]);
   for (const [field, value] of fieldsOf(example).filter(([name]) => !DRAWN.has(name))) {
     const [name, text] = told(field, value);
-    facts.push([name.replaceAll("_", " "), text]);
+    facts.push([fieldName(name), text]);
   }
   return (
     <dl class="facts">

@@ -3,11 +3,13 @@
 import type { AnchorHTMLAttributes, ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { alone, type ApiError } from "../api/client";
-import type { Judgement, RunStatus } from "../api/types";
+import type { Judgement, RunLedger, RunStatus } from "../api/types";
 import { copyText } from "../lib/clipboard";
 import { ago, integer, sentence, stamp } from "../lib/format";
+import { lookOf } from "../lib/ledger";
 import { useWidth } from "../lib/use-width";
 import { fold, go, now, open, place, printing, unfolded } from "../lib/state";
+import { outcomeWord } from "../lib/words";
 
 const SHAPES: Record<string, { d: string; label: string }> = {
   // Each verdict has its own shape, so that it is recognisable without colour.
@@ -17,6 +19,7 @@ const SHAPES: Record<string, { d: string; label: string }> = {
     d: "M8 .8 15.2 8 8 15.2.8 8ZM6.2 6.6c0-2.6 3.7-2.4 3.6-.2 0 1.4-1.8 1.4-1.8 2.9M8 11v.6",
     label: "unknown",
   },
+  warning: { d: "M8 1.4 15.2 14.4H.8ZM8 6.2v3.6M8 12v.2", label: "warning" },
   none: { d: "M8 1.2a6.8 6.8 0 1 0 0 13.6A6.8 6.8 0 0 0 8 1.2ZM4.8 8h6.4", label: "no verdict" },
   running: { d: "M8 1.2a6.8 6.8 0 1 0 0 13.6A6.8 6.8 0 0 0 8 1.2ZM8 4.2V8l2.6 1.8", label: "running" },
 };
@@ -37,10 +40,17 @@ export function Shape({ kind, size = 14 }: { kind: string; size?: number }) {
   );
 }
 
+interface VerdictProps {
+  verdict: string | null;
+  status?: RunStatus;
+  ledger?: RunLedger | null | undefined;
+}
+
 /** Shape, word and colour of a verdict; the status instead where there is none yet. */
-export function VerdictBadge({ verdict, status }: { verdict: string | null; status?: RunStatus }) {
-  const kind = verdict ?? (status === "running" ? "running" : "none");
-  const word = verdict ?? (status === undefined || status === "complete" ? "no verdict" : status);
+export function VerdictBadge({ verdict, status, ledger }: VerdictProps) {
+  const look = verdict === null ? null : lookOf(verdict, ledger);
+  const kind = look?.kind ?? (status === "running" ? "running" : "none");
+  const word = look?.word ?? (status === undefined || status === "complete" ? "no verdict" : status);
   return (
     <span class={`verdict verdict-${kind}`}>
       <Shape kind={kind} />
@@ -52,7 +62,7 @@ export function VerdictBadge({ verdict, status }: { verdict: string | null; stat
 const JUDGEMENTS: Record<Judgement, { word: string; kind: string }> = {
   violation: { word: "violation", kind: "invalid" },
   unspecified: { word: "unspecified", kind: "unknown" },
-  allowed: { word: "allowed here", kind: "valid" },
+  allowed: { word: "allowed here", kind: "warning" },
 };
 
 export function JudgementBadge({ judgement }: { judgement: Judgement }) {
@@ -66,7 +76,7 @@ export function JudgementBadge({ judgement }: { judgement: Judgement }) {
 }
 
 export function Outcome({ type }: { type: string }) {
-  return <span class={`outcome outcome-${type}`}>{type}</span>;
+  return <span class={`outcome outcome-${type}`}>{outcomeWord(type)}</span>;
 }
 
 /** "3 minutes ago", with the absolute time beside it or on hover. */

@@ -5,6 +5,7 @@ import { runPath } from "../api/client";
 import type { CampaignCell, CampaignColumn, CampaignDetail, CampaignRun, CampaignSetting } from "../api/types";
 import { columnName, settingNames } from "../lib/campaign";
 import { integer, plural } from "../lib/format";
+import { damageOf, lookOf } from "../lib/ledger";
 import { Link, Scroll, Shape, When } from "./basics";
 import { Interval, share } from "./trend";
 
@@ -117,7 +118,7 @@ function MatrixCell({ column, cell, runs }: CellProps) {
   const run = cell === null ? undefined : runs[cell.run];
   if (cell === null || run === undefined) return <td class="matrix-cell quiet">–</td>;
   const over = run.state === "done" || run.state === "interrupted";
-  const kind = over ? (run.verdict ?? "none") : run.state === "running" ? "running" : "none";
+  const kind = over ? lookOf(run.verdict ?? "none", cell.ledger).kind : run.state === "running" ? "running" : "none";
   const word = over ? (cell.finding ?? run.verdict ?? "no verdict") : run.state;
   const content = (
     <>
@@ -135,6 +136,11 @@ function MatrixCell({ column, cell, runs }: CellProps) {
           {content}
         </Link>
       )}
+      {damageOf(cell.ledger).map((text) => (
+        <span key={text} class="run-line nowrap">
+          {text}
+        </span>
+      ))}
       {run.state === "interrupted" && <span class="run-line quiet">interrupted</span>}
     </td>
   );

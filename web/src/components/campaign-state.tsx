@@ -24,11 +24,13 @@ export function StateBadge({ state }: { state: string }) {
   );
 }
 
+const named = (part: string) => (part === "warning" ? "valid with loss or duplicates" : part);
+
 export function ProgressBar({ campaign }: { campaign: CampaignSummary | CampaignDetail }) {
   const all = parts(campaign);
   const total = all.reduce((sum, [, n]) => sum + n, 0);
   if (total === 0) return <span class="quiet">no runs</span>;
-  const text = `${plural(total, "run")}: ${all.map(([part, n]) => `${n} ${part}`).join(", ")}`;
+  const text = `${plural(total, "run")}: ${all.map(([part, n]) => `${n} ${named(part)}`).join(", ")}`;
   let at = 0;
   return (
     <span class="progress">
@@ -42,7 +44,7 @@ export function ProgressBar({ campaign }: { campaign: CampaignSummary | Campaign
           );
         })}
       </svg>
-      <span class="progress-text">{all.map(([part, n]) => `${n} ${part}`).join(" · ")}</span>
+      <span class="progress-text">{all.map(([part, n]) => `${n} ${named(part)}`).join(" · ")}</span>
     </span>
   );
 }

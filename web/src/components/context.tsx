@@ -44,7 +44,7 @@ export function Context() {
   const { nodes, ...clusterFacts } = cluster;
   const run: JsonObject = {
     workload: header["workload"] ?? null,
-    nemesis: header["nemesis"] ?? null,
+    faults: header["nemesis"] ?? null,
     seed: header["seed"] ?? null,
     started: header["started"] ?? null,
     events: report?.events ?? null,
@@ -62,15 +62,15 @@ export function Context() {
       </div>
       <Contract />
       <Source title="Plan" of={detail.plan ?? header["plan"]} />
-      <Source title="Nodes and their configuration" of={nodes} />
+      <Source title="Brokers and their configuration" of={nodes} />
       <NodeLog />
     </>
   );
 }
 
 /** How far behind the newest record a consumer was at worst. */
-function lagFacts({ lag_ns: behind, time, ...rest }: RealtimeLag): JsonObject {
-  return { behind: nanos(behind), at: clock(time), ...rest };
+function lagFacts({ lag_ns: behind, time, process, key }: RealtimeLag): JsonObject {
+  return { behind: nanos(behind), at: clock(time), client: process, "topic-partition": key };
 }
 
 /** The most frequent first. */
@@ -122,7 +122,7 @@ function NodeLog() {
   if (detail.nodes.length === 0) return null;
   return (
     <details onToggle={(e) => setShown(e.currentTarget.open)}>
-      <summary>Node log lines{window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}</summary>
+      <summary>Broker log lines{window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}</summary>
       {shown && <NodeLines from={window?.from ?? null} to={window?.to ?? null} limit={500} />}
     </details>
   );

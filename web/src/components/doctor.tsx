@@ -44,7 +44,7 @@ const NEEDS: Record<string, string> = {
   process: "Processes",
   network: "Network",
   frames: "Single requests",
-  files: "Files of a stopped node",
+  files: "Files of a stopped broker",
   disk: "Disk",
   clock: "Clock",
 };

@@ -7,6 +7,8 @@ import { bandLabel, leaderLabel } from "../lib/charts/layout";
 import { clock } from "../lib/format";
 import { bootstrap, kcat } from "../lib/kcat";
 import { jsonl, last, first, polled, sends } from "../lib/operation";
+import { withField } from "../lib/search";
+import { who } from "../lib/words";
 import { open, permalink, place, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 import { CopyButton, Loading, Problem } from "./basics";
@@ -91,8 +93,8 @@ function Neighbours({ op }: { op: Operation }) {
   return (
     <>
       {event.process !== undefined && (
-        <button type="button" class="button" onClick={() => search(`process:${event.process}`)}>
-          All of {typeof event.process === "number" ? `process ${event.process}` : event.process}
+        <button type="button" class="button" onClick={() => search(withField("", "process", String(event.process)))}>
+          All of {who(event.process)}
         </button>
       )}
       {key !== undefined && (
@@ -129,7 +131,7 @@ function Around({ from, to, at }: { from: number; to: number; at: number }) {
       </ul>
       {detail.nodes.length > 0 && (
         <details>
-          <summary>Node log lines</summary>
+          <summary>Broker log lines</summary>
           <NodeLines from={from} to={to} />
         </details>
       )}

@@ -1,13 +1,14 @@
-// Counts, and what each fault did to availability.
+// Counts of operations, and what each fault did to availability.
 
-import { Scroll } from "./basics";
-import type { FaultReport, Report, Timeline } from "../api/types";
+import { Prose, Scroll } from "./basics";
+import type { FaultReport, Outcomes, Report, Timeline } from "../api/types";
 import { windowOf, within } from "../lib/charts/layout";
-import { clock, integer, millis, nanos, percent } from "../lib/format";
+import { clock, integer, millis, nanos, percent, plural } from "../lib/format";
 import { open, place, reveal } from "../lib/state";
+import { brokers } from "../lib/words";
 import { useRun } from "./run-context";
 
-function Figure({
+export function Figure({
   label,
   value,
   note,
@@ -23,47 +24,62 @@ function Figure({
       <dt>{label}</dt>
       <dd>
         <span class="figure-value">{value}</span>
-        {note !== undefined && <span class="figure-note">{note}</span>}
+        {note !== undefined && (
+          <span class="figure-note">
+            <Prose text={note} />
+          </span>
+        )}
       </dd>
     </div>
   );
 }
 
 export function Figures({ report }: { report: Report }) {
-  const { counts, availability } = report;
-  const { sends, polls } = counts;
-  const lost = report.confidence?.lost ?? 0;
+  const { counts, availability, ledger } = report;
+  const { sends, polls, txns } = counts;
+  const outcomes = (of: Outcomes) => `ok; ${integer(of.fail)} failed, ${integer(of.info)} timed out`;
   return (
     <>
       <dl class="figures">
-        <Figure
-          label="Acknowledged"
-          value={integer(counts.acknowledged)}
-          note={`of ${integer(sends.ok + sends.fail + sends.info)} sends`}
-        />
-        <Figure
-          label="Read back"
-          value={integer(counts.acknowledged_read)}
-          note={percent(counts.acknowledged_read, counts.acknowledged)}
-        />
-        <Figure label="Lost" value={integer(lost)} note="acknowledged, skipped by reads, never seen" alarm={lost > 0} />
-        <Figure label="Unseen" value={integer(counts.unseen)} note="not read by the end" />
-        <Figure
-          label="Sends"
-          value={integer(sends.ok)}
-          note={`${integer(sends.fail)} fail, ${integer(sends.info)} info`}
-        />
+        {ledger === undefined && <Reads report={report} />}
+        <Figure label="Sends" value={integer(sends.ok)} note={outcomes(sends)} />
         <Figure
           label="Polls"
           value={integer(polls.ok)}
-          note={`${integer(polls.fail)} fail, ${integer(polls.info)} info; ${integer(counts.polled_records)} records`}
+          note={`${outcomes(polls)}; ${plural(counts.polled_records, "record")} received`}
         />
-        <Figure label="Formation" value={millis(availability.formation_ms)} note="until all nodes agreed" />
+        {txns.ok + txns.fail + txns.info > 0 && (
+          <Figure label="Transactions" value={integer(txns.ok)} note={outcomes(txns)} />
+        )}
+        <Figure label="Formation" value={millis(availability.formation_ms)} note="until all brokers agreed" />
         <Figure label="Leader changes" value={integer(availability.leader_changes)} />
         <Figure label="Longest gap" value={millis(availability.longest_gap_ms)} note="without an acknowledged send" />
       </dl>
       {availability.faults.length > 0 && <Faults faults={availability.faults} />}
-      {counts.keys.length > 0 && <Keys counts={counts} />}
+      {ledger === undefined && counts.keys.length > 0 && <Keys counts={counts} />}
+    </>
+  );
+}
+
+/** What an older report, which has no ledger, knows of records. */
+function Reads({ report: { counts, confidence } }: { report: Report }) {
+  const lost = confidence?.lost ?? 0;
+  if (counts.acknowledged === 0) return null;
+  return (
+    <>
+      <Figure label="Acknowledged" value={integer(counts.acknowledged)} note="records" />
+      <Figure
+        label="Read at least once"
+        value={integer(counts.acknowledged_read)}
+        note={percent(counts.acknowledged_read, counts.acknowledged)}
+      />
+      <Figure
+        label="Lost unread"
+        value={integer(lost)}
+        note="loss after a read is not counted; `perjury check --save` adds the ledger"
+        alarm={lost > 0}
+      />
+      <Figure label="Unseen" value={integer(counts.unseen)} note="not read by the end" />
     </>
   );
 }
@@ -108,7 +124,7 @@ function Faults({ faults: all }: { faults: FaultReport[] }) {
               </th>
               <td>
                 {f.target}
-                {f.nodes.length > 0 && <> · node {f.nodes.join(", ")}</>}
+                {f.nodes.length > 0 && <> · {brokers(f.nodes)}</>}
                 {f.key !== undefined && <span class="quiet"> · {f.key}</span>}
               </td>
               <td class="nowrap">{clock(f.start)}</td>
@@ -133,7 +149,7 @@ function Faults({ faults: all }: { faults: FaultReport[] }) {
 }
 
 function FaultName({ fault, timeline }: { fault: FaultReport; timeline: Timeline | null }) {
-  const name = `${fault.fault} ${fault.f}`;
+  const name = `fault ${fault.fault}: ${fault.f}`;
   const band = timeline?.bands.find((b) => b.fault === fault.fault);
   if (!timeline || !band) return <>{name}</>;
   const show = () => {
@@ -171,10 +187,10 @@ function Keys({ counts: { keys, keys_total: total } }: { counts: Report["counts"
                 Acknowledged
               </th>
               <th scope="col" class="number">
-                Read back
+                Read at least once
               </th>
               <th scope="col" class="number">
-                Lost
+                Lost unread
               </th>
               <th scope="col" class="number">
                 Unseen

@@ -28,6 +28,10 @@ export function FindingStatus({ status }: { status: KnownFinding["status"] }) {
 export const runsOf = (known: KnownFinding): string =>
   `/?${new URLSearchParams({ finding: known.signature, cluster: known.cluster }).toString()}`;
 
+/** The page of a finding. */
+export const pageOf = ({ signature, cluster }: KnownFinding): string =>
+  `/findings/${encodeURIComponent(signature)}?${new URLSearchParams({ cluster }).toString()}`;
+
 /** A run's violations, with what other runs show of them. */
 export function KnownFindings({ run }: { run: RunSummary }) {
   const asks = !alone && session.value !== null && !session.value.only;
@@ -37,7 +41,9 @@ export function KnownFindings({ run }: { run: RunSummary }) {
     <ul class="known-findings" aria-label="These findings in other runs">
       {data.findings.map((known) => (
         <li key={known.signature} data-testid="known-finding">
-          <b class="mono">{known.signature}</b>{" "}
+          <Link href={pageOf(known)}>
+            <b class="mono">{known.signature}</b>
+          </Link>{" "}
           {known.first.run === run.id ? (
             <span class="tag finding-new" title="This run is the first to show it">
               new
@@ -47,9 +53,8 @@ export function KnownFindings({ run }: { run: RunSummary }) {
               known since <When at={known.first.started} />
             </>
           )}{" "}
-          · <Link href={runsOf(known)}>in {integer(known.runs)}</Link> of {plural(known.of, "run")} ·{" "}
-          <FindingStatus status={known.status} /> <Ticket url={known.ticket} />{" "}
-          {may("run") && <Decide known={known} done={reload} />}
+          · in {integer(known.runs)} of {plural(known.of, "run")} · <FindingStatus status={known.status} />{" "}
+          <Ticket url={known.ticket} /> {may("run") && <Decide known={known} done={reload} />}
         </li>
       ))}
     </ul>

@@ -36,11 +36,12 @@ const KEYS: [string, string][] = [
 
 const WORDS: [string, string][] = [
   ["ok", "it definitely happened"],
-  ["fail", "it definitely did not happen"],
-  ["info", "unknown: it may have happened, or may happen later"],
+  ["failed", "it definitely did not happen"],
+  ["timed out", "no definite answer: it may have happened, or may happen later (info in histories)"],
   ["violation", "this configuration rules it out"],
   ["allowed here", "this configuration does not rule it out"],
   ["unspecified", "undefined for this configuration; never makes a run invalid"],
+  ["valid, with loss", "records are gone, and this configuration does not rule that out"],
   ["unknown", "too little was observed to call the run valid; see the reasons"],
 ];
 

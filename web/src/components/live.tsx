@@ -111,14 +111,14 @@ function Now({ now, rates, links }: { now: Progress; rates: { t: number; rate: n
         <Item
           name="Operations"
           value={integer(now.operations)}
-          note={`${integer(now.ok)} ok, ${integer(now.fail)} fail, ${integer(now.info)} info`}
+          note={`${integer(now.ok)} ok, ${integer(now.fail)} failed, ${integer(now.info)} timed out`}
           testid="live-operations"
         />
         <Item name="Faults" value={integer(now.faults)} note="injected so far" />
         <Item
           name="Acknowledged"
           value={integer(now.acknowledged)}
-          note={`${integer(now.passed_over)} skipped by reads`}
+          note={`records; reads skipped ${integer(now.passed_over)} so far`}
         />
         <div class="figure">
           <dt>Verdict so far</dt>

@@ -3,13 +3,14 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { api, type ApiError } from "../api/client";
 import type { LogRow, LogView as LogPage, Report } from "../api/types";
-import { columns, nothing, repeated, stateOf } from "../lib/matrix";
+import { columns, nothing, repeated } from "../lib/matrix";
 import { integer } from "../lib/format";
-import { currentCase, ranked } from "../lib/report";
+import { currentCase } from "../lib/report";
+import { type Spot, spotsOf } from "../lib/spots";
 import { heightOf, pagesOf, ROW, rowAt, scrollAt } from "../lib/virtual";
 import { place } from "../lib/state";
 import { Problem } from "./basics";
-import { LogHead, LogLine } from "./matrix";
+import { LogHead, LogLegend, LogLine, useFates } from "./matrix";
 import { useRun } from "./run-context";
 
 const SHOWN = 16;
@@ -19,30 +20,12 @@ const PAGE = 200;
 /** How many pages are kept. */
 const KEPT = 40;
 
-/** A log position that an anomaly refers to. */
-interface Spot {
-  key: string;
-  offset: number;
-  name: string;
-}
-
-function spotsOf(report: Report): Spot[] {
-  const all = ranked(report)
-    .filter((a) => a.judgement !== "allowed")
-    .flatMap((a) =>
-      a.examples.flatMap((e) =>
-        e.key !== undefined && e.offset !== undefined ? [{ key: e.key, offset: e.offset, name: a.name }] : [],
-      ),
-    );
-  return all.sort((a, b) => a.key.localeCompare(b.key) || a.offset - b.offset);
-}
-
 export function Log({ report }: { report: Report }) {
-  const spots = useMemo(() => spotsOf(report), [report]);
+  const { spots, cut } = useMemo(() => spotsOf(report), [report]);
   const example = currentCase(report, place.value.anomaly)?.example;
   const wanted = example?.key ?? null;
   const [key, setKey] = useState<string>(() => wanted ?? spots[0]?.key ?? report.counts.keys[0]?.key ?? "");
-  const [target, setTarget] = useState<number>(() => example?.offset ?? spots.find((s) => s.key === key)?.offset ?? 0);
+  const [target, setTarget] = useState<number>(() => example?.offset ?? spots.find((s) => s.key === key)?.from ?? 0);
   useEffect(() => {
     if (wanted === null) return;
     setKey(wanted);
@@ -52,31 +35,31 @@ export function Log({ report }: { report: Report }) {
   const here = spots.filter((s) => s.key === key);
   const choose = (next: string) => {
     setKey(next);
-    setTarget(spots.find((s) => s.key === next)?.offset ?? 0);
+    setTarget(spots.find((s) => s.key === next)?.from ?? 0);
   };
-  const next = here.find((s) => s.offset > target) ?? here[0];
+  const next = here.find((s) => s.from > target) ?? here[0];
   return (
     <>
       <div class="log-tools">
         <label>
           Topic-partition{" "}
           <select value={key} onChange={(e) => choose(e.currentTarget.value)}>
-            {[...new Set([key, ...report.counts.keys.map((k) => k.key)])].map((k) => (
+            {[...new Set([key, ...[...report.counts.keys, ...spots].map((k) => k.key)])].map((k) => (
               <option key={k}>{k}</option>
             ))}
           </select>
         </label>
         <Jump go={setTarget} />
         {next && (
-          <button type="button" class="button" onClick={() => setTarget(next.offset)}>
-            Next anomaly on it: {next.name} at {integer(next.offset)}
+          <button type="button" class="button" onClick={() => setTarget(next.from)}>
+            Next: {next.name} at offset {next.from}
           </button>
         )}
       </div>
       <Scroller key={key} logKey={key} target={target} spots={here} />
       <p class="caption">
-        Down: offsets. Across: who wrote and who read. ● read · ◉ read in the final phase · empty: not read by this
-        process · ✕ acknowledged, never read · ≠ several values at one offset · 2× one value at several offsets.
+        <LogLegend />
+        {cut.has(key) && "This topic-partition has more damaged ranges than the report lists; the lowest are marked."}
       </p>
     </>
   );
@@ -148,6 +131,7 @@ function usePages(id: string, key: string, wanted: number[]): Loaded {
 
 function Scroller({ logKey, target, spots }: { logKey: string; target: number; spots: Spot[] }) {
   const { id } = useRun();
+  const fates = useFates(logKey);
   const box = useRef<HTMLDivElement>(null);
   const [first, setFirst] = useState(Math.max(0, target - SHOWN / 2));
   const top = Math.floor(first);
@@ -232,7 +216,8 @@ function Scroller({ logKey, target, spots }: { logKey: string; target: number; s
                     row={row}
                     observers={observers}
                     here={row.offset === target}
-                    state={stateOf(row, twice)}
+                    twice={twice}
+                    fates={fates}
                   />
                 ),
               )}
@@ -244,7 +229,7 @@ function Scroller({ logKey, target, spots }: { logKey: string; target: number; s
   );
 }
 
-/** The whole length of the log as a line: where the anomalies are, and which part is visible. */
+/** The whole length of the log as a line: where it is damaged, and which part is visible. */
 function Overview({
   total,
   top,
@@ -261,25 +246,25 @@ function Overview({
     const { left, width } = e.currentTarget.getBoundingClientRect();
     go(Math.round((total * (e.clientX - left)) / Math.max(1, width)));
   };
-  const text = `${integer(total)} offsets; anomalies at ${
+  const text = `${integer(total)} offsets; damaged offsets: ${
     spots.length === 0
       ? "none"
       : spots
           .slice(0, 20)
-          .map((s) => s.offset)
+          .map((s) => (s.from === s.to ? s.from : `${s.from}–${s.to}`))
           .join(", ")
-  }; in sight from ${top}`;
+  }; in sight from offset ${top}`;
   return (
     <div class="log-overview">
-      <span class="quiet">0</span>
+      <span class="quiet">offset 0</span>
       <svg viewBox="0 0 100 14" preserveAspectRatio="none" role="img" aria-label={text} onClick={press}>
         <rect class="log-whole" y="5" width="100" height="4" />
         <rect class="log-sight" x={at(top)} y="2" width={Math.max(0.6, at(SHOWN))} height="10" />
         {spots.map((s, i) => (
-          <rect key={i} class="log-spot" x={at(s.offset)} width="0.35" height="14" />
+          <rect key={i} class="log-spot" x={at(s.from)} width={Math.max(0.35, at(s.to - s.from + 1))} height="14" />
         ))}
       </svg>
-      <span class="quiet">{integer(Math.max(0, total - 1))}</span>
+      <span class="quiet">offset {Math.max(0, total - 1)}</span>
     </div>
   );
 }

@@ -44,13 +44,13 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
     const row = box.current?.querySelector<HTMLElement>(".here");
     if (row && box.current) box.current.scrollTop = row.offsetTop - box.current.clientHeight / 2;
   }, [here, data]);
-  if (detail.nodes.length === 0) return <p class="quiet">The run directory has no node logs.</p>;
+  if (detail.nodes.length === 0) return <p class="quiet">The run directory has no broker logs.</p>;
   return (
     <div class="node-log">
       <div class="chips" role="group" aria-label="Whose lines">
         {["", ...detail.nodes].map((n) => (
           <button type="button" class="chip" key={n} aria-pressed={node === n} onClick={() => setNode(n)}>
-            {n === "" ? "all nodes" : `node ${n}`}
+            {n === "" ? "all brokers" : `broker ${n}`}
           </button>
         ))}
         {at === undefined && from !== null && to !== null && (
@@ -62,13 +62,13 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
       {error && <Problem error={error} />}
       {data && data.lines.length === 0 && !loading && <p class="quiet">No log lines in this period.</p>}
       {data && data.lines.length > 0 && (
-        <div class="scroll log-scroll" ref={box} tabIndex={0} role="region" aria-label="Node log lines">
+        <div class="scroll log-scroll" ref={box} tabIndex={0} role="region" aria-label="Broker log lines">
           <ol class="log-lines">
             {lines.map((line, i) => (
               <li key={i} class={`${level(line.text)} ${i === here ? "here" : ""}`}>
                 <span class="quiet">{line.t === null ? "" : clock(line.t)}</span>{" "}
                 {tells(line, decisive) && <b class="decisive">◆ decisive </b>}
-                <span class="quiet">node {line.node}</span>{" "}
+                <span class="quiet">broker {line.node}</span>{" "}
                 {line.t === null ? uncoloured(line.text) : undated(uncoloured(line.text))}
               </li>
             ))}

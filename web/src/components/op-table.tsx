@@ -4,10 +4,11 @@ import { useEffect, useState } from "preact/hooks";
 import { api } from "../api/client";
 import type { Operation } from "../api/types";
 import { clock, integer, millis, plural } from "../lib/format";
-import { ended, first, jsonl, last, summary, tookMs } from "../lib/operation";
+import { ended, first, isOfClient, jsonl, last, summary, tookMs } from "../lib/operation";
 import { parseSearch, withField } from "../lib/search";
 import { open, place } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
+import { who } from "../lib/words";
 import { CopyButton, OpLink, Outcome, Problem, Scroll } from "./basics";
 import { useRun } from "./run-context";
 
@@ -15,10 +16,10 @@ const PAGE = 50;
 const QUICK: [string, string, string][] = [
   ["sends", "f", "send"],
   ["polls", "f", "poll"],
-  ["fail", "type", "fail"],
-  ["info", "type", "info"],
+  ["failed", "type", "fail"],
+  ["timed out", "type", "info"],
   ["never completed", "type", "open"],
-  ["nemesis", "process", "nemesis"],
+  ["faults", "process", "nemesis"],
   ["cluster", "process", "cluster"],
 ];
 
@@ -54,7 +55,7 @@ export function Operations() {
           value={text}
           onInput={(e) => setText(e.currentTarget.value)}
           aria-label="Search operations"
-          placeholder="key:orders-2 offset:118 process:3 f:send type:info value:17 error:TIMED_OUT"
+          placeholder="key:orders-2 offset:118 client:3 f:send type:timeout value:17 error:TIMED_OUT"
           spellcheck={false}
         />
         <div class="chips" role="group" aria-label="Quick filters">
@@ -139,8 +140,8 @@ function Rows({ operations, busy }: { operations: Operation[]; busy: boolean }) 
             <th scope="col" class="number">
               Took
             </th>
-            <th scope="col">Process</th>
-            <th scope="col">f</th>
+            <th scope="col">Client</th>
+            <th scope="col">Operation</th>
             <th scope="col">Outcome</th>
             <th scope="col">Value</th>
           </tr>
@@ -167,11 +168,9 @@ function Row({ op }: { op: Operation }) {
       </td>
       <td class="number nowrap">{clock(first(op).time)}</td>
       <td class="number nowrap">{millis(tookMs(op))}</td>
-      <td>{event.process ?? ""}</td>
+      <td>{typeof event.process === "string" ? who(event.process) : event.process}</td>
       <td>{event.f}</td>
-      <td>
-        <Outcome type={ended(op)} />
-      </td>
+      <td>{isOfClient(op) && <Outcome type={ended(op)} />}</td>
       <td class="op-summary">
         {event.error && <code class="error-code">{event.error.code}</code>} {summary(op)}
       </td>

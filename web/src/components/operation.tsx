@@ -3,7 +3,8 @@
 import { useState } from "preact/hooks";
 import type { Json, Operation } from "../api/types";
 import { clock, integer, millis, plural, wall } from "../lib/format";
-import { ended, extras, first, last, polled, sends, show, summary, tookMs } from "../lib/operation";
+import { ended, extras, first, isOfClient, last, polled, sends, show, summary, tookMs } from "../lib/operation";
+import { fieldName, who } from "../lib/words";
 import { OpLink, Outcome } from "./basics";
 import { useRun } from "./run-context";
 
@@ -22,7 +23,7 @@ export function OperationCard({ op, focus, open = true }: { op: Operation; focus
     <article class="op-card" data-testid="operation" aria-label={`Operation ${event.index}`}>
       <header class="op-head">
         <OpLink op={event.index} />
-        <Outcome type={ended(op)} />
+        {isOfClient(op) && <Outcome type={ended(op)} />}
         <span class="op-what">
           {event.f} by {who(event.process)}
         </span>
@@ -50,14 +51,6 @@ export function OperationCard({ op, focus, open = true }: { op: Operation; focus
       <Extras op={op} />
     </article>
   );
-}
-
-export function who(process: number | string | undefined | null): string {
-  return process === undefined || process === null
-    ? "an unnamed process"
-    : typeof process === "number"
-      ? `process ${process}`
-      : process;
 }
 
 function Moment({
@@ -105,7 +98,7 @@ function OperationValue({ op, focus, open }: { op: Operation; focus: Focus | und
     <div class="op-value">
       {sent.map((s, i) => (
         <p key={i} class={marks(focus, s.key, s.offset ?? null, s.value) ? "mono marked" : "mono"}>
-          {s.key} ← {s.value}{" "}
+          {s.key} ← value {s.value}{" "}
           {s.offset === undefined ? <span class="quiet">not answered</span> : <>at offset {s.offset ?? "?"}</>}
         </p>
       ))}
@@ -144,7 +137,9 @@ function Records({ group, focus }: { group: ReturnType<typeof polled>[number]; f
   const shown = all ? group.records : group.records.slice(from, from + RECORDS_SHOWN);
   return (
     <div class="records">
-      <span class="mono records-key">{group.key}</span>
+      <span class="mono records-key">
+        {group.key} <span class="quiet">offset: value</span>
+      </span>
       <ul>
         {from > 0 && <li class="quiet">… {integer(from)} before</li>}
         {shown.map((r, i) => (
@@ -153,7 +148,7 @@ function Records({ group, focus }: { group: ReturnType<typeof polled>[number]; f
             class={marks(focus, group.key, r.offset, show(r.value)) ? "marked" : ""}
             title={r.meta === null ? undefined : JSON.stringify(r.meta)}
           >
-            <span class="offset">{r.offset ?? "?"}</span> {show(r.value)}
+            <span class="offset">{r.offset ?? "?"}:</span> {show(r.value)}
           </li>
         ))}
         {shown.length < group.records.length && (
@@ -177,7 +172,7 @@ function Extras({ op }: { op: Operation }) {
     <dl class="op-extras">
       {fields.map(([name, value]) => (
         <div key={name}>
-          <dt>{name}</dt>
+          <dt>{fieldName(name)}</dt>
           <dd class="mono">{plain(value)}</dd>
         </div>
       ))}

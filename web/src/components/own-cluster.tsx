@@ -52,8 +52,8 @@ export function OwnClusterForm({ wanted, choices, choose }: Props) {
       {own.own && (
         <>
           <p>
-            The commands that break and heal its nodes go into <code>{commandsFile(own)}</code>. Change the commands to
-            yours:
+            The commands that break and heal its brokers go into <code>{commandsFile(own)}</code>. Change the commands
+            to yours:
           </p>
           <Snippet label={commandsFile(own)} text={commands(own)} />
         </>

@@ -2,14 +2,17 @@
 // reflects it.
 
 import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { service } from "../api/client";
-import type { PlanChoices } from "../api/types";
+import type { Doctor, PlanChoices } from "../api/types";
 import { sentence } from "../lib/format";
 import { useFetch } from "../lib/use-fetch";
 import { clusterKey, type Wanted, wantedOf, withCluster, withWanted } from "../lib/plan/wanted";
+import { obstacle, refusedFaults } from "../lib/plan/obstacle";
 import { Problem } from "./basics";
 import { DoctorFaults, DoctorFindings } from "./doctor";
 import { OwnClusterForm } from "./own-cluster";
+import { Typed } from "./typed";
 
 /** How often to check whether the administrator has configured another cluster, ms. */
 const LOOK = 5000;
@@ -22,18 +25,35 @@ interface Props {
   /** Whether the user chose a cluster that no plan can name yet. */
   mine: boolean;
   setMine: (mine: boolean) => void;
+  /** Is told why no run of this plan can start now, or null. */
+  hinder: (why: string | null) => void;
 }
 
-export function PlanForm({ toml, change, ready, mine, setMine }: Props) {
+export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) {
   const choices = useFetch("choices", (s) => service.planChoices(s), LOOK);
   const wanted = wantedOf(toml);
-  const key = ready && !mine ? clusterKey(toml) : null;
-  const doctor = useFetch(key, (s) => service.doctor(toml, s));
+  const key = useExamined(toml, ready && !mine);
+  const doctor = useFetch(key, (s) => service.doctor(toml, s).then((found) => ({ ...found, key })));
+  // For one rendering, the answer is still that for the previous cluster.
+  const found: Doctor | null = doctor.data?.key === key ? doctor.data : null;
+  const [chosen, setChosen] = useState<{ key: string | null; dropped: string[] | null } | null>(null);
+  const isChosen = chosen !== null && chosen.key === key;
+  useEffect(() => {
+    // The faults were meant for the previous cluster: those that this one cannot take go, once.
+    if (!isChosen || chosen.dropped !== null || found === null || wanted === null) return;
+    const dropped = refusedFaults(found, wanted);
+    setChosen({ key, dropped });
+    if (dropped.length > 0) change(withWanted(toml, { faults: wanted.faults.filter((f) => !dropped.includes(f)) }));
+  }, [found, chosen]);
+  const why = wanted === null || key === null || doctor.error ? null : obstacle(found, wanted);
+  useLayoutEffect(() => hinder(why), [why]);
   if (wanted === null) return <p class="notice">The form returns once the text is a valid plan.</p>;
   const set = (next: Partial<Omit<Wanted, "elsewhere">>) => change(withWanted(toml, next));
   const cluster = (name: string) => {
     setMine(false);
-    change(withCluster(toml, name));
+    const next = withCluster(toml, name);
+    setChosen({ key: clusterKey(next), dropped: null });
+    change(next);
   };
   return (
     <form class="plan-form" aria-label="Choices" onSubmit={(e) => e.preventDefault()}>
@@ -51,8 +71,14 @@ export function PlanForm({ toml, change, ready, mine, setMine }: Props) {
       {!mine && (
         <fieldset>
           <legend>Which faults</legend>
+          {isChosen && !!chosen.dropped?.length && (
+            <p class="quiet" role="status">
+              {chosen.dropped.join(", ")} cannot be injected into this cluster, and{" "}
+              {chosen.dropped.length === 1 ? "was" : "were"} taken out of the plan.
+            </p>
+          )}
           <DoctorFaults
-            doctor={doctor.data}
+            doctor={found}
             chosen={wanted.faults}
             elsewhere={wanted.elsewhere.has("faults")}
             set={(faults) => set({ faults })}
@@ -61,6 +87,14 @@ export function PlanForm({ toml, change, ready, mine, setMine }: Props) {
       )}
     </form>
   );
+}
+
+/** The key of the cluster to examine: from when the server accepts a plan with it until the plan names another. */
+function useExamined(toml: string, ready: boolean): string | null {
+  const accepted = useRef<string | null>(null);
+  const key = clusterKey(toml);
+  if (ready || accepted.current !== key) accepted.current = ready ? key : null;
+  return accepted.current;
 }
 
 interface ClusterProps {
@@ -98,7 +132,13 @@ function Clusters({ wanted, mine, setMine, choices, choose, set }: ClusterProps)
       {option("testbed", "Embedded cluster", "part of Perjury, nothing to install")}
       {option("kafka", "Apache Kafka", "started on this machine, needs Java")}
       {(choices?.clusters ?? []).map((c) =>
-        option(c.name, c.name, KINDS[c.kind] ?? `${c.kind}, started on this machine`),
+        option(
+          c.name,
+          c.name,
+          [KINDS[c.kind] ?? `${c.kind}, started on this machine`, c.address, c.version && `version ${c.version}`]
+            .filter(Boolean)
+            .join(" · "),
+        ),
       )}
       <label class="choice">
         <input type="radio" name="cluster" checked={mine} onChange={() => setMine(true)} />
@@ -110,24 +150,24 @@ function Clusters({ wanted, mine, setMine, choices, choose, set }: ClusterProps)
       {choices?.problem && <p class="problem">{choices.problem}. Its previous contents still apply.</p>}
       {started && (
         <div class="form-row">
-          <Labelled label="Nodes" elsewhere={wanted.elsewhere.has("nodes")}>
-            <input
+          <Labelled label="Brokers" elsewhere={wanted.elsewhere.has("nodes")}>
+            <Typed
               type="number"
               min={1}
               max={9}
               value={wanted.nodes}
               disabled={wanted.elsewhere.has("nodes")}
-              onChange={(e) => set({ nodes: Math.min(9, Math.max(1, Math.round(e.currentTarget.valueAsNumber || 3))) })}
+              commit={(text) => set({ nodes: Math.min(9, Math.max(1, Math.round(Number(text) || 3))) })}
             />
           </Labelled>
           {wanted.cluster === "kafka" && (
             <Labelled label="Version" elsewhere={wanted.elsewhere.has("version")}>
-              <input
+              <Typed
                 type="text"
                 value={wanted.version}
                 placeholder={choices?.kafka_version}
                 disabled={wanted.elsewhere.has("version")}
-                onChange={(e) => set({ version: e.currentTarget.value.trim() })}
+                commit={(text) => set({ version: text.trim() })}
               />
             </Labelled>
           )}
@@ -188,23 +228,21 @@ function Tested({ wanted, workloads, set }: TestedProps) {
       {what !== undefined && <p class="quiet">{sentence(what)}.</p>}
       <div class="form-row">
         <Labelled label="Duration of a run" elsewhere={elsewhere.has("duration")}>
-          <input
+          <Typed
             type="text"
             value={wanted.duration}
             placeholder="30s"
             disabled={elsewhere.has("duration")}
-            onChange={(e) => set({ duration: e.currentTarget.value.trim() })}
+            commit={(text) => set({ duration: text.trim() })}
           />
         </Labelled>
         <Labelled label="Seeds (one run each)">
-          <input
+          <Typed
             type="number"
             min={1}
             max={1000}
             value={wanted.seeds}
-            onChange={(e) =>
-              set({ seeds: Math.min(1000, Math.max(1, Math.round(e.currentTarget.valueAsNumber || 1))) })
-            }
+            commit={(text) => set({ seeds: Math.min(1000, Math.max(1, Math.round(Number(text) || 1))) })}
           />
         </Labelled>
       </div>

@@ -2,10 +2,11 @@
 
 import { useState } from "preact/hooks";
 import type { RunList } from "../api/types";
-import { integer, plural } from "../lib/format";
+import { capital, integer, plural } from "../lib/format";
 import { FIELDS, hidden, type ListQuery } from "../lib/list-query";
 import { may } from "../lib/session";
 import { Link, VerdictBadge } from "./basics";
+import { Typed } from "./typed";
 import { Upload } from "./upload";
 
 const VERDICTS = ["invalid", "unknown", "valid", "none"] as const;
@@ -14,6 +15,7 @@ const NAMED = ["name", "workload", "cluster", "nemesis", "anomaly", "finding"] a
 const SORTS: [string, string][] = [
   ["", "newest first"],
   ["started", "oldest first"],
+  ["verdict", "worst first"],
   ["-violations", "most violations first"],
   ["-operations", "most operations first"],
   ["name", "by name"],
@@ -40,7 +42,7 @@ export function Filters({ list, query, change }: Props) {
         <input
           type="search"
           value={query.q}
-          placeholder="Search name, anomaly, bug, nemesis, seed …"
+          placeholder="Search name, anomaly, bug, fault, seed …"
           aria-label="Search runs"
           onInput={(e) => change({ q: e.currentTarget.value })}
         />
@@ -117,29 +119,6 @@ function known(list: RunList, field: (typeof NAMED)[number]): string[] {
   return [...new Set(values)].filter((v) => v !== "").sort();
 }
 
-interface TypedProps {
-  type: "text" | "date";
-  list?: string;
-  value: string;
-  commit: (text: string) => void;
-}
-
-/** A field that keeps its input when the list around it is rendered again. */
-function Typed({ value, commit, ...rest }: TypedProps) {
-  const [draft, setDraft] = useState<string | null>(null);
-  return (
-    <input
-      {...rest}
-      value={draft ?? value}
-      onInput={(e) => setDraft(e.currentTarget.value)}
-      onChange={(e) => {
-        setDraft(null);
-        commit(e.currentTarget.value);
-      }}
-    />
-  );
-}
-
 function More({ list, query, change }: Props) {
   return (
     <div class="more-filters" id="more-filters">
@@ -154,8 +133,7 @@ function More({ list, query, change }: Props) {
       </label>
       {NAMED.map((field) => (
         <label key={field}>
-          {field[0]?.toUpperCase()}
-          {field.slice(1)}
+          {field === "nemesis" ? "Fault" : capital(field)}
           <Typed
             type="text"
             list={`known-${field}`}

@@ -3,9 +3,11 @@
 import { runPath } from "../api/client";
 import type { RunGroup, RunList, RunSummary } from "../api/types";
 import { integer, plural } from "../lib/format";
+import { damageOf, lookOf } from "../lib/ledger";
 import { PAGE } from "../lib/list-query";
-import { headlineParts } from "../lib/report";
+import { headlineParts, leadOf } from "../lib/report";
 import { go } from "../lib/state";
+import { clusterOf } from "../lib/words";
 import { Link, Prose, Scroll, VerdictBadge, When } from "./basics";
 import { TrendLine } from "./trend";
 
@@ -29,22 +31,25 @@ export function Runs({
 }: {
   list: RunList;
   busy: boolean;
-  pick: string[];
-  toggle: (id: string) => void;
+  /** The runs that are chosen for a comparison, where they can be. */
+  pick?: string[];
+  toggle?: (id: string) => void;
 }) {
   if (list.runs.length === 0) return <NoMatch stored={list.stored} />;
   return (
     <table class={busy ? "runs busy" : "runs"}>
       <thead>
         <tr>
-          <th scope="col">
-            <span class="visually-hidden">Compare</span>
-          </th>
+          {toggle && (
+            <th scope="col">
+              <span class="visually-hidden">Compare</span>
+            </th>
+          )}
           <th scope="col">Verdict</th>
           <th scope="col">Run</th>
-          <th scope="col">Violations</th>
+          <th scope="col">Records and violations</th>
           <th scope="col">Cluster</th>
-          <th scope="col">Nemesis</th>
+          <th scope="col">Faults</th>
           <th scope="col" class="number">
             Operations
           </th>
@@ -53,7 +58,7 @@ export function Runs({
       </thead>
       <tbody>
         {list.runs.map((run) => (
-          <Row key={run.id} run={run} picked={pick.includes(run.id)} toggle={() => toggle(run.id)} />
+          <Row key={run.id} run={run} picked={pick?.includes(run.id) ?? false} toggle={toggle} />
         ))}
       </tbody>
     </table>
@@ -67,21 +72,31 @@ function broken({ violations, findings, anomalies }: RunSummary): [string, numbe
   return found.length > 0 ? found.map((f) => [f.signature, f.count]) : Object.entries(anomalies);
 }
 
-function Row({ run, picked, toggle }: { run: RunSummary; picked: boolean; toggle: () => void }) {
+function Row({
+  run,
+  picked,
+  toggle,
+}: {
+  run: RunSummary;
+  picked: boolean;
+  toggle: ((id: string) => void) | undefined;
+}) {
   const href = `/runs/${runPath(run.id)}`;
-  const [lead, ...more] = headlineParts(run.headline ?? "");
+  const [lead] = leadOf(run);
   const line = lead ?? run.problem ?? (run.status === "unchecked" ? "Not checked yet. Open it to check it." : "");
   // The whole row is a target for the pointer; the link inside is the one for keyboard and screen readers.
   const follow = (e: MouseEvent) => {
     if (!(e.target as Element).closest("a, input, label") && getSelection()?.toString() === "") go(href);
   };
   return (
-    <tr class="run" onClick={follow}>
-      <td class="run-pick">
-        <input type="checkbox" checked={picked} onChange={toggle} aria-label={`Compare ${run.id}`} />
-      </td>
+    <tr class={`run run-${lookOf(run.verdict ?? "none", run.ledger).kind}`} onClick={follow}>
+      {toggle && (
+        <td class="run-pick">
+          <input type="checkbox" checked={picked} onChange={() => toggle(run.id)} aria-label={`Compare ${run.id}`} />
+        </td>
+      )}
       <td class="run-verdict">
-        <VerdictBadge verdict={run.verdict} status={run.status} />
+        <VerdictBadge verdict={run.verdict} status={run.status} ledger={run.ledger} />
         {run.verdict !== null && run.status !== "complete" && <span class="status-note">{run.status}</span>}
       </td>
       <td class="run-what">
@@ -89,19 +104,24 @@ function Row({ run, picked, toggle }: { run: RunSummary; picked: boolean; toggle
           {run.name}
           <span class="run-time">{run.time}</span>
         </Link>
-        <span class="run-line" title={more.join(" · ")}>
+        <span class="run-line" title={headlineParts(run.headline ?? "").join(" · ")}>
           <Prose text={line} />
         </span>
       </td>
       <td class="run-anomalies">
+        {damageOf(run.ledger).map((text) => (
+          <span key={text} class="harm">
+            {text}
+          </span>
+        ))}
         {broken(run).map(([name, n]) => (
           <span key={name} class="tag">
-            {name} <b>{integer(n)}</b>
+            {name}: <b>{plural(n, "case")}</b>
           </span>
         ))}
       </td>
       <td class="run-cluster">
-        {run.cluster ?? ""}
+        {clusterOf(run)}
         {run.bugs.map((bug) => (
           <span key={bug} class="tag tag-bug" title="A bug that was switched on">
             {bug}
@@ -138,6 +158,9 @@ export function Groups({ list, choose }: { list: RunList; choose: (name: string)
             <th scope="col" class="number">
               Unknown
             </th>
+            <th scope="col" class="number">
+              Loss or duplicates, no violation
+            </th>
             <th scope="col">Trend, oldest first, and the share of violations</th>
             <th scope="col">Latest</th>
           </tr>
@@ -165,12 +188,13 @@ function Group({ group: g, choose }: { group: RunGroup; choose: (name: string) =
       <td class={g.invalid > 0 ? "number lost" : "number"}>{integer(g.invalid)}</td>
       <td class="number">{integer(g.valid)}</td>
       <td class="number">{integer(g.unknown)}</td>
+      <td class={g.warnings > 0 ? "number verdict-warning" : "number"}>{integer(g.warnings)}</td>
       <td>
         <TrendLine name={g.name} />
       </td>
       <td class="nowrap">
         <Link href={`/runs/${runPath(latest.id)}`}>
-          <VerdictBadge verdict={latest.verdict} status={latest.status} />
+          <VerdictBadge verdict={latest.verdict} status={latest.status} ledger={latest.ledger} />
         </Link>{" "}
         <When at={latest.started} />
       </td>

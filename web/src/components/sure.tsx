@@ -16,7 +16,7 @@ export function HowSure({ report }: { report: Report }) {
   return (
     <>
       <dl class="entry-facts">
-        {confidence && <Row name="Confidence">{confidence.statement}</Row>}
+        {confidence?.statement && <Row name="Confidence">{confidence.statement}</Row>}
         <Row name="Coverage">{coverageLine(report)}</Row>
         <Row name="Analyses">
           {plural(analyses.length, "analysis", "analyses")}: {integer(by("valid").length)} found nothing prohibited,{" "}
@@ -40,7 +40,7 @@ export function HowSure({ report }: { report: Report }) {
               <ul>
                 {chances.map(([bug, chance]) => (
                   <li key={bug}>
-                    <span class="mono">{bug}</span>: {chance.toFixed(2)}
+                    <span class="mono">{bug}</span>: found with a probability of {chance.toFixed(2)}
                   </li>
                 ))}
               </ul>

@@ -1,6 +1,7 @@
 // What happened when, on one axis of time: nodes and clients, latencies, rates, and the nodes' log lines at the cursor.
 
 import { Scroll } from "./basics";
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type uPlot from "uplot";
 import { api, POINTS_MAX } from "../api/client";
@@ -33,6 +34,8 @@ import { currentCase, provedIn, ranked } from "../lib/report";
 import { colours, open, place } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 import { useWidth } from "../lib/use-width";
+import { outcomeWord } from "../lib/words";
+import { Legend, Swatch } from "./legend";
 import { NodeLines } from "./logs";
 import { useRun } from "./run-context";
 
@@ -86,16 +89,15 @@ export function TimeAxis() {
     return [...nodeTracks(timeline, led), ...clientTracks(operations, marked, CLIENTS_MAX)];
   }, [timeline, operations, about]);
   if (whole === null || timeline === null) return null;
+  if (whole.duration === 0) return <p class="quiet">This history has no times, so there is nothing to chart.</p>;
   const barred = tracks.flatMap((track) => track.spans).filter((span) => span.op !== undefined).length;
   const every = barred > 0 && barred >= timeline.operations;
   return (
     <div class="strip">
       <Charts timeline={timeline} tracks={tracks} marks={marks} busy={zoomed.loading || loading} whole={every} />
       <p class="caption">
-        {every
-          ? "Bars: all operations"
-          : `Bars: operations of violations, and the longest. Darker: more operations. ○ info, ✕ fail, ◇ part of a violation`}
-        . {timeline.leaders.length > 0 && "Dotted: a new leader. "}
+        <Legend items={marksOf(timeline, every)} />
+        Bars: {every ? "all operations" : "the operations of violations, and the longest"}.{" "}
         <span class="handling">Drag to zoom, double-click for the whole run.</span>
       </p>
       <DataTable timeline={timeline} />
@@ -104,6 +106,19 @@ export function TimeAxis() {
 }
 
 const NOTHING: never[] = [];
+
+/** The marks that the charts have. `every`: whether they consist of bars only. */
+function marksOf(timeline: Timeline, every: boolean): [ComponentChildren, string][] {
+  const marks: (false | [ComponentChildren, string])[] = [
+    !every && [<Swatch of="heat" />, "ok, darker for more"],
+    !every && [<span class="outcome-info">○</span>, "timed out"],
+    !every && [<span class="outcome-fail">✕</span>, "failed"],
+    !every && [<span class="lost">◇</span>, "part of a violation"],
+    timeline.bands.length > 0 && [<Swatch of="fault" />, "fault"],
+    timeline.leaders.length > 0 && [<Swatch of="leader" />, "new leader"],
+  ];
+  return marks.filter((mark) => mark !== false);
+}
 
 type Window = NonNullable<Place["window"]>;
 
@@ -238,13 +253,18 @@ function Charts({ timeline, tracks, marks, busy, whole }: ChartsProps) {
         ))}
         {unseen.length > 0 && (
           <div>
-            <p class="chart-title">Acknowledged and not yet read</p>
+            <p class="chart-title">Records acknowledged and not yet read</p>
             <div class="chart" />
           </div>
         )}
         {!whole && (
           <div>
-            <p class="chart-title">Completed per second: ok filled, info dashed, fail a line</p>
+            <p class="chart-title">
+              Operations per second{" "}
+              <Legend
+                items={(["ok", "info", "fail"] as const).map((type) => [<Swatch of={type} />, outcomeWord(type)])}
+              />
+            </p>
             <div class="chart" />
           </div>
         )}
@@ -266,7 +286,7 @@ function Totals({ f, points, timeline }: { f: string; points: Point[]; timeline:
   if (sums === undefined) return null;
   return (
     <span class="quiet">
-      · {integer(sums.ok)} ok · {integer(sums.fail)} fail · {integer(sums.info)} info
+      · {integer(sums.ok)} ok · {integer(sums.fail)} failed · {integer(sums.info)} timed out
     </span>
   );
 }
@@ -307,6 +327,7 @@ function LinesAtCursor({ t, point }: { t: number | null; point: (t: number) => v
   const { detail, report, started, timeline } = useRun();
   const links = decisive(report);
   const first = (links.find((l) => l.line !== undefined) ?? links[0])?.time;
+  const [asked, setAsked] = useState(false);
   const [at, setAt] = useState(first ?? timeline?.bands[0]?.start ?? 0);
   useEffect(() => {
     if (t === null) return;
@@ -314,16 +335,27 @@ function LinesAtCursor({ t, point }: { t: number | null; point: (t: number) => v
     return () => clearTimeout(timer);
   }, [t]);
   if (detail.nodes.length === 0) return null;
+  // Healthy brokers log errors while a peer is down. Unasked, those would contradict the verdict.
+  if (report?.verdict === "valid" && first === undefined && !asked) {
+    return (
+      <p class="caption handling">
+        <button type="button" class="link" onClick={() => setAsked(true)}>
+          Show the brokers’ log lines
+        </button>{" "}
+        next to the charts. Warnings and errors during a fault are normal.
+      </p>
+    );
+  }
   const from = Math.max(0, (Math.floor(at / SLICE) - 0.25) * SLICE);
   const go = (time: number) => {
     setAt(time);
     point(time);
   };
   return (
-    <section class="cursor-log" aria-label="Node log lines at the cursor">
+    <section class="cursor-log" aria-label="Broker log lines at the cursor">
       <div class="chips">
         <span class="chart-title">
-          Node log lines at {clock(at)}
+          Broker log lines at {clock(at)}
           {started !== null && `, ${wall(started, at)?.replace("Z", " UTC")}`}
         </span>
         {links.map((link, i) => (
@@ -354,10 +386,10 @@ function DataTable({ timeline }: { timeline: Timeline }) {
                 ok
               </th>
               <th scope="col" class="number">
-                fail
+                failed
               </th>
               <th scope="col" class="number">
-                info
+                timed out
               </th>
               <th scope="col" class="number">
                 Slowest

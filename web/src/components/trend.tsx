@@ -4,7 +4,9 @@
 import { runPath, service } from "../api/client";
 import type { Estimate, Trend } from "../api/types";
 import { integer, plural } from "../lib/format";
+import { damageOf, lookOf, sumText } from "../lib/ledger";
 import { useFetch } from "../lib/use-fetch";
+import { driverName } from "../lib/words";
 import { Link, Problem, Scroll, Shape, When } from "./basics";
 
 export const share = (x: number) => `${(100 * x).toFixed(x > 0 && x < 0.1 ? 1 : 0)} %`;
@@ -40,9 +42,10 @@ export function Interval({ of, width = 160 }: { of: Estimate; width?: number }) 
 }
 
 function Mark({ point: p }: { point: Trend["points"][number] }) {
-  const told = `${p.id}: ${p.verdict ?? "no verdict"}${p.gone ? ", deleted" : ""}`;
-  const look = { class: `mark verdict-${p.verdict ?? "none"}${p.gone ? " gone" : ""}`, title: told };
-  const shape = <Shape kind={p.verdict ?? "none"} size={13} />;
+  const { kind } = lookOf(p.verdict ?? "none", p.ledger);
+  const told = `${p.id}: ${[p.verdict ?? "no verdict", ...damageOf(p.ledger), ...(p.gone ? ["deleted"] : [])].join(", ")}`;
+  const look = { class: `mark verdict-${kind}${p.gone ? " gone" : ""}`, title: told };
+  const shape = <Shape kind={kind} size={13} />;
   if (p.gone)
     return (
       <span {...look} role="img" aria-label={told}>
@@ -98,7 +101,7 @@ export function TrendPanel({ name }: { name: string }) {
     <section class="trend-panel" aria-label={`Trend of ${name}`}>
       <h2>{name}</h2>
       <p>
-        {estimateText(data)}.{" "}
+        {estimateText(data)}. {sumText(data.ledger)}{" "}
         {data.flakes > 0 && (
           <>
             {plural(data.flakes, "run")} said nothing (unknown or interrupted) and {data.flakes === 1 ? "is" : "are"}{" "}
@@ -131,10 +134,13 @@ function Versions({ versions }: { versions: Trend["by_version"] }) {
           <tr>
             <th scope="col">Version</th>
             <th scope="col" class="number">
-              Violations
+              Invalid runs
             </th>
             <th scope="col" class="number">
-              Judged
+              Judged runs
+            </th>
+            <th scope="col" class="number">
+              Records lost
             </th>
             <th scope="col">Share, 0 to 1, with its interval</th>
           </tr>
@@ -143,10 +149,11 @@ function Versions({ versions }: { versions: Trend["by_version"] }) {
           {versions.map((v) => (
             <tr key={v.version}>
               <th scope="row" class="mono">
-                {v.version}
+                {driverName(v.version)}
               </th>
               <td class="number">{integer(v.violations)}</td>
               <td class="number">{integer(v.judged)}</td>
+              <td class="number">{v.ledger.runs === 0 ? "–" : integer(v.ledger.records.lost)}</td>
               <td>
                 <Interval of={v} />
               </td>

@@ -1,39 +1,30 @@
-// The first screen: the verdict in a sentence, what can be done with it, four facts, and the picture that proves it.
+// The first screen: the verdict and the answer, what can be done with it, four facts, and the picture that proves it.
 
 import type { Report, RunSummary } from "../api/types";
 import { factsOf } from "../lib/facts";
-import { currentCase, headlineParts, provedIn } from "../lib/report";
-import { Prose, Shape, When } from "./basics";
+import { lookOf } from "../lib/ledger";
+import { currentCase, provedIn } from "../lib/report";
+import { clusterOf } from "../lib/words";
+import { Answer, Headline } from "./answer";
+import { Prose, When } from "./basics";
 import { KnownFindings } from "./findings";
 import { CaseOf } from "./proof";
 import { useRun } from "./run-context";
 import { SpaceTime } from "./space-time";
 import { Actions } from "./take-away";
 
-const WORDS: Record<string, string> = {
-  valid: "Valid",
-  invalid: "Invalid",
-  unknown: "Unknown",
-  none: "No verdict",
-  running: "Running",
-};
-
 export function Verdict({ drawn }: { drawn: boolean }) {
   const { detail, report } = useRun();
   const { summary } = detail;
-  const kind = report?.verdict ?? (summary.status === "running" ? "running" : "none");
-  const [lead] = headlineParts(report?.headline ?? "");
+  const running = summary.status === "running";
+  const kind = report ? lookOf(report.verdict, report.ledger).kind : running ? "running" : "none";
   return (
     <header class={`hero hero-${kind}`}>
-      <h1 class="hero-line" data-testid="verdict">
-        <span class={`hero-verdict verdict-${kind}`}>
-          <Shape kind={kind} size={22} />
-          {WORDS[kind]}
-        </span>
-        <span class="hero-lead">
-          <Prose text={lead ?? missing(summary)} />
-        </span>
-      </h1>
+      {report ? (
+        <Answer report={report} />
+      ) : (
+        <Headline kind={kind} word={running ? "Running" : "No verdict"} text={missing(summary)} />
+      )}
       <div class="hero-row">
         <Settings summary={summary} />
         <Actions />
@@ -70,14 +61,14 @@ function Settings({ summary }: { summary: RunSummary }) {
   return (
     <p class="hero-meta">
       <When at={summary.started} both />
-      {summary.cluster !== null && <> · {summary.cluster}</>}
+      {summary.cluster !== null && <> · {clusterOf(summary)}</>}
       {summary.bugs.map((bug) => (
         <span key={bug} class="tag tag-bug" title="A bug that was switched on in this cluster">
           {bug}
         </span>
       ))}
       {summary.workload !== null && <> · workload {summary.workload}</>}
-      {summary.nemesis.length > 0 && <> · nemesis {summary.nemesis.join(", ")}</>}
+      {summary.nemesis.length > 0 && <> · faults {summary.nemesis.join(", ")}</>}
       {summary.seed !== null && <> · seed {summary.seed}</>}
     </p>
   );

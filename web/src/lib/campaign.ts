@@ -1,22 +1,33 @@
 // A campaign's progress.
 
-import type { CampaignColumn, CampaignDetail, CampaignSummary } from "../api/types";
+import type { CampaignColumn, CampaignDetail, CampaignOverview, CampaignSummary, RunLedger } from "../api/types";
+import { lookOf } from "./ledger";
 
-const PARTS = ["invalid", "unknown", "valid", "running", "interrupted", "cancelled", "queued"] as const;
+const PARTS = ["invalid", "unknown", "warning", "valid", "running", "interrupted", "cancelled", "queued"] as const;
 type Part = (typeof PARTS)[number];
 
+/** The ledgers of a campaign's runs, by their position. */
+export const ledgersOf = (overview: CampaignOverview | undefined): Map<number, RunLedger | null> =>
+  new Map(
+    overview?.settings.flatMap((s) => s.cells.flatMap((cell) => (cell ? [[cell.run, cell.ledger] as const] : []))),
+  );
+
 /** Counts of runs: finished ones by verdict, the others by state. */
-export function parts(campaign: CampaignSummary | Pick<CampaignDetail, "runs">): [Part, number][] {
+export function parts(
+  campaign: CampaignSummary | (Pick<CampaignDetail, "runs"> & { overview?: CampaignOverview }),
+): [Part, number][] {
   const counts = new Map<Part, number>();
   const add = (part: Part, n = 1) => counts.set(part, (counts.get(part) ?? 0) + n);
   if ("runs" in campaign) {
+    const ledgers = ledgersOf(campaign.overview);
     for (const run of campaign.runs) {
       if (run.state !== "done") add(run.state);
+      else if (lookOf(run.verdict ?? "", ledgers.get(run.index)).kind === "warning") add("warning");
       else add(run.verdict === "valid" || run.verdict === "invalid" ? run.verdict : "unknown");
     }
   } else {
     const n = campaign.counts;
-    for (const part of PARTS) add(part, n[part]);
+    for (const part of PARTS) if (part !== "warning") add(part, n[part]);
     // An interrupted run may have a verdict too, and one that is done may have none: each counts once.
     const judged = n.invalid + n.unknown + n.valid;
     add("interrupted", -Math.min(n.interrupted, Math.max(0, judged - n.done)));

@@ -42,8 +42,8 @@ it("says of an invalid run what was broken, by what, how much, and what proves i
   });
   expect(told(invalid)).toEqual([
     "Promise: broken: durability of acknowledged writes (acks=all, RF 3)",
-    "Fault: kill node 2 (3 of 4 faults witnessed, 2 leader kills)",
-    "Extent: 3 of 500 acknowledged records (also 2 duplicates)",
+    "Fault: kill broker 2 (3 of 4 faults witnessed, 2 leader kills)",
+    "Extent: 3 of 500 acknowledged records lost (also 2 duplicates)",
     "Proof: 2 operations (of 900 operations in 1,810 numbered events)",
   ]);
 });
@@ -52,27 +52,46 @@ it("takes fault and extent from what the headline speaks of", () => {
   const examples = [{ sentence: "", ops: [7, 9], fault: 1 }];
   const anomaly = { count: 20, violations: 9, judgement: "violation", rule: "", title: "", analysis: "" } as const;
   const finding = { signature: "s", anomaly: "G1a", judgement: "violation", count: 9, cause: "s", why: "" } as const;
-  const of = (chain: ChainLink[]) => {
+  const of = (chain: ChainLink[], faults = report({}).availability.faults) => {
     const anomalies = { G1a: { ...anomaly, examples } };
-    return factsOf(report({ verdict: "invalid", headline: "", anomalies, findings: [{ ...finding, chain }] }));
+    return factsOf(
+      report({
+        verdict: "invalid",
+        headline: "",
+        anomalies,
+        availability: { faults, leader_changes: 0 },
+        findings: [{ ...finding, chain }],
+      }),
+    );
   };
   const sent: ChainLink = { step: "acknowledged", node: 1, process: 7, label: "", text: "" };
   const kill = (node: number): ChainLink => ({ step: "fault", node, op: node, label: "kill", text: "" });
-  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill node 1");
-  expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["none in the proof", "9 cases of G1a"]));
+  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill broker 1");
+  expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["kill broker 2", "9 cases of G1a"]));
+  const all = [{ fault: 0, f: "kill", nodes: [1, 2, 3], witnessed: true, start: 0, end: 9 }];
+  expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill brokers 1, 2, 3");
 });
 
 it("says of a valid run how much it proves, and of an unknown one that it proves nothing", () => {
   const headline =
     "VALID · 500 acknowledged records, every one of them read · 3 of 4 witnessed, 2 leader kills · acks=all";
   const confidence = { acknowledged: 500, leader_kills: 2, lost: 0, faults: 4, faults_that_lost: 0, statement: "" };
-  const valid = report({ verdict: "valid", headline, confidence: { ...confidence, per_write: 0.006, per_kill: 1 } });
+  const valid = report({
+    verdict: "valid",
+    headline,
+    confidence: { ...confidence, per_write: 0.006, statement: "Too few." },
+  });
   expect(told(valid)).toEqual([
     "Promise: kept (acks=all)",
     "Fault: kill (3 of 4 faults witnessed, 2 leader kills)",
     "Extent: 900 operations (42 of them succeeded during faults)",
-    "Proof: at most 1 in 167 writes lost (at 95 % confidence)",
+    "Confidence:  (Too few.)",
   ]);
+  const ledger = { acknowledged: 500, lost: 90, partitions: [{ key: "a-0", lost: 90 }] } as NonNullable<
+    Report["ledger"]
+  >;
+  expect(told({ ...valid, ledger }).slice(2)).toEqual(["Extent: 90 of 500 acknowledged records lost (on a-0)"]);
+  expect(told({ ...valid, confidence })).toHaveLength(3);
   const unknown = report({ verdict: "unknown", reasons: ["torn-history"], headline: "UNKNOWN · the end is missing" });
   expect(told(unknown)[0]).toBe("Promise: not decided ()");
   expect(told(unknown)[3]).toBe("Proof: none (too little was observed)");

@@ -1,8 +1,9 @@
-// The four facts of a report's first screen: the promise, the fault, the extent, and how much proves the verdict.
+// The facts of a report's first screen: the promise, the fault, the extent, and how much proves the verdict.
 
 import type { Report } from "../api/types";
-import { integer, percent, plural } from "./format";
+import { integer, plural } from "./format";
 import { currentCase, headlineParts, provedIn } from "./report";
+import { brokers } from "./words";
 
 export interface Fact {
   name: string;
@@ -11,7 +12,7 @@ export interface Fact {
 }
 
 export function factsOf(report: Report): Fact[] {
-  return [promise(report), fault(report), extent(report), proof(report)];
+  return [promise(report), fault(report), extent(report), proof(report)].filter((fact) => fact !== null);
 }
 
 /** The parts of the headline after the first, by subject. */
@@ -31,20 +32,28 @@ function promise(report: Report): Fact {
   return { name: "Promise", value: value[report.verdict], note: report.verdict === "unknown" ? "" : terms };
 }
 
-/** The fault in the proof of the worst violation, as in the headline; where no cause is proved, the one next to its first case. */
+/** The fault in the proof of the worst violation; where the proof has none, the one next to its first case. */
 function struck(report: Report): string | undefined {
   const worst = report.verdict === "invalid" ? currentCase(report, null) : null;
   if (worst === null) return undefined;
-  const chain = provedIn(report).find((f) => f.anomaly === worst.anomaly.name)?.chain;
-  if (chain === undefined) {
-    const own = report.availability.faults.find((f) => f.fault === worst.example.fault);
-    return own && (own.nodes.length === 0 ? own.f : `${own.f} node ${own.nodes.join(", ")}`);
-  }
+  const { faults } = report.availability;
+  const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} ${brokers(hit)}`);
+  const chain = provedIn(report).find((f) => f.anomaly === worst.anomaly.name)?.chain ?? [];
   const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
-  const faults = chain.filter((link) => link.step === "fault");
-  const own = faults.find((link) => link.node === promised) ?? faults[0];
-  if (own === undefined) return "none in the proof";
-  return `${own.label} node ${faults.flatMap((link) => (link.op === own.op ? link.node : [])).join(", ")}`;
+  const links = chain.filter((link) => link.step === "fault");
+  const own = links.find((link) => link.node === promised) ?? links[0];
+  if (own === undefined) {
+    const near = faults.find((f) => f.fault === worst.example.fault);
+    return near && told(near.f, near.nodes);
+  }
+  // A proof shows only the brokers that it needs, and the fault may have hit more.
+  const { node = NaN, time = NaN } = own;
+  const whole = faults.find((f) => f.nodes.includes(node) && (f.start ?? NaN) <= time && time <= (f.end ?? NaN));
+  if (whole !== undefined) return told(whole.f, whole.nodes);
+  return told(
+    own.label,
+    links.flatMap((link) => (link.op === own.op ? (link.node ?? []) : [])),
+  );
 }
 
 function fault(report: Report): Fact {
@@ -57,23 +66,27 @@ function fault(report: Report): Fact {
   return { name: "Fault", value: struck(report) ?? asked, note };
 }
 
+/** "on orders-0", "on 3 topic-partitions". */
+const where = (keys: { key: string }[]): string =>
+  keys.length === 0 ? "" : `on ${keys.length === 1 ? keys[0]?.key : plural(keys.length, "topic-partition")}`;
+
 function extent(report: Report): Fact {
-  const { counts, confidence, coverage } = report;
+  const { counts, confidence, coverage, ledger } = report;
   const worst = currentCase(report, null)?.anomaly;
-  const lost = confidence?.lost ?? 0;
-  const { also } = clauses(report);
+  // An older report has no ledger.
+  const { lost, acknowledged } = ledger ?? { lost: confidence?.lost ?? 0, acknowledged: counts.acknowledged };
+  const note = (keys: { key: string }[] = []) => [where(keys), clauses(report).also].filter(Boolean).join(" · ");
+  if (lost > 0) {
+    const value = `${integer(lost)} of ${plural(acknowledged, "acknowledged record")} lost`;
+    return { name: "Extent", value, note: note(ledger?.partitions.filter((p) => p.lost > 0)) };
+  }
   if (report.verdict === "invalid" && worst !== undefined) {
-    return lost > 0
-      ? {
-          name: "Extent",
-          value: `${integer(lost)} of ${plural(counts.acknowledged, "acknowledged record")}`,
-          note: also,
-        }
-      : { name: "Extent", value: `${plural(worst.violations || worst.count, "case")} of ${worst.name}`, note: also };
+    const value = `${plural(worst.violations || worst.count, "case")} of ${worst.name}`;
+    return { name: "Extent", value, note: note(worst.places) };
   }
   const during = coverage.ok_sends_during_faults + coverage.ok_polls_during_faults;
-  const note = coverage.faults_injected === 0 ? "" : `${integer(during)} of them succeeded during faults`;
-  return { name: "Extent", value: plural(report.operations, "operation"), note };
+  const succeeded = coverage.faults_injected === 0 ? "" : `${integer(during)} of them succeeded during faults`;
+  return { name: "Extent", value: plural(report.operations, "operation"), note: succeeded };
 }
 
 /** What decides an unknown run, by the code of its first reason. */
@@ -87,7 +100,7 @@ const NEXT: Record<string, string> = {
   interrupted: "run it again, to its end",
 };
 
-function proof(report: Report): Fact {
+function proof(report: Report): Fact | null {
   const { operations, events, confidence } = report;
   const next = report.verdict === "unknown" ? NEXT[report.reasons[0] ?? ""] : undefined;
   if (next !== undefined) return { name: "Next", value: next, note: "" };
@@ -97,16 +110,16 @@ function proof(report: Report): Fact {
     const ops =
       chain?.filter((link) => link.process !== undefined).length ?? currentCase(report, null)?.example.ops.length ?? 0;
     const seen = chain === undefined ? 0 : chain.length - ops;
-    const value = `${plural(ops, "operation")}${seen > 0 ? `, ${plural(seen, "node event")}` : ""}`;
+    const value = `${plural(ops, "operation")}${seen > 0 ? `, ${plural(seen, "broker event")}` : ""}`;
     return {
       name,
       value,
       note: `of ${plural(operations, "operation")} in ${integer(events)} numbered events`,
     };
   }
-  const { per_write: write, per_kill: kill } = confidence ?? {};
-  if (report.verdict !== "valid" || write === undefined)
-    return { name, value: "none", note: "too little was observed" };
-  const kills = kill === undefined || kill >= 1 ? "" : `; at most ${percent(kill, 1)} of leader kills lose any`;
-  return { name, value: `at most 1 in ${integer(1 / write)} writes lost`, note: `at 95 % confidence${kills}` };
+  if (report.verdict === "unknown") return { name, value: "none", note: "too little was observed" };
+  // A bound on loss says nothing next to records that were lost.
+  const isBounded = confidence?.per_write !== undefined || confidence?.per_kill !== undefined;
+  if (!isBounded || (report.ledger?.lost ?? 0) > 0) return null;
+  return { name: "Confidence", value: "", note: confidence.statement };
 }

@@ -77,6 +77,8 @@ export function stamp(iso: string | null): string {
   return Number.isNaN(at) ? iso : `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
 /** Capitalises a message, unless its first word is a name. */
 export const sentence = (text: string): string => text.replace(/^[a-z](?=[a-z]* )/, (c) => c.toUpperCase());
 
@@ -92,8 +94,14 @@ export function bytes(n: number): string {
   return `${size < 10 ? size.toFixed(1) : size.toFixed(0)} ${units[unit]}`;
 }
 
-export const percent = (part: number, whole: number): string =>
-  whole === 0 ? "–" : `${((100 * part) / whole).toFixed(part === whole ? 0 : part / whole > 0.99 ? 3 : 1)} %`;
+/** A share. Only none is 0 %, and only all is 100 %. */
+export function percent(part: number, whole: number): string {
+  if (whole === 0) return "–";
+  const share = (100 * part) / whole;
+  if (part > 0 && share < 0.1) return "under 0.1 %";
+  if (part < whole && share > 99.999) return "over 99.999 %";
+  return `${share.toFixed(part === whole ? 0 : share > 99 ? 3 : 1)} %`;
+}
 
 /** How `b` differs from `a`, as a share of `a`. */
 export function difference(a: number | null, b: number | null): string {

@@ -1,6 +1,7 @@
 // Reading a window of a key's log: its observers, its offsets, and the state of each.
 
-import type { LogRow, LogView } from "../api/types";
+import type { FateOffsets, LogRow, LogSeen, LogView } from "../api/types";
+import { holds } from "./ledger";
 import { show } from "./operation";
 
 const COLUMNS_MAX = 10;
@@ -25,7 +26,7 @@ export function rows(view: LogView): LogRow[] {
   return all;
 }
 
-export type RowState = "lost" | "conflict" | "duplicate" | "hole" | "read";
+export type RowState = "lost" | "vanished" | "removed" | "undetermined" | "conflict" | "duplicate" | "hole" | "read";
 
 const valuesOf = (row: LogRow): Set<string> => new Set([...row.writes, ...row.reads].map((s) => show(s.value)));
 
@@ -40,13 +41,28 @@ export function repeated(all: LogRow[]): Set<string> {
 }
 
 /**
- * The state of an offset: several values, a value that also appears elsewhere, acknowledged and unread, nothing at all,
- * or correct.
+ * The state of an offset: several values, a value that also appears elsewhere, acknowledged and unread, lost after it
+ * was read, nothing at all, or correct. `fates` are the ledger's, which knows more than this window.
  */
-export function stateOf(row: LogRow, twice: Set<string> = new Set()): RowState {
+export function stateOf(row: LogRow, twice: Set<string> = new Set(), fates?: FateOffsets): RowState {
   const values = valuesOf(row);
+  const is = (fate: keyof FateOffsets) => fates !== undefined && holds(fates[fate], row.offset);
+  const isRead = row.reads.some((r) => r.type === "ok");
   if (values.size > 1) return "conflict";
-  if ([...values].some((v) => twice.has(v))) return "duplicate";
-  if (row.reads.some((r) => r.type === "ok")) return "read";
+  if (is("lost")) return isRead ? "vanished" : "lost";
+  if (is("duplicated") || [...values].some((v) => twice.has(v))) return "duplicate";
+  if (is("removed")) return "removed";
+  if (isRead) return "read";
+  if (is("undetermined")) return "undetermined";
   return row.writes.some((w) => w.type === "ok") ? "lost" : "hole";
+}
+
+/** Whether this write of the row was acknowledged and is gone. Of several at one offset, the final read shows which stayed. */
+export function isLost(write: LogSeen, row: LogRow, state: RowState, fates?: FateOffsets): boolean {
+  if (write.type !== "ok") return false;
+  if (state !== "conflict") return state === "lost" || state === "vanished";
+  const has = (reads: LogSeen[]) => reads.some((r) => show(r.value) === show(write.value));
+  if (fates === undefined) return !has(row.reads);
+  const final = row.reads.filter((r) => r.final);
+  return holds(fates.lost, row.offset) && !has(final.length > 0 ? final : row.reads);
 }

@@ -11,7 +11,7 @@ describe("reading micro-operations", () => {
       { key: "orders-2", value: "17", offset: undefined },
     ]);
     expect(sends(event({ value: [["send", 3, [null, "v"]]] }))).toEqual([{ key: "3", value: "v", offset: null }]);
-    expect(summary(done({ value: [["send", "orders-2", [118, 17]]] }))).toBe("orders-2 ← 17 @ 118");
+    expect(summary(done({ value: [["send", "orders-2", [118, 17]]] }))).toBe("orders-2 ← value 17 at offset 118");
   });
   it("reads polls by key", () => {
     const value = [
@@ -29,7 +29,7 @@ describe("reading micro-operations", () => {
     const [group] = polled(event({ f: "poll", value }));
     expect(group?.records.map((r) => r.offset)).toEqual([118, 119, 121]);
     expect(group?.records[0]?.meta).toEqual({ ts: 1 });
-    expect(summary(done({ f: "poll", value }))).toBe("orders-2 [118–119, 121]");
+    expect(summary(done({ f: "poll", value }))).toBe("orders-2 offsets 118–119, 121");
   });
   it("survives values of strangers", () => {
     for (const value of [null, 3, "x", [], [null], [["poll", null]], [["poll", [1]]], [["send"]], { a: 1 }]) {

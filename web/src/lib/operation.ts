@@ -1,6 +1,7 @@
 // Reading operations: what was asked and what was answered, as short text and as records.
 
 import type { HistoryEvent, Json, Operation, Scalar } from "../api/types";
+import { plural } from "./format";
 
 export interface PolledKey {
   key: string;
@@ -19,6 +20,9 @@ export const last = (op: Operation): HistoryEvent => (op.complete ?? op.invoke) 
 
 /** How it ended: `open` when no completion was recorded. */
 export const ended = (op: Operation): string => op.complete?.type ?? "open";
+
+/** Faults and the cluster's events are rows too, but their type is no outcome. */
+export const isOfClient = (op: Operation): boolean => typeof last(op).process !== "string";
 
 export function tookMs(op: Operation): number | null {
   const [from, to] = [op.invoke?.time, op.complete?.time];
@@ -71,17 +75,18 @@ export function ranges(offsets: number[]): string {
   return parts.length > 6 ? `${parts.slice(0, 5).join(", ")}, … ${parts.at(-1)}` : parts.join(", ");
 }
 
-/** One line for tables: `orders-2 ← 17 @ 118`, `orders-2 [118–121]`. */
+/** One line for tables: `orders-2 ← value 17 at offset 118`, `orders-2 offsets 118–121`. */
 export function summary(op: Operation): string {
   const event = last(op);
   const sent = sends(event).map((s) => {
-    const at = s.offset === undefined ? "" : s.offset === null ? " @ ?" : ` @ ${s.offset}`;
-    return `${s.key} ← ${s.value}${at}`;
+    const at = typeof s.offset === "number" ? ` at offset ${s.offset}` : "";
+    return `${s.key} ← value ${s.value}${at}`;
   });
   const got = polled(event);
   const read = got.map((g) => {
     const offsets = g.records.map((r) => r.offset).filter((o) => o !== null);
-    return `${g.key} [${offsets.length > 0 ? ranges(offsets) : `${g.records.length} records`}]`;
+    if (offsets.length === 0) return `${g.key} ${plural(g.records.length, "record")}`;
+    return `${g.key} ${offsets.length === 1 ? "offset" : "offsets"} ${ranges(offsets)}`;
   });
   if (sent.length + read.length > 0) return [...sent, ...read].join("; ");
   if (mops(event).length > 0) return event.type === "ok" ? "no records" : "";

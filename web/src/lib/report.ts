@@ -1,18 +1,67 @@
 // What pages derive from a report besides its fields.
 
-import type { Anomaly, Example, Finding, Judgement, Json, Report } from "../api/types";
+import type { Anomaly, Example, Finding, Judgement, Json, Report, RunSummary } from "../api/types";
+import { capital, plural } from "./format";
+import { harmOf, offsetsText } from "./ledger";
 
 /** An anomaly with its name. */
 export type Found = Anomaly & { name: string };
 
 const SEVERITY: Record<Judgement, number> = { violation: 0, unspecified: 1, allowed: 2 };
 
-/** The anomalies of a report, the worst first, in the report's own order; an older report gives none. */
-export function ranked(report: Report): Found[] {
+/** Anomalies and observations, the worst first, in the report's own order; an older report gives none. */
+function everything(report: Report): Found[] {
   const place = (a: Found) => (report.worst_first ?? []).indexOf(a.name);
   return Object.entries(report.anomalies)
     .map(([name, anomaly]) => ({ name, ...anomaly }))
     .sort((a, b) => SEVERITY[a.judgement] - SEVERITY[b.judgement] || place(a) - place(b) || b.count - a.count);
+}
+
+/** What a contract prohibits is an anomaly, however harmless it is. */
+const isObservation = (a: Anomaly): boolean => a.harmless === true && a.judgement !== "violation";
+
+/** The anomalies of a report, the worst first. */
+export const ranked = (report: Report): Found[] => everything(report).filter((a) => !isObservation(a));
+
+/** What correct clusters show too, and what harms nobody. */
+export const observations = (report: Report): Found[] => everything(report).filter(isObservation);
+
+/** An anomaly with those that follow from the same cause. */
+export interface Told {
+  anomaly: Found;
+  consequences: Found[];
+}
+
+/** Every anomaly once: as a finding or a violation of its own, as a consequence of one, or among the others. */
+export function toldOnce(report: Report): { findings: Told[]; others: Found[] } {
+  const all = ranked(report);
+  const findings = report.findings ?? [];
+  const leads = (a: Found) => findings.some((f) => f.anomaly === a.name);
+  const causeOf = (a: Found) =>
+    leads(a) ? undefined : findings.find((f) => f.explains?.includes(a.name) && all.some((b) => b.name === f.anomaly));
+  const own = all.filter((a) => causeOf(a) === undefined);
+  const matters = (a: Found) => leads(a) || a.judgement === "violation";
+  return {
+    findings: own
+      .filter(matters)
+      .map((anomaly) => ({ anomaly, consequences: all.filter((a) => causeOf(a)?.anomaly === anomaly.name) })),
+    others: own.filter((a) => !matters(a)),
+  };
+}
+
+/** How many topic-partitions a sentence names. */
+const PLACES_MAX = 4;
+
+/** Where all cases of an anomaly are, as a sentence; empty if the report does not say. */
+export function placesText({ places = [] }: Anomaly): string {
+  const named = places.slice(0, PLACES_MAX).map(({ key, count, offsets }) => {
+    const at = offsetsText(offsets, 2);
+    return `${plural(count, "case")} on ${key}${at === "" ? "" : ` (${at})`}`;
+  });
+  const rest = places.slice(PLACES_MAX);
+  const cases = rest.reduce((sum, place) => sum + place.count, 0);
+  if (rest.length > 0) named.push(`${plural(cases, "case")} on ${plural(rest.length, "more topic-partition")}`);
+  return named.length === 0 ? "" : `${named.join("; ")}.`;
 }
 
 /** The findings whose cause is proved. */
@@ -31,7 +80,20 @@ export function headlineParts(headline: string): string[] {
     .map((p) => p.trim())
     .filter((p) => p !== "");
   const [lead, ...rest] = /^(invalid|valid|unknown)$/i.test(parts[0] ?? "") ? parts.slice(1) : parts;
-  return lead === undefined ? [] : [lead.charAt(0).toUpperCase() + lead.slice(1), ...rest];
+  return lead === undefined ? [] : [capital(lead), ...rest];
+}
+
+/**
+ * What is said first of a run, in order. The answer leads, unless it reports no harm while the verdict is not valid:
+ * next to "Invalid", that would read like a pass.
+ */
+export function leadOf(run: Report | RunSummary): string[] {
+  const lead = headlineParts(run.headline ?? "").slice(0, 1);
+  const records = run.answer?.records;
+  if (!records) return lead;
+  if (run.verdict === "valid") return [records];
+  const why = lead.map((text) => text.replace(/(?<![.!?])$/, "."));
+  return harmOf(run.ledger) === null ? [...why, records] : [records, ...why];
 }
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */
@@ -60,8 +122,7 @@ export function currentCase(
   report: Report,
   open: { name: string; example: number } | null,
 ): { anomaly: Found; example: Example } | null {
-  const anomalies = ranked(report);
-  const anomaly = anomalies.find((a) => a.name === open?.name) ?? anomalies[0];
+  const anomaly = everything(report).find((a) => a.name === open?.name) ?? ranked(report)[0];
   const example = anomaly?.examples[anomaly.name === open?.name ? open.example : 0];
   return anomaly && example ? { anomaly, example } : null;
 }

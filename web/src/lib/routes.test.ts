@@ -8,6 +8,7 @@ describe("pages by their path", () => {
     expect(routeOf("/campaigns/")).toEqual({ page: "campaigns" });
     expect(routeOf("/campaigns/new")).toEqual({ page: "plan" });
     expect(routeOf("/campaigns/7")).toEqual({ page: "campaign", id: "7" });
+    expect(routeOf("/findings/lost-write")).toEqual({ page: "finding", signature: "lost-write" });
     expect(routeOf("/compare")).toEqual({ page: "compare" });
     expect(routeOf("/calibration")).toEqual({ page: "calibration" });
     expect(routeOf("/glossary")).toEqual({ page: "glossary" });

@@ -11,6 +11,7 @@ export type Route =
   | { page: "campaign"; id: string }
   | { page: "calibration" }
   | { page: "findings" }
+  | { page: "finding"; signature: string }
   | { page: "glossary" }
   | { page: "login" }
   | { page: "share" }
@@ -27,6 +28,8 @@ export function routeOf(pathname: string): Route {
   }
   // A valid share link never gets here: it leads to its run.
   if (path.startsWith("/share/")) return { page: "share" };
+  const signature = partOf(/^\/findings\/([^/]+)$/.exec(path)?.[1]);
+  if (signature !== null) return { page: "finding", signature };
   const campaign = partOf(/^\/campaigns\/([^/]+)$/.exec(path)?.[1]);
   return campaign === null ? { page: "none" } : { page: "campaign", id: campaign };
 }

@@ -31,6 +31,11 @@ describe("searching operations", () => {
 });
 
 describe("quick filters", () => {
+  it("are written in the words of the pages, and asked in those of the API", () => {
+    const text = withField(withField("value:timeout", "type", "info"), "process", "nemesis");
+    expect(text).toBe("value:timeout type:timeout client:faults");
+    expect(parseSearch(text).params).toEqual({ value: "timeout", type: "info", process: "nemesis" });
+  });
   it("replace their field and leave the others", () => {
     expect(withField("key:orders-2 type:ok", "type", "fail")).toBe("key:orders-2 type:fail");
     expect(withField("fail orders-2", "type", "")).toBe("orders-2");

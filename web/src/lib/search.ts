@@ -1,4 +1,4 @@
-// The search field of the operation table: words such as `key:orders-2 offset:118 type:info`.
+// The search field of the operation table: words such as `key:orders-2 offset:118 type:timeout`.
 
 export interface OperationSearch {
   params: Record<string, string>;
@@ -7,6 +7,7 @@ export interface OperationSearch {
 }
 
 const FIELDS: Record<string, string> = {
+  client: "process",
   process: "process",
   p: "process",
   f: "f",
@@ -26,6 +27,18 @@ const FIELDS: Record<string, string> = {
 const OUTCOMES = new Set(["ok", "fail", "info", "open"]);
 const WHO = new Set(["nemesis", "cluster", "all"]);
 
+/** What the pages call a field or a value of the API. The API's own words are understood too. */
+const SPELLED = new Map([
+  ["process", "client"],
+  ["info", "timeout"],
+  ["nemesis", "faults"],
+]);
+
+const unspelled = (word: string): string => [...SPELLED].find(([, spelled]) => spelled === word)?.[0] ?? word;
+
+/** Only outcomes and clients are words of ours: other values are the user's. */
+const isOurs = (field: string): boolean => field === "type" || field === "process";
+
 /** The words of the text; a part in double quotes may contain spaces. */
 function words(text: string): string[] {
   return [...text.matchAll(/(?:[^\s"]|"[^"]*"?)+/g)].map((m) => m[0].replaceAll('"', ""));
@@ -33,8 +46,8 @@ function words(text: string): string[] {
 
 /** What a bare word most likely means: an outcome, a role, a topic-partition, a number as value, an error code. */
 function bare(word: string): [string, string] | null {
-  if (OUTCOMES.has(word)) return ["type", word];
-  if (WHO.has(word)) return ["process", word];
+  if (OUTCOMES.has(unspelled(word))) return ["type", unspelled(word)];
+  if (WHO.has(unspelled(word))) return ["process", unspelled(word)];
   if (/^(send|poll|txn|assign|subscribe|crash)$/.test(word)) return ["f", word];
   if (/^\d+$/.test(word)) return ["value", word];
   if (/^_[A-Z_]+$/.test(word) || /^[A-Z]{2,}(_[A-Z]+)+$/.test(word)) return ["error", word];
@@ -47,17 +60,18 @@ export function parseSearch(text: string): OperationSearch {
   for (const word of words(text)) {
     const cut = /^([a-z]+):(.*)$/.exec(word);
     const field = cut ? FIELDS[cut[1] ?? ""] : undefined;
-    const pair = field !== undefined ? ([field, cut?.[2] ?? ""] as const) : bare(word);
+    const given = cut?.[2] ?? "";
+    const pair = field === undefined ? bare(word) : ([field, isOurs(field) ? unspelled(given) : given] as const);
     if (pair === null) {
-      search.problems.push(`“${word}” names no field: use process: f: type: key: offset: value: error: op:`);
+      search.problems.push(`“${word}” names no field: use client: f: type: key: offset: value: error: op:`);
     } else if (pair[1] === "") {
       // The field is still being typed: do not search yet.
     } else if (pair[0] === "type" && !OUTCOMES.has(pair[1])) {
-      search.problems.push(`type must be ok, fail, info or open, not “${pair[1]}”`);
+      search.problems.push(`type must be ok, fail, timeout or open, not “${pair[1]}”`);
     } else if (pair[0] === "offset" && !/^-?\d+$/.test(pair[1])) {
       search.problems.push(`an offset must be a number, not “${pair[1]}”`);
     } else if (pair[0] === "process" && !WHO.has(pair[1]) && !/^\d+$/.test(pair[1])) {
-      search.problems.push(`a process must be a number, nemesis, cluster or all, not “${pair[1]}”`);
+      search.problems.push(`a client must be a number, faults, cluster or all, not “${pair[1]}”`);
     } else if (pair[0] === "index" && !/^\d+(,\d+)*$/.test(pair[1])) {
       search.problems.push(`op takes numbers, not “${pair[1]}”`);
     } else {
@@ -74,6 +88,6 @@ export function withField(text: string, field: string, value: string): string {
     const name = cut ? FIELDS[cut[1] ?? ""] : bare(w)?.[0];
     return name !== field;
   });
-  const quoted = /\s/.test(value) ? `"${value}"` : value;
-  return [...kept, ...(value === "" ? [] : [`${field}:${quoted}`])].join(" ");
+  const quoted = /\s/.test(value) ? `"${value}"` : (isOurs(field) && SPELLED.get(value)) || value;
+  return [...kept, ...(value === "" ? [] : [`${SPELLED.get(field) ?? field}:${quoted}`])].join(" ");
 }

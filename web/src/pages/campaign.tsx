@@ -1,6 +1,6 @@
 // One campaign: its progress, what is running now, and the result of each run.
 
-import { useEffect } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { eventsUrl, runPath, service } from "../api/client";
 import type { CampaignDetail, CampaignRun } from "../api/types";
 import {
@@ -20,6 +20,7 @@ import { ProgressBar, StateBadge } from "../components/campaign-state";
 import { Frame } from "../components/frame";
 import { Live } from "../components/live";
 import { estimateText, Interval } from "../components/trend";
+import { ledgersOf } from "../lib/campaign";
 import { plural, roughly } from "../lib/format";
 import { may } from "../lib/session";
 import { useEvents } from "../lib/use-events";
@@ -67,6 +68,9 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
           </span>
           <span class="hero-lead">{c.name}</span>
         </h1>
+        <p class={`answer conclusion tone-${c.overview.tone}`} data-testid="conclusion">
+          {c.overview.conclusion}
+        </p>
         <p class="hero-meta">
           Created <When at={c.created} both /> · <span class="mono">{c.id}</span>
         </p>
@@ -95,7 +99,7 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
         </Section>
       )}
       <Folded id="runs" title="Runs in order">
-        <Runs runs={c.runs} />
+        <Runs campaign={c} />
       </Folded>
       <Plan toml={c.toml} name={c.name} />
     </div>
@@ -120,26 +124,40 @@ function Troubles({ runs }: { runs: CampaignRun[] }) {
 
 const TROUBLES_MAX = 5;
 
-const WORDS = { pause: "Pause", resume: "Resume", cancel: "Cancel" } as const;
-
-/** The actions that the state of a campaign allows. */
-function asksOf(state: string): (keyof typeof WORDS)[] {
-  if (state === "running" || state === "queued") return ["pause", "cancel"];
-  if (state === "paused") return ["resume", "cancel"];
-  return state === "interrupted" ? ["resume"] : [];
-}
+const WORDS = { pause: "Pause", resume: "Resume", cancel: "Cancel it for good" } as const;
 
 function Steering({ campaign, reload }: { campaign: CampaignDetail; reload: () => void }) {
-  const asks = asksOf(campaign.state);
-  if (asks.length === 0 || !may("run")) return null;
+  const [asking, setAsking] = useState(false);
+  if (!OPEN.has(campaign.state) || !may("run")) return null;
+  const { id, counts } = campaign;
+  if (asking) {
+    return (
+      <div class="notice confirm" role="alertdialog" aria-label="Cancel this campaign?" aria-describedby="cancel-means">
+        <p id="cancel-means">
+          A cancelled campaign cannot be resumed.{" "}
+          {counts.running > 0 && "The current run stops early, and is checked. "}
+          {counts.queued > 0 && `${plural(counts.queued, "queued run")} will never start. `}Recorded runs are kept.
+        </p>
+        <div class="take-tools">
+          <button type="button" class="button" ref={focus} onClick={() => setAsking(false)}>
+            Keep the campaign
+          </button>
+          <Steer id={id} what="cancel" done={reload} />
+        </div>
+      </div>
+    );
+  }
   return (
     <div class="take-tools">
-      {asks.map((what) => (
-        <Steer key={what} id={campaign.id} what={what} done={reload} />
-      ))}
+      <Steer id={id} what={campaign.state === "paused" ? "resume" : "pause"} done={reload} />
+      <button type="button" class="button" onClick={() => setAsking(true)}>
+        Cancel …
+      </button>
     </div>
   );
 }
+
+const focus = (button: HTMLButtonElement | null) => button?.focus();
 
 function Steer({ id, what, done }: { id: string; what: keyof typeof WORDS; done: () => void }) {
   const act = useAction(async () => {
@@ -149,7 +167,7 @@ function Steer({ id, what, done }: { id: string; what: keyof typeof WORDS; done:
   const note = {
     pause: "The current run finishes. No other starts.",
     resume: "Continue with the next run.",
-    cancel: "Runs that have not started are dropped. Recorded runs are kept.",
+    cancel: undefined,
   }[what];
   return (
     <>
@@ -161,7 +179,8 @@ function Steer({ id, what, done }: { id: string; what: keyof typeof WORDS; done:
   );
 }
 
-function Runs({ runs }: { runs: CampaignRun[] }) {
+function Runs({ campaign }: { campaign: CampaignDetail }) {
+  const ledgers = ledgersOf(campaign.overview);
   return (
     <Scroll>
       <table class="campaign-runs">
@@ -179,16 +198,16 @@ function Runs({ runs }: { runs: CampaignRun[] }) {
           </tr>
         </thead>
         <tbody>
-          {runs.map((r) => (
+          {campaign.runs.map((r) => (
             <tr key={r.index} data-testid="campaign-run">
               <td class="number">{r.index + 1}</td>
               <td>
                 {r.state === "done" ? (
-                  <VerdictBadge verdict={r.verdict} status="complete" />
+                  <VerdictBadge verdict={r.verdict} status="complete" ledger={ledgers.get(r.index)} />
                 ) : (
                   <>
                     <StateBadge state={r.state} />
-                    {r.verdict !== null && <VerdictBadge verdict={r.verdict} />}
+                    {r.verdict !== null && <VerdictBadge verdict={r.verdict} ledger={ledgers.get(r.index)} />}
                   </>
                 )}
               </td>

@@ -6,10 +6,11 @@ import type { Comparison, Json, RunSummary } from "../api/types";
 import { JudgementBadge, Link, Loading, Missing, Scroll, Section, VerdictBadge, When } from "../components/basics";
 import { Frame } from "../components/frame";
 import { clock, difference, integer, millis } from "../lib/format";
-import { headlineParts } from "../lib/report";
+import { leadOf } from "../lib/report";
 import { asked, go } from "../lib/state";
 import { plain } from "../lib/json";
 import { useFetch } from "../lib/use-fetch";
+import { clusterOf, fieldName } from "../lib/words";
 
 export function ComparePage() {
   const params = new URLSearchParams(asked.value);
@@ -44,7 +45,11 @@ export function ComparePage() {
   );
 }
 
+const FATES = ["acknowledged", "present", "lost", "lost_after_read", "removed", "undetermined", "duplicated"];
+
 function Both({ of, swap }: { of: Comparison; swap: () => void }) {
+  const ledger = FATES.flatMap((fate) => of.figures.filter((r) => r.name === `ledger.${fate}`));
+  const [anomalies, observed] = [of.anomalies.filter((a) => !a.harmless), of.anomalies.filter((a) => a.harmless)];
   return (
     <div class="report compare">
       <header class="hero">
@@ -57,25 +62,39 @@ function Both({ of, swap }: { of: Comparison; swap: () => void }) {
           Swap A and B
         </button>
       </header>
+      {ledger.length > 0 && (
+        <Section id="ledger" title="Ledger">
+          <FigureRows first="Records" rows={ledger} />
+        </Section>
+      )}
       <Section id="settings" title="Different settings">
         {of.settings.length === 0 ? <p>None. Both runs had the same settings.</p> : <Settings rows={of.settings} />}
       </Section>
       <Section id="figures" title="Different figures">
-        <FigureRows rows={of.figures} />
+        <FigureRows first="Figure" rows={of.figures.filter((r) => r.a !== r.b && !r.name.startsWith("ledger."))} />
       </Section>
       <Section id="anomalies" title="Anomalies">
-        {of.anomalies.length === 0 ? <p>Neither run has any.</p> : <AnomalyRows of={of} />}
+        {anomalies.length === 0 ? (
+          <p>Neither run has any.</p>
+        ) : (
+          <AnomalyRows first="Anomaly" of={of} rows={anomalies} />
+        )}
       </Section>
+      {observed.length > 0 && (
+        <Section id="observations" title="Harmless observations">
+          <AnomalyRows first="Observation" of={of} rows={observed} />
+        </Section>
+      )}
     </div>
   );
 }
 
 function Head({ side, run }: { side: string; run: RunSummary }) {
-  const [lead] = headlineParts(run.headline ?? "");
+  const [lead] = leadOf(run);
   return (
     <article class="compare-head" aria-label={`Run ${side}`}>
       <p>
-        <b class="side">{side}</b> <VerdictBadge verdict={run.verdict} status={run.status} />
+        <b class="side">{side}</b> <VerdictBadge verdict={run.verdict} status={run.status} ledger={run.ledger} />
       </p>
       <h2>
         <Link href={`/runs/${runPath(run.id)}`}>{run.name}</Link> <span class="run-time">{run.time}</span>
@@ -83,7 +102,7 @@ function Head({ side, run }: { side: string; run: RunSummary }) {
       {lead !== undefined && <p>{lead}</p>}
       <p class="quiet">
         <When at={run.started} />
-        {run.cluster !== null && <> · {run.cluster}</>}
+        {run.cluster !== null && <> · {clusterOf(run)}</>}
         {run.seed !== null && <> · seed {run.seed}</>}
       </p>
     </article>
@@ -143,23 +162,18 @@ function amount(value: number | null, unit: string | null): string {
 
 /** "availability.longest_gap_ms" as "longest gap"; the unit goes with the number. */
 const named = (path: string): string =>
-  path
-    .replace(/^(counts|availability|coverage|timings)\./, "")
-    .replace(/_(ms|ns|s|bytes)$/, "")
-    .replace(/[._]/g, " ")
-    .replace("txns", "transactions");
+  fieldName(path.replace(/^(ledger|counts|availability|coverage|timings)\./, "").replace(/_(ms|ns|s|bytes)$/, ""));
 
 /** Moments of a run, ns: to say that one is some per cent later than the other would mean nothing. */
 const isMoment = (path: string): boolean => path.endsWith("_at");
 
-function FigureRows({ rows: all }: { rows: Comparison["figures"] }) {
-  const rows = all.filter((r) => r.a !== r.b);
+function FigureRows({ first, rows }: { first: string; rows: Comparison["figures"] }) {
   return (
     <Scroll>
       <table class="compare-figures">
         <thead>
           <tr>
-            <Heads first="Figure" />
+            <Heads first={first} />
             <th scope="col" class="number">
               B against A
             </th>
@@ -180,7 +194,7 @@ function FigureRows({ rows: all }: { rows: Comparison["figures"] }) {
   );
 }
 
-function AnomalyRows({ of }: { of: Comparison }) {
+function AnomalyRows({ first, of, rows }: { first: string; of: Comparison; rows: Comparison["anomalies"] }) {
   const cell = (run: RunSummary, name: string, n: number) =>
     n === 0 ? "0" : <Link href={`/runs/${runPath(run.id)}#anomaly=${encodeURIComponent(name)}/0`}>{integer(n)}</Link>;
   return (
@@ -188,21 +202,19 @@ function AnomalyRows({ of }: { of: Comparison }) {
       <table class="compare-figures">
         <thead>
           <tr>
-            <Heads first="Anomaly" />
+            <Heads first={`${first}, in cases`} />
             <th scope="col">Judgement</th>
           </tr>
         </thead>
         <tbody>
-          {of.anomalies.map((r) => (
+          {rows.map((r) => (
             <tr key={r.name}>
               <th scope="row" class="mono">
                 <Link href={`/glossary#anomaly=${encodeURIComponent(r.name)}`}>{r.name}</Link>
               </th>
               <td class="number">{cell(of.a, r.name, r.a)}</td>
               <td class="number">{cell(of.b, r.name, r.b)}</td>
-              <td>
-                <JudgementBadge judgement={r.judgement} />
-              </td>
+              <td>{r.harmless ? "harmless" : <JudgementBadge judgement={r.judgement} />}</td>
             </tr>
           ))}
         </tbody>

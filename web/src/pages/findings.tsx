@@ -4,11 +4,12 @@ import { useEffect, useState } from "preact/hooks";
 import { runPath, service } from "../api/client";
 import type { KnownFinding } from "../api/types";
 import { Link, Loading, Problem, Scroll, When } from "../components/basics";
-import { Decide, FindingStatus, runsOf, Ticket } from "../components/findings";
+import { Decide, FindingStatus, pageOf, Ticket } from "../components/findings";
 import { Frame } from "../components/frame";
 import { integer, plural } from "../lib/format";
 import { may } from "../lib/session";
 import { useFetch } from "../lib/use-fetch";
+import { driverName } from "../lib/words";
 
 const SHOWN = { unresolved: "Not fixed", all: "All" } as const;
 
@@ -77,14 +78,14 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
           {findings.map((known) => (
             <tr key={`${known.cluster} ${known.signature}`} data-testid="finding">
               <th scope="row" class="finding-what">
-                <Link class="run-name mono" href={runsOf(known)}>
+                <Link class="run-name mono" href={pageOf(known)}>
                   {known.signature}
                 </Link>
                 {known.anomaly !== known.signature && <span class="tag">{known.anomaly}</span>}
                 <span class="run-line">{known.why}</span>
               </th>
               <td>
-                {known.cluster === "" ? <span class="quiet">not stated</span> : known.cluster}{" "}
+                {known.cluster === "" ? <span class="quiet">not stated</span> : driverName(known.cluster)}{" "}
                 {known.versions.length === 1 && known.versions[0]?.version}
               </td>
               <td class="nowrap">

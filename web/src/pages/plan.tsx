@@ -47,6 +47,7 @@ export function PlanPage() {
   const field = useRef<HTMLTextAreaElement>(null);
   const checked = useCheck(toml, schema.data);
   const Form = useForm();
+  const [obstacle, hinder] = useState<string | null>(null);
   const [mine, setMine] = useState(() => new URLSearchParams(asked.value).get("cluster") === "mine");
   useEffect(() => {
     document.title = "New campaign · Perjury";
@@ -90,7 +91,7 @@ export function PlanPage() {
         {plans.length > 0 && !mine && <Named plans={plans} take={take} current={toml} />}
         <div class="plan">
           {may("run") && Form !== null && (
-            <Form toml={toml} change={setToml} ready={checked.ready} {...{ mine, setMine }} />
+            <Form toml={toml} change={setToml} ready={checked.ready} {...{ mine, setMine, hinder }} />
           )}
           <aside class="plan-side" aria-label="What this plan does">
             {mine ? (
@@ -107,7 +108,7 @@ export function PlanPage() {
                   <button
                     type="button"
                     class="button primary big"
-                    disabled={!checked.ready || start.busy || name.trim() === ""}
+                    disabled={!checked.ready || obstacle !== null || start.busy || name.trim() === ""}
                     onClick={start.run}
                   >
                     {start.busy ? "Starting …" : "Start the campaign"}
@@ -116,6 +117,11 @@ export function PlanPage() {
                   session.value !== null && (
                     <p class="notice">Starting a campaign needs a token with the role run or admin.</p>
                   )
+                )}
+                {obstacle !== null && (
+                  <p class="quiet" role="status" data-testid="obstacle">
+                    {obstacle}
+                  </p>
                 )}
                 {start.error && <Problem error={start.error} />}
                 <Takes state={checked} />

@@ -4,13 +4,14 @@ import type { ComponentChildren } from "preact";
 import { useCallback, useEffect, useMemo, useRef } from "preact/hooks";
 import { alone, api, POINTS_MAX } from "../api/client";
 import type { Report, RunDetail } from "../api/types";
-import { Anomalies } from "../components/anomalies";
+import { Anomalies, Observations } from "../components/anomalies";
 import { Folded, Link, Loading, Missing, Problem, Section } from "../components/basics";
 import { Context } from "../components/context";
 import { Drawer } from "../components/drawer";
 import { Figures } from "../components/figures";
 import { Frame } from "../components/frame";
 import { Goals } from "../components/goals";
+import { Ledger } from "../components/ledger";
 import { Live } from "../components/live";
 import { Log } from "../components/log-view";
 import { Operations } from "../components/op-table";
@@ -20,7 +21,8 @@ import { HowSure } from "../components/sure";
 import { TakeAway } from "../components/take-away";
 import { TimeAxis, Windows } from "../components/time-axis";
 import { Verdict } from "../components/verdict";
-import { step } from "../lib/report";
+import { lookOf } from "../lib/ledger";
+import { observations, step } from "../lib/report";
 import { fold, open, place, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 
@@ -65,9 +67,15 @@ export function ReportPage({ id }: { id: string }) {
   useEffect(() => {
     if (place.value.search !== "") fold("operations", true);
   }, []);
+  const observed = report === null ? [] : observations(report);
+  const isObserved = observed.some((a) => a.name === place.value.anomaly?.name);
+  // So does a link to an observation.
+  useEffect(() => {
+    if (isObserved) fold("observations", true);
+  }, [isObserved]);
   const [name = id, time = ""] = id.split("/");
   useEffect(() => {
-    document.title = `${report?.verdict ? `${report.verdict} · ` : ""}${name} · Perjury`;
+    document.title = `${report?.verdict ? `${lookOf(report.verdict, report.ledger).word} · ` : ""}${name} · Perjury`;
   }, [name, report]);
   const crumbs = (
     <>
@@ -91,9 +99,20 @@ export function ReportPage({ id }: { id: string }) {
   );
   const parts: Part[] = [
     running && { id: "live", title: "Live", body: <Live id={id} ended={detail.reload} /> },
+    report?.ledger && {
+      id: "ledger",
+      title: "Ledger",
+      body: <Ledger ledger={report.ledger} verdict={report.verdict} />,
+    },
     hasHistory && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
     report?.goals && { id: "goals", title: "Goals", body: <Goals goals={report.goals} /> },
     report && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
+    observed.length > 0 && {
+      id: "observations",
+      title: "Harmless observations",
+      folded: true,
+      body: <Observations found={observed} />,
+    },
     report &&
       hasHistory &&
       report.counts.keys.length > 0 && {
@@ -110,7 +129,7 @@ export function ReportPage({ id }: { id: string }) {
       printed: true,
       body: <Figures report={report} />,
     },
-    { id: "context", title: "Configuration and nodes", folded: true, printed: true, body: <Context /> },
+    { id: "context", title: "Configuration and brokers", folded: true, printed: true, body: <Context /> },
     report && { id: "sure", title: "Confidence", folded: true, printed: true, body: <HowSure report={report} /> },
     { id: "take-away", title: "Share and export", folded: true, body: <TakeAway /> },
   ].filter((part) => !!part);

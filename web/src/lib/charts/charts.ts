@@ -4,6 +4,7 @@
 import uPlot from "uplot";
 import type { Point, Timeline } from "../../api/types";
 import { clock, millis } from "../format";
+import { outcomeWord } from "../words";
 import {
   barOf,
   drawBands,
@@ -230,7 +231,7 @@ export function latencyChart(
       const p = nearest(u, points, seconds, left, top);
       if (p === null) return null;
       const took = p.ms === null ? "no answer" : millis(p.ms);
-      return { text: `op ${p.i}: ${p.f} ${p.key ?? ""} · ${p.type} · ${took}`, op: p.i };
+      return { text: `op ${p.i}: ${p.f} ${p.key ?? ""} · ${outcomeWord(p.type)} · ${took}`, op: p.i };
     },
   });
 }
@@ -335,5 +336,5 @@ export function describe(timeline: Timeline): string {
   const slow = timeline.points.reduce((max, p) => Math.max(max, p.ms ?? 0), 0);
   const fails = timeline.rate.reduce((n, r) => n + r.fail, 0);
   const infos = timeline.rate.reduce((n, r) => n + r.info, 0);
-  return `${timeline.operations} operations from ${clock(timeline.from)} to ${clock(timeline.to)}: the slowest took ${millis(slow)}; ${fails} failed, ${infos} ended unknown; ${timeline.bands.length} faults and ${timeline.leaders.length} leader changes in the run.`;
+  return `${timeline.operations} operations from ${clock(timeline.from)} to ${clock(timeline.to)}: the slowest took ${millis(slow)}; ${fails} failed, ${infos} timed out; ${timeline.bands.length} faults and ${timeline.leaders.length} leader changes in the run.`;
 }

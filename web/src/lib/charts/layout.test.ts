@@ -47,10 +47,10 @@ const timeline: Timeline = {
 
 describe("faults", () => {
   it("are named by what they did and to whom", () => {
-    expect(bandLabel(band({}))).toBe("kill node 2");
-    expect(bandLabel(band({}), true)).toBe("kill leader of orders-2 (node 2)");
+    expect(bandLabel(band({}))).toBe("kill broker 2");
+    expect(bandLabel(band({}), true)).toBe("kill leader of orders-2 (broker 2)");
     expect(bandLabel(band({ nodes: null, target: "all", key: null }), true)).toBe("kill all (all)");
-    expect(bandLabel(band({ nodes: [1, 3] }))).toBe("kill node 1, 3");
+    expect(bandLabel(band({ nodes: [1, 3] }))).toBe("kill brokers 1, 3");
   });
   it("are on from start to end", () => {
     expect(bandsAt(timeline.bands, 5e9)).toHaveLength(1);
@@ -64,6 +64,8 @@ describe("faults", () => {
 describe("the axis of time", () => {
   it("writes its moments as they are", () => {
     const written = (ticks: number[]) => ticks.map((s) => moment(s, ticks));
+    expect(written([0, 2e-9, 4e-9])).toEqual(["0 ns", "2 ns", "4 ns"]);
+    expect(written([1, 1.0002])).toEqual(["1.0000 s", "1.0002 s"]);
     expect(written([0, 2.5, 5, 7.5])).toEqual(["0.0 s", "2.5 s", "5.0 s", "7.5 s"]);
     expect(written([0, 5, 10])).toEqual(["0 s", "5 s", "10 s"]);
     expect(written([59.75, 60, 60.25])).toEqual(["59.75 s", "1:00.00", "1:00.25"]);
@@ -128,7 +130,7 @@ describe("the charts as a table", () => {
     expect(rows.length).toBeLessThanOrEqual(4);
     expect(rows.reduce((n, r) => n + r.ok, 0)).toBe(100);
     expect(rows.reduce((n, r) => n + r.fail, 0)).toBe(2);
-    expect(rows.find((r) => r.leaders === 1)).toMatchObject({ faults: "kill node 2", slowestMs: 900 });
+    expect(rows.find((r) => r.leaders === 1)).toMatchObject({ faults: "kill broker 2", slowestMs: 900 });
     expect(rows.at(-1)).toMatchObject({ to: 10e9, slowestMs: null });
   });
 });

@@ -2,21 +2,23 @@
 
 import type { Band, Json, Leader, Operation, Point, Timeline } from "../../api/types";
 import { first, last, polled, sends, tookMs } from "../operation";
+import { brokers } from "../words";
 
 const word = (v: Json): string => (typeof v === "string" ? v : v === null ? "" : JSON.stringify(v));
 
-/** "kill node 2", "kill leader of orders-2 (node 2)". */
+/** "kill broker 2", "kill leader of orders-2 (broker 2)". */
 export function bandLabel(band: Band, long = false): string {
-  const nodes = Array.isArray(band.nodes) ? band.nodes.map(word).join(", ") : word(band.nodes);
-  const which = nodes === "" ? word(band.target) : `node ${nodes}`;
+  const which = band.nodes?.length ? brokers(band.nodes) : word(band.target);
   if (!long) return `${band.f} ${which}`.trim();
   const role = word(band.target);
   const of = band.key === null || role !== "leader" ? role : `${role} of ${word(band.key)}`;
   return of === "" ? `${band.f} ${which}` : `${band.f} ${of} (${which})`;
 }
 
+const leaderName = (node: Json): string => (node === null ? "no leader" : `broker ${word(node)}`);
+
 export const leaderLabel = (l: Leader): string =>
-  `${word(l.topic)}-${word(l.partition)}: leader ${word(l.from) || "none"} → ${word(l.to) || "none"}, epoch ${word(l.epoch) || "?"}`;
+  `${word(l.topic)}-${word(l.partition)}: leadership from ${leaderName(l.from)} to ${leaderName(l.to)}, epoch ${word(l.epoch) || "?"}`;
 
 /** The faults that are active at a given time. */
 export const bandsAt = (bands: Band[], t: number): Band[] => bands.filter((b) => b.start <= t && t <= b.end);
@@ -35,6 +37,11 @@ export function lowerBound(sorted: ArrayLike<number>, x: number): number {
 /** A tick with as many digits as the distance of the ticks needs. */
 export function moment(s: number, ticks: number[]): string {
   const step = (ticks[1] ?? s + 1) - (ticks[0] ?? s);
+  // Finer than a millisecond, whole seconds would all read the same.
+  if (step < 9e-4) {
+    const digits = Math.min(9, Math.ceil(-Math.log10(step) - 1e-6));
+    return digits > 6 && s < 1e-3 ? `${Math.round(s * 1e9)} ns` : `${s.toFixed(digits)} s`;
+  }
   const needed = [0, 1, 2].find((d) => Math.abs(step * 10 ** d - Math.round(step * 10 ** d)) < 1e-6);
   const digits = needed ?? 3;
   if (s < 60) return `${s.toFixed(digits)} s`;

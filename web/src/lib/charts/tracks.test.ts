@@ -33,7 +33,7 @@ const timeline = (bands: Band[]): Timeline => ({
 
 it("shows who led until when, and which node was struck", () => {
   const [second, third, cluster] = nodeTracks(timeline([band({}), band({ f: "partition", nodes: null })]), "orders-2");
-  expect(second?.name).toBe("node 2");
+  expect(second?.name).toBe("broker 2");
   expect(second?.spans.map((s) => [s.kind, s.from, s.to])).toEqual([
     ["leader", 0, 50],
     ["fault", 50, 80],

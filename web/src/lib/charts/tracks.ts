@@ -51,7 +51,7 @@ export function nodeTracks({ bands, leaders, from, to }: Timeline, key: string |
         const to = Math.min(r.to, ...struck.map((b) => b.start).filter((t) => t > r.from));
         return { from: r.from, to, kind: "leader", label, text: label };
       });
-      return { name: `node ${id}`, spans: [...leads, ...struck.map(fault)] };
+      return { name: `broker ${id}`, spans: [...leads, ...struck.map(fault)] };
     });
   const whole = bands.filter((b) => b.nodes === null || b.nodes.length === 0);
   return whole.length === 0 ? tracks : [...tracks, { name: "cluster", spans: whole.map(fault) }];

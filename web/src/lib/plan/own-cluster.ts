@@ -29,7 +29,7 @@ export function commands(c: OwnCluster): string {
   const nodes = c.addresses
     .split(",")
     .map((address, i) => `[[node]]\nid = ${i + 1}\naddress = ${JSON.stringify(address)}`);
-  return `# {node} stands for a node's id
+  return `# {node} stands for a broker's id
 [commands]
 kill = "ssh broker-{node} systemctl kill --signal=KILL kafka"
 start = "ssh broker-{node} systemctl start kafka"

@@ -1,0 +1,128 @@
+// What became of every acknowledged record: in all, and in each topic-partition.
+
+import { useState } from "preact/hooks";
+import type { Ledger as Records, PartitionLedger, Report } from "../api/types";
+import { integer, percent, plural } from "../lib/format";
+import { harmOf, offsetsText } from "../lib/ledger";
+import { open, printing, reveal } from "../lib/state";
+import { Scroll } from "./basics";
+import { Figure } from "./figures";
+
+const FATES = [
+  { fate: "present", name: "Present", means: "in the log at the end" },
+  { fate: "lost", name: "Lost", means: "gone from the log" },
+  { fate: "removed", name: "Removed", means: "by retention, compaction or deletion" },
+  { fate: "undetermined", name: "Undetermined", means: "no final read looked for them" },
+  { fate: "duplicated", name: "Duplicated", means: "present more than once" },
+] as const;
+
+/** How many topic-partitions are listed until the user asks for the rest. */
+const FIRST = 8;
+
+export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["verdict"] }) {
+  const { acknowledged, lost_after_read: seen } = ledger;
+  const note = ({ fate, means }: (typeof FATES)[number]) =>
+    ledger[fate] === 0 ? means : `${percent(ledger[fate], acknowledged)}, ${means}`;
+  return (
+    <div class={verdict === "invalid" ? "ledger" : "ledger ledger-warning"}>
+      <dl class="figures">
+        <Figure label="Acknowledged" value={integer(acknowledged)} note="records" />
+        {FATES.map((f) => (
+          <Figure
+            key={f.fate}
+            label={f.name}
+            value={integer(ledger[f.fate])}
+            note={note(f)}
+            alarm={isHarm(f.fate) && ledger[f.fate] > 0}
+          />
+        ))}
+        {ledger.lost > 0 && (
+          <Figure
+            label="Lost after being read"
+            value={integer(seen)}
+            note={seen > 0 ? "consumers hold them, the log does not" : "no consumer had received any"}
+            alarm={seen > 0}
+          />
+        )}
+      </dl>
+      {ledger.partitions.length > 0 && (
+        <details open={harmOf(ledger) !== null || printing.value}>
+          <summary>By topic-partition, with offsets</summary>
+          <Partitions ledger={ledger} />
+        </details>
+      )}
+    </div>
+  );
+}
+
+const isHarm = (fate: string): boolean => fate === "lost" || fate === "duplicated";
+
+function Partitions({ ledger }: { ledger: Records }) {
+  const [all, setAll] = useState(false);
+  const fates = FATES.filter(({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0);
+  const worstFirst = ledger.partitions.toSorted((a, b) => b.lost - a.lost || b.duplicated - a.duplicated);
+  const shown = all ? worstFirst : worstFirst.slice(0, FIRST);
+  return (
+    <>
+      <Scroll>
+        <table class="partitions">
+          <thead>
+            <tr>
+              <th scope="col">Topic-partition</th>
+              <th scope="col">Acknowledged</th>
+              {fates.map(({ name }) => (
+                <th scope="col" key={name}>
+                  {name}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map((p) => (
+              <tr key={p.key}>
+                <th scope="row">
+                  <PartitionLink name={p.key} />
+                </th>
+                <td data-name="Acknowledged">{integer(p.acknowledged)}</td>
+                {fates.map((f) => (
+                  <Count key={f.fate} of={p} {...f} />
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </Scroll>
+      {shown.length < worstFirst.length && (
+        <button type="button" class="link" onClick={() => setAll(true)}>
+          Show {plural(worstFirst.length - shown.length, "more topic-partition")}
+        </button>
+      )}
+    </>
+  );
+}
+
+function Count({ of, fate, name }: { of: PartitionLedger } & (typeof FATES)[number]) {
+  const read = fate === "lost" && of.lost_after_read > 0 ? `${integer(of.lost_after_read)} after being read` : "";
+  const details = [offsetsText(of.offsets[fate]), read].filter((text) => text !== "");
+  return (
+    <td data-name={name}>
+      <span class={isHarm(fate) && of[fate] > 0 ? "harm" : ""}>{integer(of[fate])}</span>
+      {details.length > 0 && <span class="quiet"> · {details.join(" · ")}</span>}
+    </td>
+  );
+}
+
+/** A topic-partition, which leads to its operations. */
+function PartitionLink({ name }: { name: string }) {
+  const search = `key:${name}`;
+  const show = (e: MouseEvent) => {
+    e.preventDefault();
+    open({ search });
+    reveal("operations");
+  };
+  return (
+    <a class="mono" href={`#q=${encodeURIComponent(search)}`} title="Show its operations" onClick={show}>
+      {name}
+    </a>
+  );
+}
