@@ -8,6 +8,7 @@ use crate::facts::counts;
 use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
 use crate::general;
+use crate::judgement::answer::Allowances;
 use crate::judgement::cases::{CASES_MAX, by_case};
 use crate::judgement::clocks::by_clocks;
 use crate::judgement::confidence;
@@ -93,6 +94,7 @@ fn check_among(
         || survey(history, &around, &judge, (model, judged), (unknown, asked)),
     );
     report.contract.options = chosen;
+    let mut allowances = Allowances::default();
     match model {
         _ if !judged => {
             let own = report.counts.polled_records;
@@ -103,7 +105,7 @@ fn check_among(
         }
         Model::Kafka => {
             let context = context.and_then(|context| noted(&mut gate, "index", context));
-            kafka(context, options, budget, &mut report, &mut gate);
+            allowances = kafka(context, options, budget, &mut report, &mut gate);
         }
         Model::Transactions(workload) => {
             let open = guarded(&mut gate, workload.as_str(), || {
@@ -123,7 +125,11 @@ fn check_among(
     report.coverage = gate.coverage.clone();
     report.goals =
         guarded(&mut gate, "goals", || goals::measure(history, &report)).unwrap_or_default();
-    conclude(report, gate, &SummaryWriter { around: &around, rules: asked })
+    conclude(
+        report,
+        gate,
+        &SummaryWriter { around: &around, rules: asked, allowances: &allowances },
+    )
 }
 
 /// The first draft of the report, and the doubts about it: all that needs no index. `unknown` says what the model cannot check.
@@ -176,14 +182,14 @@ fn fitted(options: &Options, history: &History) -> Options {
     Options { rules: options.rules.among(is_there), ..options.clone() }
 }
 
-/// Runs all analyses of Kafka histories. There is no context if building it panicked.
+/// Runs all analyses of Kafka histories, and returns which of the damage is allowed. There is no context if building it panicked.
 fn kafka(
     context: Option<Context<'_>>,
     options: &Options,
     budget: &mut dyn Budget,
     report: &mut Report,
     gate: &mut CoverageCheck,
-) {
+) -> Allowances {
     match context {
         Some(mut context) if has_comparable_values(&context, gate) => {
             context.availability = report.availability.clone();
@@ -200,6 +206,7 @@ fn kafka(
             judge_cycles(&context, cycles, options, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
             causes::put(&context, report, found.unwrap_or_default());
+            guarded(gate, "ledger", || Allowances::find(&context)).unwrap_or_default()
         }
         unusable => {
             if let Some(context) = unusable {
@@ -207,6 +214,7 @@ fn kafka(
             }
             let names = RULES.iter().map(|(e, _)| e.name).chain(["cycles"]);
             report.analyses = names.map(|n| (n.to_owned(), Verdict::Unknown)).collect();
+            Allowances::default()
         }
     }
 }
@@ -241,7 +249,7 @@ fn judge_cycles(
         if let Some(entry) = catalogue::entry(name) {
             let found = by_case(&judge, ctx.history, entry, found);
             let found = by_clocks(ctx, &judge, entry, found, gate);
-            verdict = verdict.and(record(&judge, report, entry, "cycles", found));
+            verdict = verdict.and(record(&judge, (ctx.history, report), entry, "cycles", found));
         }
     }
     if let Some(why) = searched.given_up {
@@ -349,7 +357,7 @@ fn analyse(
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
                 let found = by_clocks(ctx, &judge, entry, found, gate);
-                record(&judge, report, entry, entry.name, found)
+                record(&judge, (ctx.history, report), entry, entry.name, found)
             }
         };
         report.analyses.insert(entry.name.into(), verdict);
@@ -367,23 +375,23 @@ fn analyse(
     report.worst_realtime_lag = ctx.walk.lag.filter(|_| !gate.time_reversed).map(|lag| {
         RealtimeLag { time: lag.time, process: lag.process, key: ctx.key(lag.key), lag_ns: lag.ns }
     });
-    let lost: u64 = ["lost-write", "lost-tail"]
-        .iter()
-        .filter_map(|name| report.anomalies.get(*name))
-        .map(|a| a.count)
-        .sum();
-    let (counts, kills) = (&report.counts, gate.coverage.leader_kills);
+    report.ledger = guarded(gate, "ledger", || counts::ledger(ctx));
+    let kills = gate.coverage.leader_kills;
     let clusters = guarded(gate, "confidence", || confidence::clusters(ctx)).unwrap_or_default();
-    report.confidence =
-        confidence::state(counts.acknowledged, counts.unseen, kills, lost, &clusters);
+    report.confidence = report
+        .ledger
+        .as_ref()
+        .and_then(|ledger| confidence::state(&ledger.fates, kills, &clusters));
 }
 
 /// Values must be unique for a key: what several operations sent proves nothing about the cluster.
 fn repeated_values(ctx: &Context<'_>, gate: &mut CoverageCheck) {
     let Some((key, value)) = &ctx.overall.repeated else { return };
     let key = ctx.key(*key);
-    let message =
-        format!("Several operations sent {value} to {key}: values must be unique for a key.");
+    let message = format!(
+        "Several operations sent {} to {key}: values must be unique for a key.",
+        crate::words::value(value)
+    );
     if coverage::is_native(ctx.history) {
         gate.reason("values-not-unique", message);
     } else {

@@ -238,7 +238,7 @@ pub(crate) fn decide(
             found.cases.iter_mut().for_each(|case| case.excuse.clone_from(&excuse));
             verdict = verdict.and(Verdict::Unknown);
         }
-        verdict = verdict.and(record(judge, report, entry, "linearizability", found));
+        verdict = verdict.and(record(judge, (history, report), entry, "linearizability", found));
     }
     report.analyses.insert("linearizability".into(), verdict);
     let mut reasons: Vec<ReasonDetail> = Vec::new();

@@ -44,24 +44,6 @@ pub struct OffsetRanges {
 }
 
 impl OffsetRanges {
-    /// How many ranges are listed.
-    const MAX: usize = 64;
-
-    /// Joins ranges, given in any order, that touch or overlap.
-    pub(crate) fn of(mut all: Vec<[i64; 2]>) -> Self {
-        all.sort_unstable();
-        all.dedup_by(|next, last| {
-            let joins = next[0] <= last[1].saturating_add(1);
-            if joins {
-                last[1] = last[1].max(next[1]);
-            }
-            joins
-        });
-        let more = all.len().saturating_sub(Self::MAX) as u64;
-        all.truncate(Self::MAX);
-        OffsetRanges { ranges: all, more }
-    }
-
     /// Whether there is no offset.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -69,7 +51,43 @@ impl OffsetRanges {
     }
 }
 
-/// The offsets of a partition's records by fate: where they were acknowledged, or else first read. A record may have neither.
+/// Offsets while they are collected, in any order. Those that arrive in order take no room.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Spans(Vec<[i64; 2]>);
+
+impl Spans {
+    pub(crate) fn add(&mut self, offset: i64) {
+        match self.0.last_mut() {
+            Some([first, last]) if (*first..=last.saturating_add(1)).contains(&offset) => {
+                *last = offset.max(*last);
+            }
+            _ => self.0.push([offset, offset]),
+        }
+    }
+
+    pub(crate) fn merge(&mut self, other: Spans) {
+        self.0.extend(other.0);
+    }
+}
+
+impl From<Spans> for OffsetRanges {
+    fn from(Spans(mut ranges): Spans) -> Self {
+        const LISTED_MAX: usize = 64;
+        ranges.sort_unstable();
+        ranges.dedup_by(|next, last| {
+            let joins = next[0] <= last[1].saturating_add(1);
+            if joins {
+                last[1] = last[1].max(next[1]);
+            }
+            joins
+        });
+        let more = ranges.len().saturating_sub(LISTED_MAX) as u64;
+        ranges.truncate(LISTED_MAX);
+        OffsetRanges { ranges, more }
+    }
+}
+
+/// The offsets of a partition's records by fate: the lowest at which each was acknowledged or read. A record may have none.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct FateOffsets {
     /// Of present records.
@@ -142,6 +160,6 @@ pub struct Place {
     pub key: String,
     /// How many cases it has. If there are violations, legal cases are not counted.
     pub count: u64,
-    /// The offsets of those cases that have one.
+    /// Their offsets; empty if those of all cases are not known.
     pub offsets: OffsetRanges,
 }

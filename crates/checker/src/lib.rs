@@ -19,6 +19,9 @@
 //!
 //! Anomalies that Jepsen's `tests.kafka` also has use exactly its definitions; the others are Perjury's own. [`glossary`] explains each.
 //!
+//! # The ledger
+//! Whatever the verdict, every acknowledged record ends as present, lost, removed or undetermined: see [`ledger`].
+//!
 //! # The verdict
 //! Which anomalies are prohibited follows from the configuration ([`Contract`]). A run that proves nothing is *unknown*,
 //! never *valid*: see the reasons of a [`Report`].

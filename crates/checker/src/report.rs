@@ -194,7 +194,7 @@ pub struct KeyCounts {
     pub read: u64,
     /// Acknowledged values that no ok operation read.
     pub unseen: u64,
-    /// Values counted as `lost-write` or `lost-tail`.
+    /// Records that the ledger has as lost.
     pub lost: u64,
     /// The highest observed offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -351,11 +351,11 @@ pub struct ContractReport {
 /// The statistical confidence that the run's size gives.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Confidence {
-    /// Distinct acknowledged values.
+    /// Acknowledged records, as in the ledger.
     pub acknowledged: u64,
     /// Witnessed kills of leaders.
     pub leader_kills: u64,
-    /// Acknowledged values that were lost.
+    /// Lost records, as in the ledger.
     pub lost: u64,
     /// Witnessed faults with acknowledged writes. Each write belongs to the first fault that ended after it.
     #[serde(default)]
@@ -366,13 +366,14 @@ pub struct Confidence {
     /// The interval of the chance that an acknowledged write is lost, 0 to 1, at 95 % with faults as trials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share_lost: Option<[f64; 2]>,
-    /// Upper bound of the chance to lose a write at 95 % confidence, if none was lost and writes were independent.
+    /// Upper bound of the chance to lose a write at 95 % confidence, if writes were independent; present with `per_kill`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_write: Option<f64>,
-    /// Upper bound of the chance that a leader kill loses writes at 95 % confidence, if none was lost.
+    /// Upper bound of the chance that a leader kill loses writes at 95 % confidence. Absent if a record is lost or undetermined, and
+    /// with fewer than 30 leader kills.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_kill: Option<f64>,
-    /// The same in one sentence.
+    /// The same in one or two sentences, without the last full stop.
     pub statement: String,
 }
 
@@ -512,10 +513,12 @@ impl Report {
         ops.chain(links.filter_map(|link| link.op.as_mut())).for_each(|op| *op += first);
     }
 
-    /// The anomalies, violations first. Within one judgement the worst come first, in the order of the catalogue.
+    /// The anomalies, violations first. Within one judgement the anomaly of the first finding leads, and the others follow in the order
+    /// of the catalogue.
     pub fn by_severity(&self) -> Vec<(&str, &Anomaly)> {
         let mut all: Vec<_> = self.anomalies.iter().map(|(name, a)| (name.as_str(), a)).collect();
-        all.sort_by_key(|(name, a)| (a.judgement, catalogue::severity(name)));
+        let lead = self.findings.first().map(|finding| finding.anomaly.as_str());
+        all.sort_by_key(|(name, a)| (a.judgement, Some(*name) != lead, catalogue::severity(name)));
         all
     }
 

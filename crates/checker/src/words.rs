@@ -1,5 +1,7 @@
 //! Formats numbers and lists as text.
 
+use crate::ledger::{OffsetRanges, Spans};
+
 /// Formats nanoseconds: `0.4 s`, `12 ms`, `3 min 20 s`.
 pub(crate) fn duration(ns: i64) -> String {
     let ns = ns.unsigned_abs();
@@ -37,8 +39,11 @@ pub(crate) fn count(n: u64) -> String {
     out
 }
 
-/// `1 record`, `3 records`.
+/// `1 record`, `3 records`. If `many` says where the number goes with `{n}`, both are whole clauses.
 pub(crate) fn counted(n: u64, one: &str, many: &str) -> String {
+    if many.contains("{n}") {
+        return if n == 1 { one.to_owned() } else { many.replace("{n}", &count(n)) };
+    }
     format!("{} {}", count(n), if n == 1 { one } else { many })
 }
 
@@ -68,29 +73,48 @@ pub(crate) fn list_some<T: std::fmt::Display>(items: &[T], max: usize) -> String
     format!("{} and {} more", named.join(", "), count((items.len() - max) as u64))
 }
 
-/// Offsets as ranges: `118–120, 131`. At most `max` ranges are named.
-pub(crate) fn ranges(sorted: &[i64], max: usize) -> String {
-    let mut runs: Vec<(i64, i64)> = Vec::new();
-    for n in sorted {
-        match runs.last_mut() {
-            Some((_, end)) if *n <= end.saturating_add(1) => *end = (*end).max(*n),
-            _ => runs.push((*n, *n)),
-        }
-    }
-    let named = runs.iter().take(max).map(|(first, end)| {
-        if first == end { first.to_string() } else { format!("{first}–{end}") }
-    });
-    let mut text = named.collect::<Vec<_>>().join(", ");
-    if runs.len() > max {
-        text.push_str(", …");
-    }
-    text
+/// Phrases that may have commas of their own, at most `max` of them: `a; b; and 3 more`.
+pub(crate) fn clauses(items: &[String], max: usize) -> String {
+    let more = items.len().saturating_sub(max) as u64;
+    let more = (more > 0).then(|| format!("and {} more", count(more)));
+    items.iter().take(max).cloned().chain(more).collect::<Vec<_>>().join("; ")
 }
 
-/// `offset 118` or `offsets 118–120`.
-pub(crate) fn offsets(sorted: &[i64], max: usize) -> String {
-    let word = if sorted.len() == 1 { "offset" } else { "offsets" };
-    format!("{word} {}", ranges(sorted, max))
+/// `offset 118` or `offsets 118–120, 131`. At most `max` ranges are named.
+pub(crate) fn offset_ranges(offsets: &OffsetRanges, max: usize) -> String {
+    let named = offsets.ranges.iter().take(max).map(|[first, last]| {
+        if first == last { first.to_string() } else { format!("{first}–{last}") }
+    });
+    let more = if offsets.ranges.len() > max || offsets.more > 0 { ", …" } else { "" };
+    let is_one = matches!(offsets.ranges[..], [[first, last]] if first == last);
+    let word = if is_one { "offset" } else { "offsets" };
+    format!("{word} {}{more}", named.collect::<Vec<_>>().join(", "))
+}
+
+/// The same for single offsets.
+pub(crate) fn offsets(offsets: &[i64], max: usize) -> String {
+    let mut spans = Spans::default();
+    offsets.iter().for_each(|offset| spans.add(*offset));
+    offset_ranges(&spans.into(), max)
+}
+
+/// Sorts `orders-2` before `orders-10`.
+pub(crate) fn natural(key: &str) -> (String, i64) {
+    let digits = key.len() - key.trim_end_matches(|c: char| c.is_ascii_digit()).len();
+    let (name, number) = key.split_at(key.len() - digits);
+    (name.to_owned(), number.parse().unwrap_or(-1))
+}
+
+/// A record's value for a sentence: of a long one, the beginning and the size.
+pub(crate) fn value(value: &impl std::fmt::Display) -> String {
+    const WHOLE_MAX: usize = 64;
+    const BEGINNING: usize = 40;
+    let text = value.to_string();
+    if text.chars().nth(WHOLE_MAX).is_none() {
+        return text;
+    }
+    let beginning: String = text.chars().take(BEGINNING).collect();
+    format!("{beginning}… ({} bytes)", count(text.len() as u64))
 }
 
 /// The text with a capital first letter.
@@ -108,6 +132,8 @@ mod tests {
         assert_eq!(count(24_113), "24,113");
         assert_eq!(count(999), "999");
         assert_eq!(counted(1, "record", "records"), "1 record");
+        assert_eq!(counted(1_200, "it broke", "it broke, {n} times"), "it broke, 1,200 times");
+        assert_eq!(value(&"ä".repeat(5_000)), format!("{}… (10,000 bytes)", "ä".repeat(40)));
         assert_eq!(counted_or_none(0, "was", "were"), "none was");
         assert_eq!(counted_or_none(2, "was", "were"), "2 were");
         assert_eq!(duration(400_000_000), "0.4 s");
@@ -118,8 +144,8 @@ mod tests {
 
     #[test]
     fn runs_of_offsets_become_ranges() {
-        assert_eq!(ranges(&[118, 119, 120, 131], 8), "118–120, 131");
-        assert_eq!(ranges(&[1, 3, 5], 2), "1, 3, …");
+        assert_eq!(offsets(&[131, 118, 120, 119], 8), "offsets 118–120, 131");
+        assert_eq!(offsets(&[1, 3, 5], 2), "offsets 1, 3, …");
         assert_eq!(offsets(&[7], 3), "offset 7");
         assert_eq!(list(&["a", "b", "c"]), "a, b and c");
         assert_eq!(list_some(&[1, 2, 3], 2), "1, 2 and 1 more");

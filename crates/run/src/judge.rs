@@ -1,7 +1,7 @@
 //! From a history on disk to a report, within bounds of time and memory.
 
 use perjury_checker::report::{Calibrated, Coverage};
-use perjury_checker::{Budget, Exhausted, Limits, Options, Report, Verdict, check_within};
+use perjury_checker::{Budget, Exhausted, Limits, Options, Report, check_within};
 use perjury_history::{Header, History};
 use perjury_intake::IntakeError;
 use perjury_worker::plan::WorkerPlan;
@@ -103,15 +103,7 @@ impl CheckConfig {
 /// Adds a reason why the report cannot be *valid*.
 #[must_use]
 pub fn with_reason(mut report: Report, code: &str, message: &str) -> Report {
-    report.verdict = report.verdict.and(Verdict::Unknown);
-    if !report.reasons.iter().any(|r| r == code) {
-        report.reasons.insert(0, code.into());
-        let detail = perjury_checker::ReasonDetail { code: code.into(), message: message.into() };
-        report.reason_details.insert(0, detail);
-    }
-    if report.verdict == Verdict::Unknown {
-        report.headline = format!("UNKNOWN · {message}");
-    }
+    report.add_reason(code, message);
     report
 }
 

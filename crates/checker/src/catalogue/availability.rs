@@ -16,7 +16,7 @@ pub(crate) const NEVER_RECOVERED: Entry = Entry {
         "an election that cannot complete",
         "clients that are stuck",
     ],
-    advice: "Look at the nodes' logs after the last heal: which partition has no leader, or too few in-sync replicas?",
+    advice: "Look at the brokers' logs after the last heal: which partition has no leader, or too few in-sync replicas?",
     legal_if: "a larger declared budget",
     source: "Perjury's own definition.",
 };
@@ -79,7 +79,10 @@ pub(crate) const SLOW_ELECTION: Entry = Entry {
 
 pub(crate) const STARVED_PARTITION: Entry = Entry {
     name: "starved-partition",
-    counted: ("starved partition", "starved partitions"),
+    counted: (
+        "a consumer was starved of available records",
+        "a consumer was starved of available records, {n} times",
+    ),
     title: "a consumer gets no records from a partition",
     origin: Origin::Perjury,
     clause: Clause::Budget(Budget::Delivery),

@@ -74,6 +74,18 @@ pub(crate) enum Clause {
 }
 
 impl Clause {
+    /// Whether correct Kafka clusters break it all the time, and nobody is the worse for it.
+    pub(crate) fn is_harmless(self) -> bool {
+        matches!(
+            self,
+            Clause::Interleaving
+                | Clause::WriteIsolation
+                | Clause::Serializability
+                | Clause::EventuallyRead
+                | Clause::ReferenceOnly
+        )
+    }
+
     /// The promise as the object of "violates".
     pub(crate) fn promise(self) -> &'static str {
         match self {

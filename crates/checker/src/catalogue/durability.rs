@@ -10,7 +10,8 @@ pub(crate) const LOST_WRITE: Entry = Entry {
     meaning: "A record was acknowledged but never read, although later records of its partition were read.",
     impact: "Data is gone although the cluster told the producer that it was safe.",
     how: "For each partition, Perjury takes the highest offset that any consumer reached. An acknowledged record below that offset that no \
-         successful read ever returned is lost. Records that compaction or a deletion may have removed are not counted.",
+         successful read ever returned is lost. Records that compaction or a deletion may have removed are not counted. Neither are \
+         those that a consumer received before they vanished: the report's ledger counts all lost records.",
     causes: &[
         "acknowledging before the in-sync replicas have the record",
         "electing a leader that lacks acknowledged records",
@@ -127,7 +128,10 @@ pub(crate) const RESURRECTED_WRITE: Entry = Entry {
 
 pub(crate) const DELETED_RECORD_READ: Entry = Entry {
     name: "deleted-record-read",
-    counted: ("deleted record read", "deleted records read"),
+    counted: (
+        "a deleted record was still served or reported",
+        "a deleted record was still served or reported, {n} times",
+    ),
     title: "a deleted record was read",
     origin: Origin::Perjury,
     clause: Clause::Deletion,
@@ -153,11 +157,11 @@ pub(crate) const UNSEEN: Entry = Entry {
     clause: Clause::EventuallyRead,
     meaning: "Records were acknowledged, and no consumer had read them when the history ended.",
     impact: "None if consumers were only behind; otherwise the records are lost or stuck.",
-    how: "Perjury counts the acknowledged records that no successful read had returned when the run ended. The report \
-         also shows how this number changed during the run.",
+    how: "Perjury counts the acknowledged records that no successful read had returned when the run ended. Those that the ledger has \
+         as lost or removed count only under Jepsen's contract.",
     causes: &[
         "the run ended before consumers had caught up",
-        "records that are lost (see lost-write and lost-tail)",
+        "records that are lost, at offsets that nobody read",
         "a last stable offset that is stuck behind an open transaction",
     ],
     advice: "Let the final read complete: it decides whether the records are there.",

@@ -3,7 +3,10 @@ use super::{Entry, Origin};
 
 pub(crate) const DOUBLE_OWNERSHIP: Entry = Entry {
     name: "double-ownership",
-    counted: ("double ownership", "double ownerships"),
+    counted: (
+        "two members of a group owned the same partition",
+        "two members of a group owned the same partition, {n} times",
+    ),
     title: "a partition was assigned to two members of a group",
     origin: Origin::Perjury,
     clause: Clause::GroupOwnership,
@@ -24,7 +27,10 @@ pub(crate) const DOUBLE_OWNERSHIP: Entry = Entry {
 
 pub(crate) const ZOMBIE_COMMIT: Entry = Entry {
     name: "zombie-commit",
-    counted: ("commit by a replaced member", "commits by replaced members"),
+    counted: (
+        "the coordinator accepted a commit from a replaced member",
+        "the coordinator accepted a commit from a replaced member, {n} times",
+    ),
     title: "a commit by a replaced member was accepted",
     origin: Origin::Perjury,
     clause: Clause::GroupFencing,
@@ -44,7 +50,10 @@ pub(crate) const ZOMBIE_COMMIT: Entry = Entry {
 
 pub(crate) const SKIPPED_PAST_COMMIT: Entry = Entry {
     name: "skipped-past-commit",
-    counted: ("start beyond the committed offset", "starts beyond the committed offset"),
+    counted: (
+        "a consumer skipped records after a rebalance",
+        "a consumer skipped records after a rebalance, {n} times",
+    ),
     title: "a group skipped records at a rebalance",
     origin: Origin::Perjury,
     clause: Clause::GroupPosition,
@@ -64,7 +73,7 @@ pub(crate) const SKIPPED_PAST_COMMIT: Entry = Entry {
 
 pub(crate) const COMMIT_REGRESSION: Entry = Entry {
     name: "commit-regression",
-    counted: ("committed offset that went back", "committed offsets that went back"),
+    counted: ("a committed offset went back", "a committed offset went back, {n} times"),
     title: "a committed offset went back",
     origin: Origin::Perjury,
     clause: Clause::GroupPosition,
@@ -87,7 +96,10 @@ pub(crate) const COMMIT_REGRESSION: Entry = Entry {
 
 pub(crate) const PHANTOM_COMMIT: Entry = Entry {
     name: "phantom-commit",
-    counted: ("committed offset that nobody committed", "committed offsets that nobody committed"),
+    counted: (
+        "the coordinator returned an offset that no member had committed",
+        "the coordinator returned an offset that no member had committed, {n} times",
+    ),
     title: "a committed offset was found that nobody committed",
     origin: Origin::Perjury,
     clause: Clause::GroupCommits,
@@ -107,7 +119,10 @@ pub(crate) const PHANTOM_COMMIT: Entry = Entry {
 
 pub(crate) const REDELIVERY_OUTSIDE_WINDOW: Entry = Entry {
     name: "redelivery-outside-window",
-    counted: ("redelivery of committed records", "redeliveries of committed records"),
+    counted: (
+        "a consumer received committed records again after a rebalance",
+        "a consumer received committed records again after a rebalance, {n} times",
+    ),
     title: "committed records were delivered to the group again",
     origin: Origin::Perjury,
     clause: Clause::GroupPosition,
@@ -128,8 +143,8 @@ pub(crate) const REDELIVERY_OUTSIDE_WINDOW: Entry = Entry {
 pub(crate) const MISPLACED_COMMIT: Entry = Entry {
     name: "misplaced-commit",
     counted: (
-        "commit that does not follow from what was read",
-        "commits that do not follow from what was read",
+        "a commit did not match what the group had received",
+        "a commit did not match what the group had received, {n} times",
     ),
     title: "a commit ahead of or behind what the group received",
     origin: Origin::Perjury,

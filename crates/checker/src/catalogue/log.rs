@@ -3,7 +3,7 @@ use super::{Entry, Origin};
 
 pub(crate) const INCONSISTENT_OFFSETS: Entry = Entry {
     name: "inconsistent-offsets",
-    counted: ("offset with two records", "offsets with two or more records"),
+    counted: ("offset given to two records", "offsets given to two or more records"),
     title: "two records at one offset",
     origin: Origin::Jepsen,
     clause: Clause::StableOffsets,
@@ -43,7 +43,10 @@ pub(crate) const PHANTOM_READ: Entry = Entry {
 
 pub(crate) const CORRUPT_RECORD: Entry = Entry {
     name: "corrupt-record",
-    counted: ("corrupt record read", "corrupt records read"),
+    counted: (
+        "a consumer received a corrupt record",
+        "a consumer received a corrupt record, {n} times",
+    ),
     title: "a record differs from what was sent",
     origin: Origin::Perjury,
     clause: Clause::Integrity,
@@ -129,7 +132,10 @@ pub(crate) const EARLY_READ: Entry = Entry {
 
 pub(crate) const STALE_READ: Entry = Entry {
     name: "stale-read",
-    counted: ("acknowledged record skipped", "acknowledged records skipped"),
+    counted: (
+        "a fetch or offset query missed an acknowledged record",
+        "a fetch or offset query missed an acknowledged record, {n} times",
+    ),
     title: "an acknowledged record was not visible",
     origin: Origin::Perjury,
     clause: Clause::StableLog,
@@ -170,7 +176,10 @@ pub(crate) const REALTIME_ORDER: Entry = Entry {
 
 pub(crate) const OFFSET_REGRESSION: Entry = Entry {
     name: "offset-regression",
-    counted: ("wrong end of a log", "wrong ends of logs"),
+    counted: (
+        "a broker reported a wrong end of a log",
+        "a broker reported a wrong end of a log, {n} times",
+    ),
     title: "the cluster reported a wrong end of a log",
     origin: Origin::Perjury,
     clause: Clause::StableLog,
@@ -185,14 +194,17 @@ pub(crate) const OFFSET_REGRESSION: Entry = Entry {
         "a response from a replica that is no longer the leader",
         "a truncated log",
     ],
-    advice: "Find out which node sent each response, and whether it was the leader at that time.",
+    advice: "Find out which broker sent each response, and whether it was the leader at that time.",
     legal_if: "unclean leader election",
     source: "Perjury's own definition, after KIP-207.",
 };
 
 pub(crate) const WRONG_OFFSET_FOR_TIME: Entry = Entry {
     name: "wrong-offset-for-time",
-    counted: ("wrong offset for a time", "wrong offsets for times"),
+    counted: (
+        "a lookup by time returned a wrong offset",
+        "a lookup by time returned a wrong offset, {n} times",
+    ),
     title: "a wrong offset for a time",
     origin: Origin::Perjury,
     clause: Clause::TimeLookup,

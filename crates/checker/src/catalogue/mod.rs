@@ -38,7 +38,7 @@ pub(crate) enum Origin {
 pub(crate) struct Entry {
     /// Its name.
     pub(crate) name: &'static str,
-    /// How one case and several are counted: "record lost", "records lost".
+    /// How one case and several are counted: "record lost", "records lost"; or as clauses, in which `{n}` is the number.
     pub(crate) counted: (&'static str, &'static str),
     /// Its name in plain words.
     pub(crate) title: &'static str,

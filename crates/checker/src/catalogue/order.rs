@@ -3,7 +3,10 @@ use super::{Entry, Origin};
 
 pub(crate) const NONMONOTONIC_POLL: Entry = Entry {
     name: "nonmonotonic-poll",
-    counted: ("step back of a consumer", "steps back of consumers"),
+    counted: (
+        "a consumer went back to records that it had passed",
+        "a consumer went back to records that it had passed, {n} times",
+    ),
     title: "a consumer went back in the log",
     origin: Origin::Jepsen,
     clause: Clause::PositionBetweenPolls,
@@ -24,7 +27,10 @@ pub(crate) const NONMONOTONIC_POLL: Entry = Entry {
 
 pub(crate) const INT_NONMONOTONIC_POLL: Entry = Entry {
     name: "int-nonmonotonic-poll",
-    counted: ("step back within a poll", "steps back within a poll"),
+    counted: (
+        "a poll returned records out of order",
+        "a poll returned records out of order, {n} times",
+    ),
     title: "records out of order within one poll",
     origin: Origin::Jepsen,
     clause: Clause::PositionWithinPoll,
@@ -44,7 +50,10 @@ pub(crate) const INT_NONMONOTONIC_POLL: Entry = Entry {
 
 pub(crate) const POLL_SKIP: Entry = Entry {
     name: "poll-skip",
-    counted: ("skip between polls", "skips between polls"),
+    counted: (
+        "a consumer skipped records between two polls",
+        "a consumer skipped records between two polls, {n} times",
+    ),
     title: "records skipped between two polls",
     origin: Origin::Jepsen,
     clause: Clause::NoSkipBetweenPolls,
@@ -65,7 +74,7 @@ pub(crate) const POLL_SKIP: Entry = Entry {
 
 pub(crate) const INT_POLL_SKIP: Entry = Entry {
     name: "int-poll-skip",
-    counted: ("skip within a poll", "skips within a poll"),
+    counted: ("a poll left out records", "a poll left out records, {n} times"),
     title: "records skipped within one poll",
     origin: Origin::Jepsen,
     clause: Clause::PositionWithinPoll,
@@ -86,11 +95,14 @@ pub(crate) const INT_POLL_SKIP: Entry = Entry {
 
 pub(crate) const NONMONOTONIC_SEND: Entry = Entry {
     name: "nonmonotonic-send",
-    counted: ("send out of order", "sends out of order"),
-    title: "a process sends backwards",
+    counted: (
+        "a producer's records were written out of order",
+        "a producer's records were written out of order, {n} times",
+    ),
+    title: "a producer's records are out of order",
     origin: Origin::Jepsen,
     clause: Clause::SendOrderBetween,
-    meaning: "One process sent records in two consecutive operations, and the log holds them in the opposite order.",
+    meaning: "One client sent records in two consecutive operations, and the log holds them in the opposite order.",
     impact: "Consumers see the producer's records in the wrong order.",
     how: "Perjury compares the first record that a client sends to a partition in an operation with the last one that it sent there in its \
          previous operation, even if that one was still in flight. It reports the pair if the later record does not have the higher \
@@ -106,7 +118,10 @@ pub(crate) const NONMONOTONIC_SEND: Entry = Entry {
 
 pub(crate) const INT_NONMONOTONIC_SEND: Entry = Entry {
     name: "int-nonmonotonic-send",
-    counted: ("send out of order within an operation", "sends out of order within an operation"),
+    counted: (
+        "records that were sent together were written out of order",
+        "records that were sent together were written out of order, {n} times",
+    ),
     title: "sends of one operation out of order",
     origin: Origin::Jepsen,
     clause: Clause::SendOrderWithin,

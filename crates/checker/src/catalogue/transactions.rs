@@ -3,7 +3,7 @@ use super::{Entry, Origin};
 
 pub(crate) const TORN_TRANSACTION: Entry = Entry {
     name: "torn-transaction",
-    counted: ("torn transaction", "torn transactions"),
+    counted: ("transaction took effect only in part", "transactions took effect only in part"),
     title: "a transaction took effect only in part",
     origin: Origin::Perjury,
     clause: Clause::Atomicity,
@@ -24,7 +24,7 @@ pub(crate) const TORN_TRANSACTION: Entry = Entry {
 
 pub(crate) const G1A: Entry = Entry {
     name: "G1a",
-    counted: ("aborted record read", "aborted records read"),
+    counted: ("read of an aborted record", "reads of aborted records"),
     title: "aborted write was read",
     origin: Origin::Jepsen,
     clause: Clause::NoAbortedReads,

@@ -2,8 +2,10 @@
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Totals, has_data, own};
+use crate::ledger::{Fates, Ledger, PartitionLedger};
 use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
-use perjury_history::{F, History, KeyId, Kind, MopRef};
+use crate::words::natural;
+use perjury_history::{F, History, Kind, MopRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -54,17 +56,8 @@ pub(crate) fn rows(history: &History) -> Counts {
 
 /// Adds what the index knows: values by key, and unread values over time.
 pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
-    let mut lost: FxHashMap<KeyId, u64> = FxHashMap::default();
-    for case in ctx.lost() {
-        *lost.entry(case.key).or_default() += 1;
-    }
-    for (key, ..) in ctx.lost_tails() {
-        *lost.entry(*key).or_default() += 1;
-    }
-    let own = ctx.index.map_keys(ctx.options.threads, |id, key| {
-        let lost = lost.get(&id).copied().unwrap_or(0);
-        (id, of_key(ctx.key(id), key, lost))
-    });
+    let own = ctx.fates().iter().map(|one| (one.id, of_key(ctx.index.key(one.id), &one.ledger)));
+    let own: Vec<_> = own.collect();
     let (mut keys, mut change) = (BTreeMap::new(), vec![0; POINTS_MAX]);
     for shard in ctx.peers.gather((own, std::mem::take(&mut counts.polled_records), changes(ctx))) {
         keys.extend(shard.0);
@@ -85,16 +78,21 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     counts.unseen_series = series(ctx, change);
 }
 
-/// Sorts `orders-2` before `orders-10`.
-fn natural(key: &str) -> (String, i64) {
-    let digits = key.len() - key.trim_end_matches(|c: char| c.is_ascii_digit()).len();
-    let (name, number) = key.split_at(key.len() - digits);
-    (name.to_owned(), number.parse().unwrap_or(-1))
+fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
+    let Totals { acknowledged, read, unseen } = key.totals;
+    let (name, lost) = (ledger.key.clone(), ledger.fates.lost);
+    KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset: key.highest() }
 }
 
-fn of_key(name: String, key: &KeyIndex, lost: u64) -> KeyCounts {
-    let Totals { acknowledged, read, unseen } = key.totals;
-    KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset: key.highest() }
+/// The ledger of all shards.
+pub(crate) fn ledger(ctx: &Context<'_>) -> Ledger {
+    let own = ctx.fates().iter().map(|one| &one.ledger).filter(|one| one.fates.acknowledged > 0);
+    let mut partitions: Vec<PartitionLedger> = ctx.peers.union(own.cloned().collect()).collect();
+    partitions
+        .sort_by_cached_key(|one| (natural(&one.key), one.key.clone(), one.fates.acknowledged));
+    let mut fates = Fates::default();
+    partitions.iter().for_each(|one| fates += one.fates);
+    Ledger { fates, partitions }
 }
 
 /// The change in the number of acknowledged but unread values up to each of 256 rows, spread evenly over the history.

@@ -102,8 +102,8 @@ impl Fault {
         };
         let who = match nodes {
             [] => return format!("the fault {} began", self.f),
-            [one] => format!("node {one} was"),
-            many => format!("nodes {} were", crate::words::list(many)),
+            [one] => format!("broker {one} was"),
+            many => format!("brokers {} were", crate::words::list(many)),
         };
         let role = match (self.target.as_deref(), &self.key) {
             (Some("leader"), Some(key)) if self.hit_leader => format!(" while leading {key}"),

@@ -183,8 +183,8 @@ fn wrote(ctx: &Context<'_>, writer: usize, together: bool) -> bool {
     ctx.is_ok(writer) || (together && ctx.index.must_have_committed(writer))
 }
 
-/// Everything that is lost, by key and slot.
-pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
+/// Everything that is lost by the definition of this contract, by key and slot.
+pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
     let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
         let unread = key.slots_with(Sign::Unread);
         let Some((bound, _)) = (unread.len() > 0).then(|| bound(key)).flatten() else {
@@ -193,7 +193,7 @@ pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
         let (rows, stretches, turns) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
         // Whether it would have been read, and stays in its log.
         let is_missing = |slot: Slot, writer: usize| match key.first_and_last(slot) {
-            Some((_, last)) if ctx.options.contract == Contract::Jepsen => {
+            Some((_, last)) if contract == Contract::Jepsen => {
                 last <= bound && !ctx.may_be_gone(id, slot, None)
             }
             Some((first, last)) => {
@@ -201,7 +201,7 @@ pub(crate) fn lost(ctx: &Context<'_>) -> Vec<Lost> {
                 let by = rows[first as usize].max(rows[last as usize]);
                 by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
             }
-            None if ctx.options.contract == Contract::Jepsen => false,
+            None if contract == Contract::Jepsen => false,
             None if is_printed(ctx.history) => {
                 let Some(Process::Client(producer)) = ctx.history.process(writer) else {
                     return false;

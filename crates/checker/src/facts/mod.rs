@@ -1,5 +1,4 @@
-//! The facts: what a history shows, before any judgement. Rules receive them as a [`Context`], which also has the phrases that their
-//! sentences are built from.
+//! The facts: what a history shows, before any judgement. Rules receive them as a [`Context`].
 
 pub(crate) mod availability;
 pub(crate) mod clients;
@@ -8,6 +7,7 @@ pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
 pub(crate) mod expiry;
+pub(crate) mod fates;
 pub(crate) mod faults;
 pub(crate) mod foreign;
 pub(crate) mod in_force;
@@ -21,11 +21,14 @@ pub(crate) mod promises;
 pub(crate) mod removals;
 pub(crate) mod replicas;
 pub(crate) mod retention;
+mod sentences;
+mod sightings;
 pub(crate) mod tally;
 pub(crate) mod walk;
 
 use self::clocks::Clocks;
 use self::deliveries::Deliveries;
+use self::fates::KeyFates;
 use self::faults::FaultTimeline;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
 use self::losses::{Lost, LostTail};
@@ -40,12 +43,10 @@ use self::tally::At;
 use self::walk::{Keep, Lag, Walk};
 use crate::options::{Contract, Options};
 use crate::peers::Peers;
-use crate::report::{Availability, Example};
-use crate::words;
+use crate::report::Availability;
 use perjury_history::{
-    Acks, F, History, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
+    Acks, History, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
 };
-use serde_json::Map;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
@@ -80,6 +81,7 @@ pub(crate) struct Context<'a> {
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
     passed: OnceLock<Vec<Passed>>,
+    fates: OnceLock<Vec<KeyFates>>,
     observed: Observed,
     /// Whether records may be removed from logs without being lost: then each skip is checked against what may be gone. The reference
     /// knows nothing of that.
@@ -183,6 +185,7 @@ impl<'a> Context<'a> {
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),
             passed: OnceLock::new(),
+            fates: OnceLock::new(),
             observed,
             is_removing,
             may_lose,
@@ -207,12 +210,17 @@ impl<'a> Context<'a> {
 
     /// All lost writes, found once.
     pub(crate) fn lost(&self) -> &[Lost] {
-        self.lost.get_or_init(|| losses::lost(self))
+        self.lost.get_or_init(|| losses::lost(self, self.options.contract))
     }
 
     /// All acknowledged records that are missing from the ends of their logs, found once.
     pub(crate) fn lost_tails(&self) -> &[LostTail] {
         self.lost_tails.get_or_init(|| losses::lost_tails(self))
+    }
+
+    /// What became of the acknowledged records of each topic-partition, found once.
+    pub(crate) fn fates(&self) -> &[KeyFates] {
+        self.fates.get_or_init(|| fates::find(self))
     }
 
     /// All values that polls skipped, found once.
@@ -467,106 +475,14 @@ impl<'a> Context<'a> {
         promises::asked_acks(self.history, row)
     }
 
-    /// The name of the operation at `row` in sentences: "send 4071", "poll 5120", "transaction 7".
-    pub(crate) fn op(&self, row: usize) -> String {
-        let what = match self.history.f(row) {
-            F::Txn if self.promises.config.transactional == Some(false) => "operation",
-            F::Txn => "transaction",
-            other => other.as_str(),
-        };
-        format!("{what} {}", self.history.first() + row as u64)
-    }
-
-    /// "(0.4 s after node 2 was killed while leading orders-2)" and the fault's number, if a fault is around `row`, which shows
-    /// the damage: what began later did not cause it.
-    pub(crate) fn fault_around(&self, row: usize) -> (String, Option<u64>) {
-        self.fault_over(&[row])
-    }
-
-    /// The fault around the first of these rows, for damage that only all of them together show.
-    pub(crate) fn fault_over(&self, rows: &[usize]) -> (String, Option<u64>) {
-        let time = rows.first().and_then(|row| self.history.time(*row));
-        let until = rows.iter().max().and_then(|row| self.history.time(*row));
-        self.related(time.zip(until).and_then(|(time, until)| self.around.around(time, until)))
-    }
-
-    /// The fault whose start is nearest to a moment, for damage that a fault does. A fault that began after the damage was `visible`
-    /// is ignored.
-    pub(crate) fn fault_near(
-        &self,
-        time: Option<i64>,
-        visible: Option<i64>,
-    ) -> (String, Option<u64>) {
-        let until = visible.unwrap_or(i64::MAX);
-        self.related(time.and_then(|t| self.around.beginning_near(t, until)))
-    }
-
     /// When somebody first read a record after this offset.
     pub(crate) fn passed_at(&self, key: &KeyIndex, place: u32) -> Option<i64> {
         let mut behind = key.picked().skip(place as usize + 1);
         self.history.time(behind.find_map(|slot| key.first_read(slot))?)
     }
 
-    fn related(&self, found: Option<(&faults::Fault, i64)>) -> (String, Option<u64>) {
-        match found {
-            None => (String::new(), None),
-            Some((fault, after)) => {
-                let side = if after < 0 { "before" } else { "after" };
-                let text = format!(" ({} {side} {})", words::duration(after), fault.phrase());
-                (text, Some(fault.id))
-            }
-        }
-    }
-
     /// Whether the operation that completed at `row` is ok.
     pub(crate) fn is_ok(&self, row: usize) -> bool {
         self.history.kind(row) == Kind::Ok
-    }
-
-    /// The value with its place, for sentences: "value 17 at offset 118 of orders-2".
-    pub(crate) fn placed(&self, key: KeyId, slot: Slot, offset: Option<i64>) -> String {
-        let table = self.index.key(key);
-        let value = self.value(table, slot);
-        match offset.or_else(|| table.index(slot).map(|i| table.offset_at(i))) {
-            Some(offset) => format!("value {value} at offset {offset} of {}", self.key(key)),
-            None => format!("value {value} of {}", self.key(key)),
-        }
-    }
-
-    /// An example about no value.
-    pub(crate) fn note(
-        &self,
-        key: Option<&str>,
-        offset: Option<i64>,
-        ops: impl IntoIterator<Item = usize>,
-        sentence: String,
-    ) -> Example {
-        let mut ops: Vec<u64> = ops.into_iter().map(|row| row as u64).collect();
-        ops.dedup();
-        let key = key.map(str::to_owned);
-        Example { sentence, key, offset, value: None, ops, fault: None, more: Map::new() }
-    }
-
-    /// An example about one value.
-    pub(crate) fn example(
-        &self,
-        key: KeyId,
-        slot: Slot,
-        offset: Option<i64>,
-        ops: impl IntoIterator<Item = usize>,
-        sentence: String,
-    ) -> Example {
-        let table = self.index.key(key);
-        let mut ops: Vec<u64> = ops.into_iter().map(|row| row as u64).collect();
-        ops.dedup();
-        Example {
-            sentence,
-            key: Some(self.key(key)),
-            offset: offset.or_else(|| table.index(slot).map(|i| table.offset_at(i))),
-            value: Some(self.value(table, slot)),
-            ops,
-            fault: None,
-            more: Map::new(),
-        }
     }
 }

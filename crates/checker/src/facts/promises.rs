@@ -354,6 +354,11 @@ impl Promises {
         is_at_risk && self.config.fsync_before_ack != Some(true)
     }
 
+    /// Whether a fault destroyed unsynced data of all in-sync replicas at once.
+    pub(crate) fn hit_all_storage(&self) -> bool {
+        self.storage_faults == StorageFaults::OfAll
+    }
+
     /// Whether consumers subscribe, so that rebalances may move them.
     pub(crate) fn subscribes(&self) -> bool {
         self.config.sub_via.contains(&SubVia::Subscribe)

@@ -1,8 +1,10 @@
 //! Exact counts with a bounded list of the most informative cases.
 
+use crate::ledger::{OffsetRanges, Spans};
 use crate::report::Judgement;
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +27,48 @@ impl Excuse {
     }
 }
 
+/// Some cases of one topic-partition.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Spot {
+    count: u64,
+    /// How many of them came with an offset.
+    located: u64,
+    offsets: Spans,
+}
+
+impl Spot {
+    fn merge(&mut self, other: Spot) {
+        self.count += other.count;
+        self.located += other.located;
+        self.offsets.merge(other.offsets);
+    }
+}
+
+/// Where all cases are: by the id of their topic-partition, the doubtful ones and the sound ones.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Spots(BTreeMap<u32, [Spot; 2]>);
+
+impl Spots {
+    pub(crate) fn merge(&mut self, other: Spots) {
+        for (key, spots) in other.0 {
+            let own = self.0.entry(key).or_default();
+            own.iter_mut().zip(spots).for_each(|(own, other)| own.merge(other));
+        }
+    }
+
+    /// The topic-partitions that have such cases, with their number and, if each case has one, their offsets.
+    pub(crate) fn of(&self, only_sound: bool) -> impl Iterator<Item = (KeyId, u64, OffsetRanges)> {
+        self.0.iter().filter_map(move |(key, [doubtful, sound])| {
+            let mut all = sound.clone();
+            if !only_sound {
+                all.merge(doubtful.clone());
+            }
+            let offsets = if all.located == all.count { all.offsets } else { Spans::default() };
+            (all.count > 0).then(|| (KeyId(*key), all.count, offsets.into()))
+        })
+    }
+}
+
 /// How many cases there were, how many of them are sound under Perjury's stricter contract, and the most informative ones.
 #[derive(Debug, Clone)]
 pub(crate) struct Tally<T> {
@@ -32,6 +76,8 @@ pub(crate) struct Tally<T> {
     pub(crate) count: u64,
     /// Those that no legal behaviour explains.
     pub(crate) sound: u64,
+    /// Where they are.
+    pub(crate) spots: Spots,
     cases: Vec<(Rank, T)>,
     max: usize,
 }
@@ -51,13 +97,22 @@ pub(crate) struct Rank {
 impl<T> Tally<T> {
     /// An empty tally that keeps at most `max` cases.
     pub(crate) fn new(max: usize) -> Self {
-        Tally { count: 0, sound: 0, cases: Vec::new(), max: max.max(1) }
+        Tally { count: 0, sound: 0, spots: Spots::default(), cases: Vec::new(), max: max.max(1) }
     }
 
     /// Counts one case. Sound cases come first, then those with the smallest weight, then the earliest row.
     pub(crate) fn add(&mut self, sound: bool, weight: i64, at: At, case: T) {
-        if at.is_none() {
-            return;
+        self.add_at(sound, weight, (at, None), case);
+    }
+
+    /// Counts one case, with the offset that its example would name.
+    pub(crate) fn add_at(&mut self, sound: bool, weight: i64, place: (At, Option<i64>), case: T) {
+        let (at @ Some((_, key)), offset) = place else { return };
+        if let Some(key) = key {
+            let spot = &mut self.spots.0.entry(key.0).or_default()[usize::from(sound)];
+            spot.count += 1;
+            spot.located += u64::from(offset.is_some());
+            offset.into_iter().for_each(|offset| spot.offsets.add(offset));
         }
         self.count += 1;
         self.sound += u64::from(sound);
@@ -90,20 +145,21 @@ impl<T> Tally<T> {
         self,
         excuse: impl Fn(&T) -> Option<Excuse>,
     ) -> Tally<(T, Option<Excuse>)> {
-        let Tally { count, sound, mut cases, max } = self;
+        let Tally { count, sound, spots, mut cases, max } = self;
         cases.sort_by_key(|(rank, _)| *rank);
         cases.truncate(max);
         let explain = |(rank, case): (Rank, T)| {
             let excuse = excuse(&case).filter(|_| rank.is_doubtful);
             (rank, (case, excuse))
         };
-        Tally { count, sound, cases: cases.into_iter().map(explain).collect(), max }
+        Tally { count, sound, spots, cases: cases.into_iter().map(explain).collect(), max }
     }
 
     /// Counts the cases of another tally as well.
     pub(crate) fn merge(&mut self, other: Tally<T>) {
         self.count += other.count;
         self.sound += other.sound;
+        self.spots.merge(other.spots);
         for (rank, case) in other.cases {
             self.keep(rank, case);
         }

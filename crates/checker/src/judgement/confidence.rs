@@ -4,24 +4,26 @@
 //! many. So the trials are *faults*. Each acknowledged write belongs to the first witnessed fault that ended after it, or
 //! else to the last one ([`clusters`]).
 //!
-//! - If no write was lost in `n` faults, the chance that a fault loses any is at most `3 / n` at 95 % confidence (the rule
-//!   of three). The same bound with writes as trials is reported too, and marked as assuming independent writes.
+//! - If no write was lost in `n` leader kills, the chance that a kill loses any is at most `3 / n` at 95 % confidence (the rule
+//!   of three). The same bound with writes as trials assumes independent writes, and no sentence states it.
 //! - The chance that a write is lost is given by the interval of Clopper and Pearson (1934) in which each fault is one
 //!   trial that is weighted by the fraction of its writes that were lost. That is the interval of Korn and Graubard (1998)
 //!   for clustered samples with the largest possible design effect: it holds however strongly the writes under one fault
 //!   are correlated, and assumes only that faults are independent.
 //!
-//! Only acknowledged writes that an ok operation read count as individual trials: the fate of the others is unknown.
+//! What is lost comes from the ledger. A bound is stated only if the fate of every record is known, and if there were enough trials for it
+//! to exclude anything.
 
 use crate::facts::Context;
+use crate::ledger::Fates;
 use crate::report::Confidence;
 use crate::words;
 use perjury_history::Kind;
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{Beta, ContinuousCDF};
 
-/// The fewest trials for which the rule of three is meaningful and an interval does not span nearly 0 to 1.
-const TRIALS_MIN: u64 = 4;
+/// The fewest trials for which a bound is stated: with fewer, it would not even exclude a bug that strikes one time in ten.
+const TRIALS_MIN: u64 = 30;
 /// The probability in each tail of a 95 % interval.
 const TAIL: f64 = 0.025;
 
@@ -57,9 +59,7 @@ pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
             }
         }
     }
-    let tails = ctx.lost_tails().iter();
-    let tails = tails.filter_map(|(id, slot, ..)| ctx.index.key(*id).writer(*slot));
-    for row in ctx.lost().iter().map(|lost| lost.writer).chain(tails) {
+    for row in ctx.fates().iter().flat_map(|key| &key.lost).map(|lost| lost.writer) {
         if let Some(at) = of_row(row) {
             all[at].lost += 1;
         }
@@ -95,83 +95,61 @@ fn share_lost(clusters: &[Cluster]) -> Option<[f64; 2]> {
     Some([low, high])
 }
 
-/// The statement for this many acknowledged values, of which `unread` were read by nobody, witnessed leader kills and lost
-/// values, and for the writes of each fault.
-pub(crate) fn state(
-    acknowledged: u64,
-    unread: u64,
-    leader_kills: u64,
-    lost: u64,
-    clusters: &[Cluster],
-) -> Option<Confidence> {
-    let read = acknowledged.saturating_sub(unread);
-    if read == 0 {
+/// The statement for this ledger, this many witnessed leader kills, and the writes of each fault. There is none if the fate of no record
+/// is known.
+pub(crate) fn state(fates: &Fates, leader_kills: u64, clusters: &[Cluster]) -> Option<Confidence> {
+    if fates.undetermined == fates.acknowledged {
         return None;
     }
-    let writes = words::counted(acknowledged, "acknowledged write", "acknowledged writes");
-    let kills = words::counted(leader_kills, "leader kill", "leader kills");
-    let confidence = Confidence {
-        acknowledged,
+    let is_bounded = fates.lost + fates.undetermined == 0 && leader_kills >= TRIALS_MIN;
+    let mut confidence = Confidence {
+        acknowledged: fates.acknowledged,
         leader_kills,
-        lost,
+        lost: fates.lost,
         faults: clusters.len() as u64,
         faults_that_lost: clusters.iter().filter(|c| c.lost > 0).count() as u64,
         share_lost: share_lost(clusters),
-        per_write: None,
-        per_kill: None,
+        per_write: is_bounded.then(|| bound(fates.acknowledged)),
+        per_kill: is_bounded.then(|| bound(leader_kills)),
         statement: String::new(),
     };
-    if lost > 0 {
-        let spread = spread(&confidence);
-        let statement = format!("{} lost of {writes} over {kills}{spread}", words::count(lost));
-        return Some(Confidence { statement, ..confidence });
-    }
-    let per_write = (read >= TRIALS_MIN).then(|| bound(read));
-    let per_kill = (leader_kills > 0).then(|| bound(leader_kills));
-    let independent = "if losses are independent";
-    let of_writes = match (per_write, per_kill) {
-        (None, _) => "too few for a statistical bound".to_owned(),
-        (Some(_), Some(kill)) if kill < 1.0 => {
-            let one_in = words::count(read / 3);
-            format!("at most 1 write in {one_in} is lost ({independent})")
+    let kills = words::counted(leader_kills, "leader kill", "leader kills");
+    confidence.statement = match confidence.per_kill {
+        _ if fates.lost > 0 => of_losses(&confidence, fates.undetermined == 0),
+        Some(chance) => format!(
+            "No loss in {kills}. At 95 % confidence, at most {:.1} % of leader kills lose a record",
+            (chance * 1000.0).ceil() / 10.0
+        ),
+        None if fates.undetermined > 0 => format!(
+            "No loss was found, but the fate of {} is unknown, so there is no statistical bound",
+            words::counted(fates.undetermined, "record", "records")
+        ),
+        None if leader_kills == 0 => {
+            "No loss, but no leader was killed, so this says nothing about failovers".into()
         }
-        (Some(_), _) => {
-            let one_in = words::count(read / 3);
-            format!("at most 1 write in {one_in} is lost (95 % confidence, {independent})")
-        }
+        None => format!(
+            "No loss in {kills}. That is too few to rule out a rare bug; 300 would bound it at 1 %"
+        ),
     };
-    let bounds = match per_kill {
-        None => {
-            format!(
-                "{of_writes}; without a witnessed leader kill this says nothing about failovers"
-            )
-        }
-        Some(p) if p < 1.0 => {
-            format!("at 95 % confidence at most {:.0} % of kills lose any; {of_writes}", p * 100.0)
-        }
-        Some(_) => format!("{of_writes}; fewer than four leader kills say little about failovers"),
-    };
-    let aside = match unread {
-        0 => String::new(),
-        n => format!(", {} of them read by nobody", words::count(n)),
-    };
-    let statement = format!("0 lost of {writes}{aside} over {kills}: {bounds}");
-    Some(Confidence { per_write, per_kill, statement, ..confidence })
+    Some(confidence)
 }
 
-/// How the losses are spread over faults, and what follows from that where there are enough of them.
-fn spread(confidence: &Confidence) -> String {
-    let Some([low, high]) = confidence.share_lost.filter(|_| confidence.faults >= TRIALS_MIN)
-    else {
-        return String::new();
-    };
-    let faults = words::counted(confidence.faults, "fault", "faults");
-    format!(
-        ", by {} of {faults}: with faults as trials, at 95 % confidence {:.1} to {:.1} % of writes",
-        confidence.faults_that_lost,
-        low * 100.0,
-        high * 100.0
-    )
+/// How much was lost, and how much such faults lose, where there are enough of them and all fates are known.
+fn of_losses(confidence: &Confidence, is_complete: bool) -> String {
+    let all =
+        words::counted(confidence.acknowledged, "acknowledged record", "acknowledged records");
+    let was = if confidence.lost == 1 { "was" } else { "were" };
+    let lost = format!("{} of {all} {was} lost", words::count(confidence.lost));
+    match confidence.share_lost.filter(|_| is_complete && confidence.faults >= TRIALS_MIN) {
+        Some([low, high]) => format!(
+            "{lost}, around {} of {} faults. At 95 % confidence, such faults lose {:.1} to {:.1} % of records",
+            words::count(confidence.faults_that_lost),
+            words::count(confidence.faults),
+            low * 100.0,
+            high * 100.0
+        ),
+        None => lost,
+    }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a bound with two significant digits")]
@@ -183,17 +161,21 @@ fn bound(n: u64) -> f64 {
 mod tests {
     use super::*;
 
+    fn fates(present: u64, lost: u64, undetermined: u64) -> Fates {
+        let acknowledged = present + lost + undetermined;
+        Fates { acknowledged, present, lost, undetermined, ..Fates::default() }
+    }
+
     #[test]
-    fn nothing_lost_bounds_the_chance_by_three_over_n() {
-        let stated = state(24_113, 0, 4, 0, &[]).expect("something was acknowledged");
-        assert_eq!(
-            stated.statement,
-            "0 lost of 24,113 acknowledged writes over 4 leader kills: at 95 % confidence at most 75 % of kills lose \
-             any; at most 1 write in 8,037 is lost (if losses are independent)"
-        );
-        assert_eq!(stated.per_kill, Some(0.75));
-        assert_eq!(state(0, 0, 4, 0, &[]), None);
-        assert_eq!(state(10, 2, 1, 2, &[]).and_then(|c| c.per_write), None);
+    fn a_bound_is_stated_only_when_it_means_something() {
+        let stated = |fates, kills| state(&fates, kills, &[]).map(|c| (c.per_kill, c.statement));
+        let enough = "No loss in 60 leader kills. At 95 % confidence, at most 5.0 % of leader kills lose a record";
+        assert_eq!(stated(fates(24_113, 0, 0), 60), Some((Some(0.05), enough.into())));
+        let few = "No loss in 5 leader kills. That is too few to rule out a rare bug; 300 would bound it at 1 %";
+        assert_eq!(stated(fates(24_113, 0, 0), 5), Some((None, few.into())));
+        assert_eq!(stated(fates(24_113, 0, 1), 60).unwrap().0, None);
+        assert_eq!(stated(fates(24_113, 1, 0), 60).unwrap().0, None);
+        assert_eq!(stated(fates(0, 0, 9), 60), None);
     }
 
     #[test]
@@ -210,10 +192,9 @@ mod tests {
         let one = share_lost(&ten).unwrap();
         assert!(close(one, [0.0025, 0.4450]), "{one:?}");
         assert_eq!(share_lost(&[]), None);
-        let stated = state(7_000, 0, 3, 700, &ten).unwrap().statement;
-        assert!(
-            stated.ends_with("by 1 of 10 faults: with faults as trials, at 95 % confidence 0.3 to 44.5 % of writes"),
-            "{stated}"
-        );
+        let stated =
+            |clusters: &[Cluster]| state(&fates(6_300, 700, 0), 3, clusters).unwrap().statement;
+        assert_eq!(stated(&ten), "700 of 7,000 acknowledged records were lost");
+        assert!(stated(&ten.repeat(3)).contains("around 3 of 30 faults. At 95 % confidence"));
     }
 }

@@ -1,17 +1,20 @@
-//! The headline and the story: the report's data put into sentences.
+//! The headline, and the phrases that it shares with stories and tickets: how much, where, why, and against which promise.
 
-use crate::catalogue::Rules;
-use crate::catalogue::{self, Clause, Entry};
+use super::answer::{self, Allowances, OF_LOSS};
+use super::places;
+use crate::catalogue::{self, Clause, Entry, Rules};
 use crate::causes;
 use crate::facts::faults::FaultTimeline;
-use crate::report::{Anomaly, Judgement, Report, Sentence, Verdict};
+use crate::ledger::{Fates, Ledger, PartitionLedger, Place};
+use crate::report::{Anomaly, Judgement, Report, Verdict};
 use crate::words;
-use perjury_history::{Configuration, SubVia};
+use perjury_history::Configuration;
 
 /// What the sentences are made of.
 pub(crate) struct SummaryWriter<'a> {
     pub(crate) around: &'a FaultTimeline,
     pub(crate) rules: &'a Rules,
+    pub(crate) allowances: &'a Allowances,
 }
 
 /// The configuration in a few words: `acks=all, idempotence, RF 3, min.ISR 2`.
@@ -53,8 +56,9 @@ pub(crate) fn configuration(config: &Configuration) -> String {
 }
 
 /// The violations of the report, the worst first.
-fn violations(report: &Report) -> Vec<(&'static Entry, &Anomaly)> {
-    let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));
+pub(super) fn violations(report: &Report) -> Vec<(&'static Entry, &Anomaly)> {
+    let ranked =
+        report.by_severity().into_iter().filter_map(|(n, a)| Some((catalogue::entry(n)?, a)));
     let mut all: Vec<_> = ranked.filter(|(_, a)| a.judgement == Judgement::Violation).collect();
     // That a model excludes a cycle says no more than the cycle itself.
     let definite = |name: &str| !name.ends_with("-cycle-exists");
@@ -64,67 +68,173 @@ fn violations(report: &Report) -> Vec<(&'static Entry, &Anomaly)> {
     all
 }
 
-/// "33 acknowledged records lost", in the vocabulary of the history's kind. If there are violations, legal cases are not
-/// counted.
+/// Whether the anomaly `other` only follows from the anomaly `lead`: they have one cause, or are two signs of the same lost records.
+pub(crate) fn follows(report: &Report, lead: &str, other: &str) -> bool {
+    let is_one_finding = report.findings.iter().any(|f| f.is_about(lead) && f.is_about(other));
+    let has_own_cause = report.findings.iter().any(|f| f.is_about(other) && f.cause.is_some());
+    let is_same_loss =
+        !has_own_cause && is_about_loss(report, lead) && is_about_loss(report, other);
+    lead != other && (is_one_finding || is_same_loss)
+}
+
+/// Whether acknowledged records had to stay, whoever had read them.
+fn promises_durability(report: &Report) -> bool {
+    let mut rules = report.contract.rules.iter();
+    rules.any(|rule| rule.anomaly == "lost-write" && rule.judgement == Judgement::Violation)
+}
+
+/// Whether this anomaly is a sign of the losses in the ledger.
+fn is_about_loss(report: &Report, name: &str) -> bool {
+    // Under weaker acknowledgements, two records at one offset are a matter of what consumers were shown.
+    let is_sign = name != "inconsistent-offsets" || promises_durability(report);
+    is_sign && OF_LOSS.contains(&name) && report.ledger.as_ref().is_some_and(|l| l.fates.lost > 0)
+}
+
+/// The entry of the ledger that tells the size of the worst violation better than its cases do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Told {
+    Lost,
+    Duplicated,
+}
+
+fn told<'r>(report: &'r Report, entry: &Entry) -> Option<(Told, &'r Ledger)> {
+    let is_worst = |(name, one): (&str, &Anomaly)| name == entry.name && one.violations > 0;
+    let ledger = report.ledger.as_ref().filter(|_| report.worst().is_some_and(is_worst))?;
+    if is_about_loss(report, entry.name) {
+        return Some((Told::Lost, ledger));
+    }
+    (entry.name == "duplicate" && ledger.fates.duplicated > 0).then_some((Told::Duplicated, ledger))
+}
+
+/// "33 acknowledged records lost", in the vocabulary of the history's kind. If the worst violation is a loss or a duplicate, the figure
+/// is the ledger's.
 pub(crate) fn counted(report: &Report, entry: &Entry, anomaly: &Anomaly) -> String {
-    let counted = words::counted(anomaly.listed(), entry.counted.0, entry.counted.1);
+    match told(report, entry) {
+        Some((Told::Lost, ledger)) => answer::lost(&ledger.fates),
+        Some((Told::Duplicated, ledger)) => answer::duplicated(&ledger.fates),
+        None => counted_cases(report, entry, anomaly.listed()),
+    }
+}
+
+/// This many cases of an anomaly.
+pub(crate) fn counted_cases(report: &Report, entry: &Entry, cases: u64) -> String {
+    let is_part = |ledger: &Ledger| entry.name == "lost-write" && ledger.fates.lost != cases;
+    let (one, many) = match &report.ledger {
+        // Only the ledger says how many records are lost.
+        Some(ledger) if is_part(ledger) => {
+            ("written record that nobody received", "written records that nobody received")
+        }
+        _ => entry.counted,
+    };
+    let counted = words::counted(cases, one, many);
     if report.contract.models.is_empty() { counted } else { catalogue::of_objects(&counted) }
 }
 
-/// The same for several anomalies; those that are counted in the same words are counted together.
-fn counted_together(report: &Report, found: &[(&'static Entry, &Anomaly)]) -> Vec<String> {
-    let mut sums: Vec<((&str, &str), u64)> = Vec::new();
+/// The cases of several anomalies; those that are counted in the same words are counted together.
+pub(super) fn counted_together(
+    report: &Report,
+    found: &[(&'static Entry, &Anomaly)],
+) -> Vec<String> {
+    let mut sums: Vec<(&Entry, u64)> = Vec::new();
     for (entry, anomaly) in found {
-        match sums.iter_mut().find(|(words, _)| *words == entry.counted) {
+        match sums.iter_mut().find(|(other, _)| other.counted == entry.counted) {
             Some((_, sum)) => *sum += anomaly.listed(),
-            None => sums.push((entry.counted, anomaly.listed())),
+            None => sums.push((entry, anomaly.listed())),
         }
     }
+    sums.into_iter().map(|(entry, n)| counted_cases(report, entry, n)).collect()
+}
+
+/// The promise that this violation broke. A record that consumers had received must stay, whatever its acknowledgement promised.
+fn broken_clause(report: &Report, entry: &Entry) -> Clause {
+    match entry.clause {
+        Clause::Durability if report.ledger.is_some() && !promises_durability(report) => {
+            Clause::StableLog
+        }
+        Clause::StableOffsets | Clause::StableLog
+            if told(report, entry).is_some() && promises_durability(report) =>
+        {
+            Clause::Durability
+        }
+        own => own,
+    }
+}
+
+/// The configuration under which this violation would have been legal, as far as this run could have had it; empty if there is none.
+pub(crate) fn legal_if(report: &Report, entry: &Entry) -> &'static str {
+    let (config, is_kafka) = (&report.contract.config, report.contract.models.is_empty());
+    let is_transactional = config.transactional == Some(true);
+    let was_read = report.ledger.as_ref().is_some_and(|ledger| ledger.fates.lost_after_read > 0);
+    let rests_on_acks = matches!(
+        entry.clause,
+        Clause::Durability | Clause::LastValue | Clause::AcknowledgedOffset | Clause::RealTimeOrder
+    );
+    let is_beyond_acks = is_transactional
+        || broken_clause(report, entry) == Clause::StableLog
+        || (was_read && OF_LOSS.contains(&entry.name));
+    match entry.clause {
+        _ if !is_kafka || entry.name == "lost-head" => entry.advice(is_kafka).legal_if,
+        // Transactions need acks=all and idempotence.
+        _ if rests_on_acks && is_beyond_acks => "unclean leader election",
+        Clause::Once | Clause::SendOrderWithin if is_transactional => "unclean leader election",
+        Clause::Once if config.retries == Some(0) => "retries without idempotence",
+        Clause::SendOrderWithin if config.idempotence == Some(false) => {
+            "retries without idempotence, with several requests in flight"
+        }
+        Clause::NoAbortedReads if config.transactional == Some(false) => "",
+        Clause::NoAbortedReads if is_transactional => "isolation.level=read_uncommitted",
+        _ => entry.legal_if,
+    }
+}
+
+/// " on orders-2 (offsets 118–120)" or " on 3 partitions", from all cases; nothing if their places are not all known.
+pub(crate) fn place(report: &Report, entry: &Entry, anomaly: &Anomaly) -> String {
+    let examples = anomaly.listed_examples();
+    let of_examples = || {
+        let places = places::of_examples(examples.iter());
+        let is_all = places.iter().map(|place| place.count).sum::<u64>() == anomaly.listed();
+        if is_all { places } else { Vec::new() }
+    };
+    let places: Vec<Place> = match told(report, entry) {
+        Some((told, ledger)) => {
+            ledger.partitions.iter().filter_map(|one| damaged(told, one)).collect()
+        }
+        None if anomaly.places.is_empty() => of_examples(),
+        None => anomaly.places.clone(),
+    };
     let is_kafka = report.contract.models.is_empty();
-    let texts = sums.into_iter().map(|((one, many), n)| words::counted(n, one, many));
-    texts.map(|texts| if is_kafka { texts } else { catalogue::of_objects(&texts) }).collect()
-}
-
-/// Under which promise the violations would be legal, as a sentence. `legal_if` is the configuration that the catalogue names.
-fn legal_under(report: &Report, legal_if: &str) -> String {
-    let contract = &report.contract;
-    let is_refuted = |model: &str| contract.refuted.iter().any(|refuted| refuted == model);
-    match (contract.strongest.first(), legal_if) {
-        _ if is_refuted("read-uncommitted") => "No standard model allows it.".to_owned(),
-        (Some(model), _) if !contract.refuted.is_empty() => format!(
-            "It is legal under {model}: if the store promises no more, choose that with --consistency-model."
-        ),
-        (_, "") => "No configuration makes it legal.".to_owned(),
-        (_, legal) => format!("It would be legal under {legal}."),
-    }
-}
-
-/// "on orders-2 (offsets 118–120)", as far as the examples agree.
-fn place(anomaly: &Anomaly, words: (&str, &str)) -> String {
-    let mut keys: Vec<&str> =
-        anomaly.listed_examples().iter().filter_map(|e| e.key.as_deref()).collect();
-    keys.sort_unstable();
-    keys.dedup();
-    match keys.as_slice() {
+    match &places[..] {
         [] => String::new(),
-        [key] => {
-            let mut offsets: Vec<i64> =
-                anomaly.listed_examples().iter().filter_map(|e| e.offset).collect();
-            offsets.sort_unstable();
-            if offsets.is_empty() {
-                return format!(" on {}{key}", if words.0 == "key" { "key " } else { "" });
-            }
-            let more = anomaly.listed() > anomaly.listed_examples().len() as u64;
-            let text = words::offsets(&offsets, 4);
-            format!(" on {key} ({text}{})", if more { ", …" } else { "" })
+        [one] if one.offsets.is_empty() => {
+            format!(" on {}{}", if is_kafka { "" } else { "key " }, one.key)
         }
+        [one] => format!(" on {} ({})", one.key, words::offset_ranges(&one.offsets, 4)),
         several => {
-            let all = anomaly.listed() == anomaly.listed_examples().len() as u64;
-            let n = several.len() as u64;
-            let at_least = if all { "" } else { "at least " };
-            format!(" on {at_least}{}", words::counted(n, words.0, words.1))
+            let unit = if is_kafka { "partitions" } else { "keys" };
+            format!(" on {} {unit}", words::count(several.len() as u64))
         }
     }
+}
+
+fn damaged(told: Told, partition: &PartitionLedger) -> Option<Place> {
+    let (count, offsets) = match told {
+        Told::Lost => (partition.fates.lost, &partition.offsets.lost),
+        Told::Duplicated => (partition.fates.duplicated, &partition.offsets.duplicated),
+    };
+    (count > 0).then(|| Place { key: partition.key.clone(), count, offsets: offsets.clone() })
+}
+
+/// A count and what qualifies it: "a poll left out records, 3 times, on orders-2".
+pub(crate) fn qualified(counted: &str, more: &str) -> String {
+    let comma = if counted.ends_with(" times") && more.starts_with(' ') { "," } else { "" };
+    format!("{counted}{comma}{more}")
+}
+
+/// The headline of an unknown verdict. Damage that is certain comes before the doubt.
+pub(super) fn unknown_headline(report: &Report, allowances: &Allowances, doubt: &str) -> String {
+    let damage = report.ledger.iter().flat_map(|ledger| allowances.damage(&ledger.fates));
+    let parts = ["UNKNOWN".to_owned()].into_iter().chain(damage).chain([doubt.to_owned()]);
+    parts.collect::<Vec<_>>().join(" · ")
 }
 
 /// The fault and the cause of an anomaly, where they are proved: " after node 1 was killed while leader" and ": acknowledged
@@ -149,7 +259,8 @@ impl SummaryWriter<'_> {
                     0 => String::new(),
                     n => format!(" · {}", words::counted(n, "more reason", "more reasons")),
                 };
-                format!("UNKNOWN · {}{more}", first.trim_end_matches('.'))
+                let doubt = format!("{}{more}", first.trim_end_matches('.'));
+                unknown_headline(report, self.allowances, &doubt)
             }
             Verdict::Valid => self.valid_headline(report),
         }
@@ -168,25 +279,38 @@ impl SummaryWriter<'_> {
             // Those who test databases know cycles by their names.
             _ if !report.contract.models.is_empty()
                 && entry.name.starts_with('G')
-                && place(anomaly, self.places(report)).is_empty() =>
+                && place(report, entry, anomaly).is_empty() =>
             {
                 format!("{what} ({})", entry.name)
             }
             _ => match proved(report, entry.name) {
-                Some((fault, cause)) => format!("{what}{fault}{cause}"),
-                None => format!("{what}{}", place(anomaly, self.places(report))),
+                Some((fault, cause)) => qualified(&what, &fault) + &cause,
+                None => qualified(&what, &place(report, entry, anomaly)),
             },
         };
-        let others = counted_together(report, &found[1..]);
-        let others = match others.len() {
-            0 => String::new(),
-            _ => format!(" · also {}", words::list_some(&others, 3)),
+        let what = if report.ledger.is_some() { words::capital(&what) } else { what };
+        let mut parts = vec!["INVALID".to_owned(), what];
+        // Whatever broke, the headline says what became of the records.
+        let mut unsaid = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+        match told(report, entry) {
+            Some((Told::Lost, _)) => unsaid.lost = 0,
+            Some((Told::Duplicated, _)) => unsaid.duplicated = 0,
+            None => {}
+        }
+        parts.extend(self.allowances.damage(&unsaid));
+        parts.push(self.terms(report));
+        parts.push(format!("violates {}", self.promise(report, entry)));
+        let is_news = |other: &Entry| {
+            let is_said = (unsaid.lost > 0 && is_about_loss(report, other.name))
+                || (unsaid.duplicated > 0 && other.name == "duplicate");
+            let earlier = found.iter().take_while(|(one, _)| one.name != other.name);
+            !is_said && !earlier.into_iter().any(|(one, _)| follows(report, one.name, other.name))
         };
-        format!(
-            "INVALID · {what} · {} · violates {}{others}",
-            self.terms(report),
-            self.promise(report, entry),
-        )
+        let others: Vec<_> = found[1..].iter().copied().filter(|(e, _)| is_news(e)).collect();
+        if !others.is_empty() {
+            parts.push(format!("also: {}", words::clauses(&counted_together(report, &others), 2)));
+        }
+        parts.join(" · ")
     }
 
     fn valid_headline(&self, report: &Report) -> String {
@@ -203,21 +327,12 @@ impl SummaryWriter<'_> {
             parts.push(format!("{n} of {} {but}{agree} with {models}", report.model));
             return parts.join(" · ");
         }
-        let counts = &report.counts;
-        let acked =
-            words::counted(counts.acknowledged, "acknowledged record", "acknowledged records");
-        let lost = ["lost-write", "lost-tail"].into_iter().filter_map(|n| report.anomalies.get(n));
-        let lost = lost.map(|anomaly| anomaly.count).sum();
-        parts.push(match (counts.unseen, counts.unseen.saturating_sub(lost)) {
-            (0, _) => format!("{acked}, every one of them read"),
-            // They will never be read, and are reported below.
-            (_, 0) => acked,
-            // Some are gone, so they will never be read.
-            (_, n) if report.anomalies.contains_key("lost-head") => {
-                format!("{acked}, {} of them unread", words::count(n))
-            }
-            (_, n) => format!("{acked}, {} of them not read yet", words::count(n)),
-        });
+        let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+        let damage = self.allowances.damage(&fates);
+        if damage.is_empty() {
+            parts.push(intact(&fates));
+        }
+        parts.extend(damage);
         let coverage = &report.coverage;
         if coverage.faults_injected > 0 {
             parts.push(format!(
@@ -228,68 +343,12 @@ impl SummaryWriter<'_> {
             ));
         }
         parts.push(configuration(&report.contract.config));
-        let legal: Vec<String> = self.legal(report);
-        if !legal.is_empty() {
-            parts.push(format!("not counted against it: {}", words::list_some(&legal, 3)));
-        }
         parts.join(" · ")
-    }
-
-    /// The anomalies that are not violations, except `unseen` and those that every correct log shows.
-    fn legal(&self, report: &Report) -> Vec<String> {
-        let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));
-        let says_something = |e: &Entry| e.name != "unseen" && e.clause != Clause::Interleaving;
-        let legal =
-            ranked.filter(|(e, a)| a.judgement != Judgement::Violation && says_something(e));
-        counted_together(report, &legal.collect::<Vec<_>>())
-    }
-
-    /// The verdict in three to eight sentences.
-    pub(crate) fn story(&self, report: &Report) -> Vec<Sentence> {
-        let mut story = vec![self.promised(report), self.done(report)];
-        let found = violations(report);
-        if let Some((entry, anomaly)) = found.first() {
-            self.broken(entry, anomaly, report, &mut story);
-            if found.len() > 1 {
-                let others: Vec<String> = found[1..]
-                    .iter()
-                    .map(|(e, a)| format!("{} ({})", counted(report, e, a), e.name))
-                    .collect();
-                let ops = found[1..].iter().filter_map(|(_, a)| a.examples.first());
-                story.push(Sentence {
-                    text: format!("Besides: {}.", words::list(&others)),
-                    ops: ops.flat_map(|e| e.ops.iter().copied()).take(8).collect(),
-                });
-            }
-            let advice = entry.advice(report.contract.models.is_empty());
-            let legal = legal_under(report, advice.legal_if);
-            let rule = format!("{} {legal}", anomaly.rule);
-            story.push(Sentence { text: rule, ops: Vec::new() });
-            let proved =
-                report.findings.iter().find(|f| f.cause.is_some() && f.is_about(entry.name));
-            story.push(match proved {
-                Some(finding) => {
-                    let ops = finding.chain.iter().filter_map(|link| link.op).take(8).collect();
-                    Sentence { text: format!("Why: {}", finding.why), ops }
-                }
-                None => {
-                    let causes = words::list(advice.causes);
-                    let text = format!("Usual causes are {causes}. {}", advice.advice);
-                    Sentence { text, ops: Vec::new() }
-                }
-            });
-        } else {
-            story.push(self.kept(report));
-        }
-        for reason in report.reason_details.iter().take(8usize.saturating_sub(story.len())) {
-            story.push(Sentence { text: reason.message.clone(), ops: Vec::new() });
-        }
-        story
     }
 
     fn promise(&self, report: &Report, entry: &Entry) -> String {
         if report.contract.models.is_empty() {
-            return entry.clause.promise().into();
+            return broken_clause(report, entry).promise().into();
         }
         let contract = &report.contract;
         let is_refuted = |asked: &&String| {
@@ -306,105 +365,17 @@ impl SummaryWriter<'_> {
         }
         report.model.clone()
     }
+}
 
-    /// The unit in which anomalies of this kind of history are counted.
-    fn places(&self, report: &Report) -> (&'static str, &'static str) {
-        if report.contract.models.is_empty() {
-            ("partition", "partitions")
-        } else {
-            ("key", "keys")
-        }
-    }
-
-    fn promised(&self, report: &Report) -> Sentence {
-        let said = match report.contract.name.as_str() {
-            "none" => Some("The promises are unknown: no model matches the operations.".to_owned()),
-            "invariant" => {
-                Some(format!("What was promised: {}.", words::list(&report.contract.models)))
-            }
-            _ => None,
-        };
-        if let Some(text) = said {
-            return Sentence { text, ops: Vec::new() };
-        }
-        if !report.contract.models.is_empty() {
-            let models = words::list(&report.contract.models);
-            let text = format!("What was promised: {} under {models}.", report.model);
-            return Sentence { text, ops: Vec::new() };
-        }
-        let config = &report.contract.config;
-        let read = match (config.sub_via.contains(&SubVia::Subscribe), config.sub_via.is_empty()) {
-            (true, _) => ", read by consumers that subscribe",
-            (false, false) => ", read by consumers with assigned partitions",
-            (false, true) => "",
-        };
-        let contract = match report.contract.name.as_str() {
-            "jepsen" => "judged by the set of anomalies that Jepsen's tests.kafka allows",
-            _ => "judged by what Apache Kafka documents for it",
-        };
-        let text = format!("What was promised: {}{read}; {contract}.", configuration(config));
-        Sentence { text, ops: Vec::new() }
-    }
-
-    fn done(&self, report: &Report) -> Sentence {
-        let (counts, coverage) = (&report.counts, &report.coverage);
-        if !report.contract.models.is_empty() || report.contract.name == "none" {
-            let n = words::counted(report.operations, "operation", "operations");
-            return Sentence { text: format!("What was done: {n}."), ops: Vec::new() };
-        }
-        let mut text = format!(
-            "What was done: {}, in which {} acknowledged and {} polled",
-            words::counted(report.operations, "operation", "operations"),
-            words::counted(counts.acknowledged, "record was", "records were"),
-            words::counted(counts.polled_records, "record was", "records were"),
-        );
-        if coverage.faults_injected > 0 {
-            let mut kinds: Vec<String> = self.around.faults.iter().map(|f| f.f.clone()).collect();
-            kinds.sort_unstable();
-            kinds.dedup();
-            text.push_str(&format!(
-                "; {} injected ({}), {} witnessed, {} a leader",
-                words::counted(coverage.faults_injected, "fault was", "faults were"),
-                words::list(&kinds),
-                words::counted_or_none(coverage.faults_witnessed, "was", "were"),
-                words::counted_or_none(coverage.leader_kills, "killed", "killed"),
-            ));
-        }
-        text.push('.');
-        let ops = self.around.faults.iter().take(8).map(|f| f.row as u64).collect();
-        Sentence { text, ops }
-    }
-
-    fn broken(&self, entry: &Entry, anomaly: &Anomaly, report: &Report, story: &mut Vec<Sentence>) {
-        if let Some(first) = anomaly.examples.first() {
-            story.push(Sentence { text: first.sentence.clone(), ops: first.ops.clone() });
-        }
-        if anomaly.listed() > 1 {
-            let ops =
-                anomaly.listed_examples().iter().skip(1).filter_map(|e| e.ops.first().copied());
-            story.push(Sentence {
-                text: format!(
-                    "In all there are {}{}.",
-                    counted(report, entry, anomaly),
-                    place(anomaly, self.places(report))
-                ),
-                ops: ops.take(8).collect(),
-            });
-        }
-    }
-
-    fn kept(&self, report: &Report) -> Sentence {
-        if report.contract.name == "none" {
-            return Sentence { text: "Nothing was checked.".into(), ops: Vec::new() };
-        }
-        let legal = self.legal(report);
-        let aside = match legal.len() {
-            0 => String::new(),
-            _ => format!(" The findings are not violations here: {}.", words::list_some(&legal, 4)),
-        };
-        let sure =
-            report.confidence.as_ref().map_or_else(String::new, |c| format!(" {}.", c.statement));
-        let text = format!("No broken promise was found.{aside}{sure}");
-        Sentence { text, ops: Vec::new() }
+/// What became of the records, where none is lost or duplicated.
+fn intact(fates: &Fates) -> String {
+    let all = words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
+    let others = [(fates.removed, "removed legally"), (fates.undetermined, "not read back")];
+    let others = others.into_iter().filter(|(n, _)| *n > 0);
+    let others: Vec<String> = others.map(|(n, how)| format!("{} {how}", words::count(n))).collect();
+    match (fates.undetermined, others.join(", ")) {
+        (_, others) if others.is_empty() => format!("{all}, every one of them read"),
+        (0, others) => format!("{all}, none lost, {others}"),
+        (_, others) => format!("{all}, {others}"),
     }
 }

@@ -1,6 +1,7 @@
 //! Checks the goals of a named plan against the history.
 
 use crate::report::{Goal, Report};
+use crate::words;
 use perjury_history::note::RunNote;
 use perjury_history::{History, Note};
 
@@ -29,14 +30,21 @@ pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
     }
     let first = kills.iter().filter_map(|fault| fault.first_ok_send_after_ms).max();
     goals.push(goal("first acknowledged write after the kill", "", in_ms(first), None));
-    let lost: u64 = report.counts.keys.iter().map(|key| key.lost).sum();
-    let read_all = report.coverage.final_read == "completed";
-    let counts = &report.counts;
-    let shown = format!("{lost} lost of {} acknowledged", counts.acknowledged);
-    goals.push(goal("loss", "no acknowledged write lost", shown, Some(lost == 0 && read_all)));
-    let shown = format!("{} of {} acknowledged", counts.acknowledged_read, counts.acknowledged);
-    let all = counts.acknowledged > 0 && counts.acknowledged_read == counts.acknowledged;
-    goals.push(goal("consumed", "every acknowledged write read", shown, Some(all && read_all)));
+    let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+    let read_all = report.coverage.final_read == "completed" && fates.undetermined == 0;
+    let [acknowledged, lost, present] =
+        [fates.acknowledged, fates.lost, fates.present].map(words::count);
+    let shown = format!("{lost} lost of {acknowledged} acknowledged");
+    let met = fates.lost == 0 && read_all;
+    goals.push(goal("loss", "no acknowledged write lost", shown, Some(met)));
+    let shown = format!("{present} of {acknowledged} acknowledged");
+    let all = fates.acknowledged > 0 && fates.present == fates.acknowledged;
+    goals.push(goal(
+        "consumed",
+        "every acknowledged write read back",
+        shown,
+        Some(all && read_all),
+    ));
     goals
 }
 

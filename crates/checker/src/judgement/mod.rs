@@ -1,5 +1,6 @@
 //! The judgement: which cases are violations, and whether the history has enough coverage for a verdict.
 
+pub(crate) mod answer;
 pub(crate) mod cases;
 pub(crate) mod clocks;
 pub(crate) mod confidence;
@@ -7,6 +8,8 @@ mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;
 pub(crate) mod goals;
+mod places;
+mod story;
 mod verdict;
 
 pub(crate) use contract::Judge;

@@ -2,18 +2,20 @@
 
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
-use super::explain::SummaryWriter;
-use crate::catalogue::{Clause, Entry, Origin};
+use super::explain::{SummaryWriter, unknown_headline};
+use super::{answer, places};
+use crate::catalogue::{self, Clause, Entry, Origin};
 use crate::facts::tally::Excuse;
 use crate::options::Contract;
-use crate::report::{Anomaly, Judgement, Report, Verdict};
+use crate::report::{Anomaly, Judgement, ReasonDetail, Report, Verdict};
 use crate::rules::Found;
+use perjury_history::History;
 use std::collections::BTreeSet;
 
 /// Judges what was found and puts it into the report. Returns the verdict of the analysis.
 pub(crate) fn record(
     judge: &Judge<'_>,
-    report: &mut Report,
+    (history, report): (&History, &mut Report),
     entry: &Entry,
     analysis: &str,
     found: Found,
@@ -30,6 +32,8 @@ pub(crate) fn record(
         Contract::Jepsen if entry.origin == Origin::Jepsen => found.count,
         Contract::Jepsen => 0,
     };
+    let is_broken = rule.judgement == Judgement::Violation && prohibited > 0;
+    let places = places::of(history, &found, is_broken && prohibited < found.count);
     let (mut examples, excuses): (Vec<_>, Vec<_>) =
         found.cases.into_iter().map(|case| (case.example, case.excuse)).unzip();
     let (judgement, violations, text) = match rule.judgement {
@@ -59,7 +63,7 @@ pub(crate) fn record(
         title: entry.title.into(),
         analysis: analysis.into(),
         examples,
-        places: Vec::new(),
+        places,
         harmless: false,
     };
     report.anomalies.insert(entry.name.into(), anomaly);
@@ -96,7 +100,37 @@ pub(crate) fn conclude(
     let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
     report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
     report.worst_first = report.by_severity().into_iter().map(|(n, _)| n.to_owned()).collect();
+    mark_harmless(&mut report);
+    report.answer = answer::write(&report, writer.around, writer.allowances);
     report.headline = writer.headline(&report);
     report.story = writer.story(&report);
     report
+}
+
+/// Marks what is legal and harms nobody. Only Kafka's histories have such observations.
+fn mark_harmless(report: &mut Report) {
+    let Some(ledger) = &report.ledger else { return };
+    for (name, anomaly) in &mut report.anomalies {
+        let is_retention = name == "lost-head" && ledger.fates.lost == 0;
+        let is_normal = catalogue::entry(name).is_some_and(|entry| entry.clause.is_harmless());
+        anomaly.harmless = anomaly.judgement != Judgement::Violation && (is_normal || is_retention);
+    }
+}
+
+impl Report {
+    /// Adds a reason why the verdict cannot be *valid* that the history does not show, such as that its run was interrupted.
+    pub fn add_reason(&mut self, code: &str, message: &str) {
+        self.verdict = self.verdict.and(Verdict::Unknown);
+        if !self.reasons.iter().any(|reason| reason == code) {
+            self.reasons.insert(0, code.into());
+            self.reason_details
+                .insert(0, ReasonDetail { code: code.into(), message: message.into() });
+        }
+        if let Some((answer, ledger)) = self.answer.as_mut().zip(self.ledger.as_ref()) {
+            answer.tone = answer::tone(self.verdict, &ledger.fates);
+        }
+        if self.verdict == Verdict::Unknown {
+            self.headline = unknown_headline(self, &answer::Allowances::default(), message);
+        }
+    }
 }

@@ -2,9 +2,10 @@
 //! promise, what would have made it legal, and what usually causes it. Without a violation: what was checked, and what
 //! is missing.
 
-use super::{judged, plain};
-use crate::catalogue::{self, Advice};
+use super::{Named, answer, folded, judged, plain};
+use crate::catalogue::{self, Entry};
 use crate::facts::observed::{Observed, seeks, to_text};
+use crate::judgement::explain::legal_if;
 use crate::report::{Anomaly, Example, Judgement, Report, Verdict};
 use crate::words;
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};
@@ -26,6 +27,10 @@ pub fn explain(report: &Report, history: &History) -> String {
     let mut out = String::new();
     para(&mut out, "", &plain(&report.headline));
     out.push('\n');
+    if report.answer.is_some() {
+        answer(report).for_each(|sentence| para(&mut out, "", &plain(sentence)));
+        out.push('\n');
+    }
     for sentence in report.story.iter().take(2) {
         para(&mut out, "", &plain(&sentence.text));
     }
@@ -35,7 +40,7 @@ pub fn explain(report: &Report, history: &History) -> String {
         Verdict::Unknown => missing(&mut out, report),
     }
     let (broken, other): (Vec<_>, Vec<_>) =
-        report.by_severity().into_iter().partition(|(_, a)| a.judgement == Judgement::Violation);
+        folded(report).into_iter().partition(|((_, a), _)| a.judgement == Judgement::Violation);
     let proved = report.findings.iter().filter(|f| f.cause.is_some());
     for finding in proved {
         out.push('\n');
@@ -53,17 +58,27 @@ pub fn explain(report: &Report, history: &History) -> String {
             }
         }
     }
-    not_proved(&mut out, report, &broken);
-    for (n, (name, anomaly)) in broken.iter().enumerate() {
+    not_proved(&mut out, report, broken.iter().map(|((name, _), _)| *name).collect());
+    for (n, (lead, consequences)) in broken.iter().enumerate() {
         out.push('\n');
-        violation(&mut out, n + 1, (name, anomaly), report, history);
+        violation(&mut out, n + 1, *lead, report, history);
+        if !consequences.is_empty() {
+            para(&mut out, "  ", "It has these consequences:");
+        }
+        for (name, anomaly) in consequences {
+            let cases = words::counted(anomaly.listed(), "case", "cases");
+            let first = anomaly.examples.first().map_or("", |example| &example.sentence);
+            para(
+                &mut out,
+                "    ",
+                &plain(&format!("- {} ({name}, {cases}). {first}", anomaly.title)),
+            );
+        }
     }
-    if !other.is_empty() {
-        out.push_str("\nAnomalies that are not violations here:\n");
-    }
-    for (name, anomaly) in other {
-        harmless(&mut out, name, anomaly);
-    }
+    let other = other.into_iter().flat_map(|(lead, more)| [lead].into_iter().chain(more));
+    legal(&mut out, "Anomalies that are not violations here", other.collect());
+    let harmless = report.by_severity().into_iter().filter(|(_, anomaly)| anomaly.harmless);
+    legal(&mut out, "Harmless observations", harmless.collect());
     if report.verdict == Verdict::Invalid && !report.reasons.is_empty() {
         missing(&mut out, report);
     }
@@ -74,9 +89,9 @@ pub fn explain(report: &Report, history: &History) -> String {
 }
 
 /// That the cause of these violations is not known, and what would prove it.
-fn not_proved(out: &mut String, report: &Report, broken: &[(&str, &Anomaly)]) {
+fn not_proved(out: &mut String, report: &Report, broken: Vec<&str>) {
     let open = |name: &str| !report.findings.iter().any(|f| f.cause.is_some() && f.is_about(name));
-    let names: Vec<&str> = broken.iter().map(|(name, _)| *name).filter(|name| open(name)).collect();
+    let names: Vec<&str> = broken.iter().copied().filter(|name| open(name)).collect();
     if names.is_empty() {
         return;
     }
@@ -88,7 +103,7 @@ fn not_proved(out: &mut String, report: &Report, broken: &[(&str, &Anomaly)]) {
         report.findings.iter().flat_map(|f| &f.missing).map(String::as_str).collect();
     missing.dedup();
     if missing.is_empty() {
-        missing.push("The history shows what clients saw, but not what the nodes did.");
+        missing.push("The history shows what clients saw, but not what the servers did.");
     }
     out.push('\n');
     para(out, "", &format!("{what} is not proved. {}", plain(&missing.join(" "))));
@@ -101,7 +116,8 @@ fn para(out: &mut String, indent: &str, text: &str) {
     let mut column = 0;
     for word in text.split_whitespace() {
         let len = word.chars().count();
-        if column > 0 && column + 1 + len > WIDTH {
+        // GitHub takes a line that begins with two colons for a command.
+        if column > 0 && column + 1 + len > WIDTH && !word.starts_with("::") {
             let _ = write!(out, "\n{:hang$}", "");
             column = hang;
         } else if column == 0 {
@@ -136,21 +152,27 @@ fn violation(
         events(out, example, history);
     }
     let listed = anomaly.examples.len().min(CASES_MAX) as u64;
-    if anomaly.count > listed {
-        let more = words::counted(anomaly.count - listed, "more case", "more cases");
-        para(out, "  ", &format!("There are {more} like this."));
+    if anomaly.violations > listed {
+        let more = words::counted(anomaly.violations - listed, "more case is", "more cases are");
+        para(out, "  ", &format!("{more} like this."));
     }
     if let Some(entry) = entry {
-        consequences(out, &entry.advice(report.contract.models.is_empty()));
+        advise(out, report, entry);
     }
 }
 
-fn consequences(out: &mut String, advice: &Advice) {
-    let legal = match advice.legal_if {
+fn advise(out: &mut String, report: &Report, entry: &Entry) {
+    let legal = match legal_if(report, entry) {
         "" => "Allowed with: nothing; it is always a violation.".to_owned(),
         legal => format!("Allowed with: {legal}."),
     };
     para(out, "  ", &legal);
+    // A proved cause leaves nothing to guess.
+    if report.findings.iter().any(|finding| finding.cause.is_some() && finding.is_about(entry.name))
+    {
+        return;
+    }
+    let advice = entry.advice(report.contract.models.is_empty());
     para(out, "  ", "Usual causes, the most likely first:");
     for cause in advice.causes {
         para(out, "    ", &format!("- {cause}"));
@@ -158,16 +180,18 @@ fn consequences(out: &mut String, advice: &Advice) {
     para(out, "  ", &format!("Where to look next: {}", advice.advice));
 }
 
-fn harmless(out: &mut String, name: &str, anomaly: &Anomaly) {
-    let how = judged(anomaly.judgement);
-    let count = words::count(anomaly.count);
-    para(
-        out,
-        "  ",
-        &format!("- {} ({name} × {count}, {how}). {}", anomaly.title, plain(&anomaly.rule)),
-    );
-    if let Some(example) = anomaly.examples.first() {
-        para(out, "    ", &format!("For instance: {}", plain(&example.sentence)));
+/// What broke no promise, under a heading.
+fn legal(out: &mut String, heading: &str, all: Vec<Named<'_>>) {
+    if !all.is_empty() {
+        let _ = write!(out, "\n{heading}:\n");
+    }
+    for (name, anomaly) in all {
+        let (count, how) = (words::count(anomaly.count), judged(anomaly.judgement));
+        let rule = plain(&anomaly.rule);
+        para(out, "  ", &format!("- {} ({name} × {count}, {how}). {rule}", anomaly.title));
+        if let Some(example) = anomaly.examples.first() {
+            para(out, "    ", &format!("For instance: {}", plain(&example.sentence)));
+        }
     }
 }
 
@@ -277,12 +301,12 @@ fn events(out: &mut String, example: &Example, history: &History) {
     }
 }
 
-/// One event: "[4] 1.2 s, process 0 invoked send: value 2 to orders-0".
+/// One event: "[4] 1.2 s, client 0 invoked send: value 2 to orders-0".
 fn line(history: &History, row: usize) -> String {
     let event = history.event(row);
     let time = event.time.map_or_else(String::new, |t| format!(" at {},", words::seconds(t)));
     let who = match event.process {
-        Some(Process::Client(n)) => format!("process {n}"),
+        Some(Process::Client(n)) => format!("client {n}"),
         Some(other) => other.to_string(),
         None => "a client".into(),
     };
@@ -348,8 +372,9 @@ fn extension_texts(event: &Event) -> Vec<String> {
 
 fn mop(mop: &Mop, ok: bool) -> String {
     match mop {
-        Mop::Send { key, value, offset: None } => format!("value {value} to {key}"),
+        Mop::Send { key, value, offset: None } => format!("value {} to {key}", words::value(value)),
         Mop::Send { key, value, offset: Some(offset) } => {
+            let value = words::value(value);
             let how = if ok { "acknowledged" } else { "answered" };
             match offset {
                 Some(offset) => format!("value {value} {how} at offset {offset} of {key}"),
@@ -367,8 +392,8 @@ fn mop(mop: &Mop, ok: bool) -> String {
 /// The records of one answer, the middle of long ones left out.
 fn group((key, records): &PolledKey) -> String {
     let one = |r: &perjury_history::Record| match r.offset {
-        Some(offset) => format!("{offset}→{}", r.value),
-        None => format!("?→{}", r.value),
+        Some(offset) => format!("{offset}→{}", words::value(&r.value)),
+        None => format!("?→{}", words::value(&r.value)),
     };
     let mut shown: Vec<String> = records.iter().map(one).collect();
     if shown.len() > 2 * RECORDS_MAX + 1 {

@@ -27,7 +27,32 @@ pub use sarif::{sarif, sarif_from};
 pub use text::text;
 pub use ticket::title;
 
-use crate::report::Judgement;
+use crate::judgement::explain::follows;
+use crate::report::{Anomaly, Judgement, Report};
+
+/// An anomaly with its name.
+type Named<'r> = (&'r str, &'r Anomaly);
+
+/// The anomalies that are not harmless, the worst first, each with those that only follow from it.
+fn folded(report: &Report) -> Vec<(Named<'_>, Vec<Named<'_>>)> {
+    let mut all: Vec<(Named<'_>, Vec<Named<'_>>)> = Vec::new();
+    for one in report.by_severity().into_iter().filter(|(_, anomaly)| !anomaly.harmless) {
+        match all.iter_mut().find(|((lead, _), _)| follows(report, lead, one.0)) {
+            Some((_, consequences)) => consequences.push(one),
+            None => all.push((one, Vec::new())),
+        }
+    }
+    all
+}
+
+/// The parts of the operator's answer, in the order in which they are told.
+fn answer(report: &Report) -> impl Iterator<Item = &String> {
+    let parts = report
+        .answer
+        .iter()
+        .flat_map(|a| [Some(&a.records), a.remedy.as_ref(), a.availability.as_ref()]);
+    parts.flatten()
+}
 
 /// The wording of a judgement for readers.
 fn judged(judgement: Judgement) -> &'static str {

@@ -1,6 +1,7 @@
 //! The report for a terminal.
 
-use super::{judged, plain};
+use super::{answer, folded, judged, plain};
+use crate::ledger::{Fates, PartitionLedger};
 use crate::report::{Anomaly, FaultReport, Report};
 use crate::words;
 use std::fmt::Write;
@@ -9,23 +10,26 @@ use std::fmt::Write;
 const EXAMPLES_MAX: usize = 3;
 /// How many faults are printed.
 const FAULTS_MAX: usize = 12;
+/// How many partitions with damage are printed.
+const PARTITIONS_MAX: usize = 12;
 
 /// The report as plain text, without colours, ending with a newline.
 pub fn text(report: &Report) -> String {
     let mut out = String::new();
     line(&mut out, &plain(&report.headline));
     line(&mut out, "");
+    for sentence in answer(report) {
+        line(&mut out, &plain(sentence));
+    }
+    if report.answer.is_some() {
+        line(&mut out, "");
+    }
     for (i, sentence) in report.story.iter().enumerate() {
         line(&mut out, &format!("  {}. {}", i + 1, plain(&sentence.text)));
     }
     findings(&mut out, report);
-    if !report.anomalies.is_empty() {
-        line(&mut out, "");
-        line(&mut out, "Anomalies");
-    }
-    for (name, anomaly) in report.by_severity() {
-        one(&mut out, name, anomaly);
-    }
+    anomalies(&mut out, report);
+    ledger(&mut out, report);
     goals(&mut out, report);
     faults(&mut out, report);
     figures(&mut out, report);
@@ -54,6 +58,70 @@ fn findings(out: &mut String, report: &Report) {
             line(out, &format!("  {at:>9}{}", plain(&link.text)));
         }
     }
+}
+
+/// Each finding once, with its consequences under it; then what is only observed.
+fn anomalies(out: &mut String, report: &Report) {
+    let leads = folded(report);
+    if !leads.is_empty() {
+        line(out, "");
+        line(out, "Anomalies");
+    }
+    let brief =
+        |(name, anomaly): &(&str, &Anomaly)| format!("{name} × {}", words::count(anomaly.count));
+    for ((name, anomaly), consequences) in leads {
+        one(out, name, anomaly);
+        if !consequences.is_empty() {
+            let all: Vec<String> = consequences.iter().map(brief).collect();
+            line(out, &format!("    Consequences: {}", all.join(", ")));
+        }
+    }
+    let harmless: Vec<String> =
+        report.by_severity().iter().filter(|(_, a)| a.harmless).map(brief).collect();
+    if !harmless.is_empty() {
+        line(out, "");
+        line(out, &format!("Harmless observations: {}", harmless.join(", ")));
+    }
+}
+
+/// The ledger, with the partitions in which anything is amiss.
+fn ledger(out: &mut String, report: &Report) {
+    let Some(ledger) = &report.ledger else { return };
+    let Fates { acknowledged, present, lost, removed, undetermined, duplicated, .. } = ledger.fates;
+    let [acknowledged, present, lost, removed, undetermined, duplicated] =
+        [acknowledged, present, lost, removed, undetermined, duplicated].map(words::count);
+    line(out, "");
+    line(
+        out,
+        &format!(
+            "Ledger: {acknowledged} acknowledged; {present} present ({duplicated} duplicated), {lost} lost, {removed} removed, \
+             {undetermined} undetermined"
+        ),
+    );
+    let amiss: Vec<String> = ledger.partitions.iter().filter_map(partition_line).collect();
+    amiss.iter().take(PARTITIONS_MAX).for_each(|one| line(out, one));
+    if amiss.len() > PARTITIONS_MAX {
+        line(out, &format!("  and {} more", words::count((amiss.len() - PARTITIONS_MAX) as u64)));
+    }
+}
+
+fn partition_line(partition: &PartitionLedger) -> Option<String> {
+    let PartitionLedger { key, fates, offsets } = partition;
+    let all = [
+        (fates.lost, "lost", &offsets.lost),
+        (fates.duplicated, "duplicated", &offsets.duplicated),
+        (fates.undetermined, "undetermined", &offsets.undetermined),
+    ];
+    let parts = all.into_iter().filter(|(n, ..)| *n > 0).map(|(n, fate, at)| {
+        let at = if at.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", words::offset_ranges(at, 4))
+        };
+        format!("{} {fate}{at}", words::count(n))
+    });
+    let parts: Vec<String> = parts.collect();
+    (!parts.is_empty()).then(|| format!("  {}: {}", plain(key), parts.join(", ")))
 }
 
 fn one(out: &mut String, name: &str, anomaly: &Anomaly) {
@@ -108,12 +176,12 @@ fn faults(out: &mut String, report: &Report) {
 }
 
 fn fault_line(fault: &FaultReport) -> String {
-    let mut text = format!("{} {}", fault.fault, plain(&fault.f));
+    let mut text = format!("fault {}: {}", fault.fault, plain(&fault.f));
     if let Some(target) = &fault.target {
         let _ = write!(text, " of {}", plain(target));
     }
     if !fault.nodes.is_empty() {
-        let word = if fault.nodes.len() == 1 { "node" } else { "nodes" };
+        let word = if fault.nodes.len() == 1 { "broker" } else { "brokers" };
         let _ = write!(text, " ({word} {})", words::list(&fault.nodes));
     }
     if let Some(start) = fault.start {
@@ -122,7 +190,7 @@ fn fault_line(fault: &FaultReport) -> String {
     text.push_str(if fault.witnessed { ", witnessed" } else { ", not witnessed" });
     let figures = [
         ("election", fault.election_ms),
-        ("next ok send after", fault.first_ok_send_after_ms),
+        ("next acknowledgement after", fault.first_ok_send_after_ms),
         ("longest gap", fault.longest_gap_ms),
     ];
     for (what, ms) in figures {
@@ -143,7 +211,7 @@ fn figures(out: &mut String, report: &Report) {
     line(
         out,
         &format!(
-            "{} operations: sends {}/{}/{}, polls {}/{}/{}, transactions {}/{}/{} (ok/fail/info)",
+            "{} operations: sends {}/{}/{}, polls {}/{}/{}, transactions {}/{}/{} (succeeded/failed/unknown)",
             words::count(report.operations),
             counts.sends.ok,
             counts.sends.fail,
@@ -156,17 +224,9 @@ fn figures(out: &mut String, report: &Report) {
             counts.txns.info,
         ),
     );
-    line(
-        out,
-        &format!(
-            "{} acknowledged, {} of them read, {} not; final read {}",
-            words::counted(counts.acknowledged, "record", "records"),
-            words::count(counts.acknowledged_read),
-            words::count(counts.unseen),
-            report.coverage.final_read,
-        ),
-    );
-    if let Some(confidence) = &report.confidence {
+    line(out, &format!("Final read: {}", report.coverage.final_read));
+    // The answer has said what is lost.
+    if let Some(confidence) = report.confidence.as_ref().filter(|c| c.lost == 0) {
         line(out, &words::capital(&confidence.statement));
     }
     if let Some(calibration) = &report.calibration {

@@ -81,16 +81,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     Found::excused(tally, |(seen, low, proof)| {
         let Committed { at: (group, key), row, offset, .. } = seen;
         let (around, fault) = ctx.fault_around(*row);
-        let wording = match offset {
-            Some(offset) => format!("found offset {offset}"),
-            None => "found no offset at all".into(),
-        };
+        let returned =
+            offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
         let is_answer = ctx.history.f(proof).as_str() == "committed";
-        let did = if is_answer { "found" } else { "committed" };
+        let before =
+            if is_answer { "The coordinator had returned" } else { "A client had committed" };
         let text = format!(
-            "{} {did} offset {low} of {key}{}; {}, asked afterwards, {wording}{around}.",
-            crate::words::capital(&ctx.op(proof)),
+            "{before} offset {low} of {key}{} ({}). Asked afterwards, the coordinator returned {returned} in {}{around}.",
             super::of_group(group),
+            ctx.op(proof),
             ctx.op(*row),
         );
         let mut example = ctx.note(Some(key), *offset, [proof, *row], text);

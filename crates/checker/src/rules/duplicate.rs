@@ -137,7 +137,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let excuse = excuse.or_else(|| is_older.then(|| Excuse::allowed(OLDER)));
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
-            tally.add(sound, weight, ctx.at(row, id), ((id, slot), excuse));
+            let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
+            tally.add_at(sound, weight, (ctx.at(row, id), first), ((id, slot), excuse));
         }
     }
     let seen = Observations::collect(ctx, tally.cases().flat_map(|(case, _)| offsets(ctx, *case)));
@@ -178,7 +179,7 @@ fn example(
     let (around, fault) = ctx.fault_over(&rows);
     let text = format!(
         "Value {} of {}{sender}{around}, appears {}{}.",
-        ctx.value(key, slot),
+        ctx.quoted(key, slot),
         ctx.key(id),
         words::list(&named),
         if places.len() > NAMED_MAX { " and elsewhere" } else { "" },

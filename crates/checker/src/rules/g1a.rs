@@ -142,7 +142,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             } else {
                 None
             };
-            tally.add(excuse.is_none(), 0, ctx.at(i, id), ((i, id, slot, offset, failed), excuse));
+            tally.add_at(
+                excuse.is_none(),
+                0,
+                (ctx.at(i, id), offset),
+                ((i, id, slot, offset, failed), excuse),
+            );
         });
     }
     Found::excused(tally, |case| example(ctx, case))
@@ -154,8 +159,10 @@ type Case = (usize, KeyId, Slot, Option<i64>, Option<usize>);
 fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Case) -> Example {
     let failed = match writer {
         Some(row) => {
-            let error = ctx.history.error(row).map(|e| format!(" with {}", e.code));
-            format!("{} had failed{}", ctx.op(row), error.unwrap_or_default())
+            let error = ctx.history.error(row).map(|e| format!(" ({})", e.code));
+            let is_atomic = ctx.promises.atomic(ctx.history.f(row));
+            let how = if is_atomic { "did not commit" } else { "failed" };
+            format!("{}, which wrote it, {how}{}", ctx.op(row), error.unwrap_or_default())
         }
         None => "its send had failed".into(),
     };

@@ -49,10 +49,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let stays = |slot: &&u32| lasts(ctx.index.key(id), slot) || polled(slot);
         let sound = slots.iter().filter(stays).count() > 1;
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
-        tally.add(
+        tally.add_at(
             sound,
             0,
-            ctx.at(row.unwrap_or_default(), id),
+            (ctx.at(row.unwrap_or_default(), id), Some(offset(id, index))),
             Case { key: id, index, slots: slots.to_vec() },
         );
     }
@@ -107,10 +107,10 @@ fn peeked(ctx: &Context<'_>) -> Found {
             continue;
         };
         *before = None;
-        tally.add(
+        tally.add_at(
             true,
             0,
-            ctx.at(row, id),
+            (ctx.at(row, id), Some(offset)),
             Peeked { key: id, offset, expected, given: (value, row) },
         );
     }
@@ -121,13 +121,15 @@ fn peeked_example(ctx: &Context<'_>, case: &Peeked) -> Example {
     let (around, fault) = ctx.fault_around(case.given.1);
     let key = ctx.key(case.key);
     let before = match case.expected.1 {
-        Some(row) => format!("{} had seen value {} there", ctx.op(row), case.expected.0),
-        None => format!("the log has value {} there", case.expected.0),
+        Some(row) => {
+            format!("{} had seen value {} there", ctx.op(row), words::value(&case.expected.0))
+        }
+        None => format!("the log has value {} there", words::value(&case.expected.0)),
     };
     let text = format!(
         "{} saw value {} at offset {} of {key}{around}, but {before}.",
         words::capital(&ctx.op(case.given.1)),
-        case.given.0,
+        words::value(&case.given.0),
         case.offset,
     );
     let rows = case.expected.1.into_iter().chain([case.given.1]);
@@ -146,7 +148,7 @@ fn example(ctx: &Context<'_>, seen: &Observations, case: &Case) -> Example {
         .iter()
         .take(NAMED_MAX)
         .map(|s| {
-            format!("value {} ({})", ctx.value(key, *s), seen.words(ctx, case.key, offset, *s))
+            format!("value {} ({})", ctx.quoted(key, *s), seen.words(ctx, case.key, offset, *s))
         })
         .collect();
     let rows: Vec<usize> = slots
@@ -159,7 +161,7 @@ fn example(ctx: &Context<'_>, seen: &Observations, case: &Case) -> Example {
         .collect();
     let (around, fault) = ctx.fault_over(&rows);
     let text = format!(
-        "Offset {offset} of {} holds {}{}{around}.",
+        "Offset {offset} of {} has held {}{}{around}.",
         ctx.key(case.key),
         words::list(&named),
         if slots.len() > NAMED_MAX { ", among others" } else { "" },

@@ -2,6 +2,7 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::index::Slot;
 use crate::facts::observed::{extension, moves};
 use crate::facts::promises::OVERTAKES;
 use crate::facts::retention::retention;
@@ -198,19 +199,29 @@ fn skipped(ctx: &Context<'_>, jump: &Jump) -> Vec<perjury_history::Scalar> {
 
 fn process(ctx: &Context<'_>, jump: &Jump) -> String {
     match ctx.history.process(jump.row as usize) {
-        Some(p) => format!("process {p}"),
-        None => "one process".into(),
+        Some(p) => format!("client {p}"),
+        None => "one client".into(),
     }
 }
 
-/// "passing over 12 records" or "17 records back".
-fn how_far(jump: &Jump) -> String {
+/// "passing over 12 records" or "17 records back". A record that is at several offsets has no one distance from another.
+fn how_far(ctx: &Context<'_>, jump: &Jump) -> String {
+    let key = ctx.index.key(jump.key);
+    if jump.from.0 == jump.to.0 && !key.is_tombstone(jump.to.0) {
+        return "the same record again".into();
+    }
+    let elsewhere = |(slot, seen): (Slot, Option<i64>)| {
+        let places = if key.is_tombstone(slot) { Vec::new() } else { key.places(slot) };
+        let mut offsets = places.iter().map(|place| key.offset_at(*place));
+        let other = offsets.find(|offset| Some(*offset) != seen).filter(|_| places.len() > 1)?;
+        Some(format!("and value {} is also at offset {other}", ctx.quoted(key, slot)))
+    };
     let n = jump.delta.unsigned_abs();
-    match jump.delta {
-        0 => "the same record again".into(),
+    elsewhere(jump.from).or_else(|| elsewhere(jump.to)).unwrap_or_else(|| match jump.delta {
+        0 => "the same offset again".into(),
         1.. => format!("passing over {}", words::counted(n - 1, "record", "records")),
         _ => format!("{} back", words::counted(n, "record", "records")),
-    }
+    })
 }
 
 fn offset(at: Option<i64>) -> String {
@@ -220,8 +231,8 @@ fn offset(at: Option<i64>) -> String {
 fn poll_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
     let table = ctx.index.key(jump.key);
     let from = ctx.placed(jump.key, jump.from.0, jump.from.1);
-    let to = ctx.value(table, jump.to.0);
-    let (far, at) = (how_far(jump), offset(jump.to.1));
+    let to = ctx.quoted(table, jump.to.0);
+    let (far, at) = (how_far(ctx, jump), offset(jump.to.1));
     let after = ctx.op(jump.row as usize);
     if jump.before == jump.row {
         return format!("Within {after}, {from} was followed by value {to}{at}, {far}");
@@ -234,9 +245,9 @@ fn poll_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
 
 fn send_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
     let table = ctx.index.key(jump.key);
-    let (from, to) = (ctx.value(table, jump.from.0), ctx.placed(jump.key, jump.to.0, jump.to.1));
+    let (from, to) = (ctx.quoted(table, jump.from.0), ctx.placed(jump.key, jump.to.0, jump.to.1));
     let place = jump.from.1.or_else(|| table.index(jump.from.0).map(|i| table.offset_at(i)));
-    let (far, at) = (how_far(jump), offset(place));
+    let (far, at) = (how_far(ctx, jump), offset(place));
     let after = ctx.op(jump.row as usize);
     if jump.before == jump.row {
         return format!("{} sent value {from}{at} and next {to}, {far}", words::capital(&after));
@@ -244,7 +255,7 @@ fn send_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
     let before = ctx.op(jump.before as usize);
     let producer = extension(ctx.history, jump.row as usize, "producer");
     let who =
-        producer.map_or_else(|| process(ctx, jump), |p| format!("the producer of process {p}"));
+        producer.map_or_else(|| process(ctx, jump), |p| format!("the producer of client {p}"));
     format!(
         "{} sent value {from}{at} in {before} and next, in {after}, {to}, {far}",
         words::capital(&who)

@@ -44,7 +44,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let lasts = was_read || acknowledged.is_some_and(|w| ctx.promises.durable(ctx.acks(w)));
             let sound = lasts && !ctx.beginnings().explain(ctx, id, slot, Some(seen.row));
             is_read |= sound && was_read;
-            tally.add(sound, 0, ctx.at(place as usize, id), (id, slot, seen));
+            let at = (ctx.at(place as usize, id), Some(key.offset_at(place)));
+            tally.add_at(sound, 0, at, (id, slot, seen));
         }
     }
     let explained = |(id, slot, seen): &(KeyId, Slot, Beginning)| {

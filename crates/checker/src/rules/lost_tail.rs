@@ -25,7 +25,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for (id, slot, reached, sound) in ctx.lost_tails().iter().copied() {
         was_read |= sound && ctx.index.key(id).first_read(slot).is_some();
         let writer = ctx.index.key(id).writer(slot).unwrap_or_default();
-        tally.add(sound, 0, ctx.at(writer, id), (id, slot, reached));
+        let offset = ctx.index.key(id).first_offset(slot);
+        tally.add_at(sound, 0, (ctx.at(writer, id), offset), (id, slot, reached));
     }
     Found { was_read, ..Found::of(tally, |(id, slot, reached)| example(ctx, id, slot, reached)) }
 }
@@ -33,7 +34,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, reached: i64) -> Example {
     let key = ctx.index.key(id);
     let writer = key.writer(slot).unwrap_or_default();
-    let offset = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
+    let offset = key.first_offset(slot);
     let (around, fault) = ctx.fault_near(ctx.answered_at(writer, id, slot), None);
     let elsewhere = match offset {
         Some(offset) if offset < reached => " and went past that offset without it",
@@ -41,16 +42,16 @@ fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, reached: i64) -> Example {
         None => " and other records at every offset before it",
     };
     let read = match key.first_read(slot) {
-        Some(read) => format!("{} had read it", ctx.op(read)),
-        None => "no operation ever read it".into(),
+        Some(read) => format!("A consumer had already received the record ({})", ctx.op(read)),
+        None => "Nobody ever received the record".into(),
     };
     let who = match &ctx.around.final_read {
-        Some(read) if read.completed => "the final read, which began later",
-        _ => "a client, which asked later",
+        Some(read) if read.completed => "The final read, which began later",
+        _ => "A client, which asked later",
     };
     let text = format!(
-        "{} was acknowledged by {}{around}; {who}, found the end of the log at offset \
-         {reached}{elsewhere}; {read}.",
+        "{} was acknowledged by {}{around}. {who}, found the end of the log at offset \
+         {reached}{elsewhere}. {read}.",
         crate::words::capital(&ctx.placed(id, slot, offset)),
         ctx.op(writer),
     );

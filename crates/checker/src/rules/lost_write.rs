@@ -29,7 +29,8 @@ use serde_json::json;
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for case in ctx.lost().iter().copied() {
-        tally.add(case.sound, 0, ctx.at(case.writer, case.key), case);
+        let offset = ctx.index.key(case.key).first_offset(case.slot);
+        tally.add_at(case.sound, 0, (ctx.at(case.writer, case.key), offset), case);
     }
     Found::of(tally, |case| example(ctx, case))
 }
@@ -54,23 +55,22 @@ fn example(ctx: &Context<'_>, case: Lost) -> Example {
     if let Some((index, reader)) = bound(key)
         && let Some(read) = key.first_read(reader)
     {
-        let reached = key.offset_at(index);
-        text.push_str(&format!("; {} read on to offset {reached}", ctx.op(read)));
+        let (reached, poll) = (key.offset_at(index), ctx.op(read));
+        let past = if offset.is_some_and(|offset| offset < reached) { "past it, " } else { "" };
+        text.push_str(&format!(
+            ". A consumer read {past}up to offset {reached} ({poll}), and nobody ever received it"
+        ));
         ops.push(read);
     }
-    text.push_str("; no ok operation ever read it");
     let instead = place.and_then(|p| instead(key, p, case.slot));
     if let Some(other) = instead {
-        let (value, at) = (ctx.value(key, other), offset.unwrap_or_default());
+        let (value, at) = (ctx.quoted(key, other), offset.unwrap_or_default());
         match key.first_read(other) {
             Some(read) => {
-                text.push_str(&format!(
-                    ", and {} found value {value} at offset {at}",
-                    ctx.op(read)
-                ));
+                text.push_str(&format!(": {} found value {value} at offset {at}", ctx.op(read)));
                 ops.push(read);
             }
-            None => text.push_str(&format!(", and value {value} is at offset {at} as well")),
+            None => text.push_str(&format!(": value {value} was written at offset {at} as well")),
         }
     }
     text.push('.');

@@ -57,7 +57,7 @@ use crate::catalogue::{
     Entry, availability as progress, durability, groups, log, order, transactions,
 };
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Rank, Tally};
+use crate::facts::tally::{Excuse, Rank, Spots, Tally};
 use crate::report::Example;
 use serde::{Deserialize, Serialize};
 
@@ -83,6 +83,8 @@ pub(crate) struct Found {
     pub(crate) count: u64,
     /// The cases that no legal behaviour explains: only these can be violations of the Kafka contract.
     pub(crate) sound: u64,
+    /// Where all cases are.
+    pub(crate) spots: Spots,
     /// The most informative cases first.
     pub(crate) cases: Vec<Listed>,
     /// Whether a sound case is one of a record that somebody had read: it must stay, whatever its acknowledgement promised.
@@ -97,14 +99,14 @@ impl Found {
 
     /// Converts a tally whose cases have their own excuses.
     fn excused<T>(
-        tally: Tally<(T, Option<Excuse>)>,
+        mut tally: Tally<(T, Option<Excuse>)>,
         mut example: impl FnMut(T) -> Example,
     ) -> Self {
-        let (count, sound) = (tally.count, tally.sound);
+        let (count, sound, spots) = (tally.count, tally.sound, std::mem::take(&mut tally.spots));
         let cases = tally.ranked().into_iter();
         let cases =
             cases.map(|(rank, (case, excuse))| Listed { rank, example: example(case), excuse });
-        Found { count, sound, cases: cases.collect(), was_read: false }
+        Found { count, sound, spots, cases: cases.collect(), was_read: false }
     }
 
     /// These and then cases of another kind, with at most `max` examples. Those that no legal behaviour explains come first.
@@ -117,6 +119,7 @@ impl Found {
     pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.count += other.count;
         self.sound += other.sound;
+        self.spots.merge(other.spots);
         self.was_read |= other.was_read;
         self.cases.extend(other.cases);
         self.cases.sort_by_key(|case| case.rank);

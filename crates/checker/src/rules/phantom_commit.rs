@@ -19,7 +19,6 @@ use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, sought_before, unknown_members};
 use crate::facts::observed::{Committed, asked_offsets, group_of, offset_in};
 use crate::facts::tally::Tally;
-use crate::words::capital;
 use perjury_history::Kind;
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -74,17 +73,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let refused = refused(ctx, seen, offset);
         let why = match (deletion, refused) {
             (Some(deletion), _) => {
-                format!("{} had deleted the group, and nobody committed it since", ctx.op(deletion))
+                format!("no member had committed since {} removed the group", ctx.op(deletion))
             }
             (None, Some(refused)) => {
-                format!("only {}, which failed, had committed it", ctx.op(refused))
+                format!("only {} had tried to commit, and that failed", ctx.op(refused))
             }
-            (None, None) => "nobody had committed it".into(),
+            (None, None) => "no member had committed".into(),
         };
         let text = format!(
-            "{} found offset {offset} of {key} committed{}{around}, but {why}.",
-            capital(&ctx.op(*row)),
+            "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.",
             super::of_group(group),
+            ctx.op(*row),
         );
         let rows = deletion.or(refused).into_iter().chain([*row]);
         let mut example = ctx.note(Some(key), Some(offset), rows, text);

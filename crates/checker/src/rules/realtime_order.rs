@@ -66,8 +66,8 @@ fn example(ctx: &Context<'_>, (id, later, earlier): Case) -> Example {
         crate::words::capital(&ctx.placed(id, earlier, offset(earlier))),
         ctx.op(acknowledged),
         ctx.op(row),
-        ctx.value(key, later),
-        ctx.value(key, later),
+        ctx.quoted(key, later),
+        ctx.quoted(key, later),
         offset(later).unwrap_or_default(),
     );
     let mut example = ctx.example(id, later, offset(later), [acknowledged, sent, row], text);

@@ -86,9 +86,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let Start { at: (group, key), row, offset, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let text = format!(
-            "{} committed offset {low} of {key}{}; {}, the first after an assignment, began at offset {offset}{around}.",
-            crate::words::capital(&ctx.op(proof)),
+            "Offset {low} of {key} was committed{} ({}). The consumer that was assigned the partition next began at offset {offset} \
+             in {}{around}.",
             super::of_group(group),
+            ctx.op(proof),
             ctx.op(*row),
         );
         let mut example = ctx.note(Some(key), Some(*offset), [proof, *row], text);

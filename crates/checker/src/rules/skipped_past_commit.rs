@@ -113,10 +113,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         }
         if let Some(skipped) = between(ctx, id, from, start) {
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
-            tally.add(
+            tally.add_at(
                 excuse.is_none(),
                 0,
-                ctx.at(start.row, id),
+                (ctx.at(start.row, id), Some(skipped.0)),
                 ((start, from, id, skipped), excuse),
             );
         }
@@ -125,17 +125,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let Start { at: (group, key), row, offset: first, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let of = super::of_group(group);
-        let by = crate::words::capital(&ctx.op(from.row));
+        let by = ctx.op(from.row);
         let known = match from.shown {
-            Shown::Committed => format!("{by} committed offset {} of {key}{of}", from.offset),
+            Shown::Committed => format!("Offset {} of {key} was committed{of} ({by})", from.offset),
             Shown::Given => {
-                let last = from.offset - 1;
-                format!("{by} was the last to read {key}{of}, up to offset {last}")
+                format!("Consumers had read {key}{of} up to offset {} ({by})", from.offset - 1)
             }
-            Shown::Nothing => format!("No offset had been committed for {key}{of}"),
+            Shown::Nothing => format!("No offset of {key} had been committed{of}"),
         };
         let text = format!(
-            "{known}; {}, the first after an assignment, began at offset {first}{around} and skipped {}.",
+            "{known}. The consumer that was assigned the partition next began at offset {first} in {}{around}, and so skipped {}.",
             ctx.op(*row),
             ctx.placed(id, slot, Some(offset)),
         );

@@ -98,7 +98,7 @@ fn ends(ctx: &Context<'_>) -> Found {
     Found::excused(tally, |(ends, end, (offset, is_read, row))| {
         let (around, fault) = ctx.fault_around(ends.row);
         let text = format!(
-            "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at {end}{around}.",
+            "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",
             capital(&ctx.op(row)),
             if is_read { "read" } else { "was acknowledged at" },
             ends.key,

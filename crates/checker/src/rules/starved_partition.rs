@@ -431,7 +431,7 @@ fn example(ctx: &Context<'_>, case: Starved) -> Example {
     let [stood, sent, poll] = case.rows;
     let key = ctx.key(case.key);
     let who = match &case.who {
-        Reader::Alone(process) => format!("process {process}"),
+        Reader::Alone(process) => format!("client {process}"),
         Reader::Group(group) => format!("group {group}"),
     };
     let text = format!(

@@ -58,12 +58,11 @@ fn example(ctx: &Context<'_>, case: &Case) -> Example {
     let (written, visible) = (ctx.history.time(case.writer), ctx.history.time(reader));
     let (around, fault) = ctx.fault_near(written, visible);
     let text = format!(
-        "Of {}{around}, {} read {}, but {} {} lost.",
-        ctx.op(case.writer),
-        ctx.op(reader),
+        "{} took effect only in part{around}: a consumer received {} ({}), but nobody ever received {}.",
+        crate::words::capital(&ctx.op(case.writer)),
         case.read,
+        ctx.op(reader),
         crate::words::list_some(&missing, NAMED_MAX),
-        if missing.len() == 1 { "is" } else { "are" },
     );
     let (lost_key, lost_slot, _) = case.lost[0];
     let mut example = ctx.example(lost_key, lost_slot, None, [case.writer, reader], text);

@@ -2,15 +2,16 @@
 //! Acknowledged values that no ok operation had polled by the end of the history.
 //!
 //! # How it is found
-//! One case for each key and value that an ok operation sent and no ok operation polled. The report's `unseen_series` shows
-//! the number over time.
+//! One case for each key and value that an ok operation sent and no ok operation polled. Records that the ledger has as lost
+//! or removed are left out: nobody is still to read them.
 //!
-//! Under the Jepsen contract one more quirk of the reference checker applies: if the last ok operation is the first to poll
+//! Under the Jepsen contract they count too, and one more quirk of the reference checker applies: if the last ok operation is the first to poll
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::fates::KeyFates;
+use crate::facts::index::{Sign, Slot};
 use crate::facts::tally::Tally;
 use crate::options::Contract;
 use crate::report::Example;
@@ -19,22 +20,27 @@ use perjury_history::{KeyId, Kind};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-fn is_unseen(key: &KeyIndex, slot: Slot) -> bool {
-    key.was_sent(slot, Kind::Ok) && key.first_read(slot).is_none()
+/// The acknowledged values of a key that are still to be read.
+fn unseen<'a>(ctx: &'a Context<'_>, fates: &'a KeyFates) -> impl Iterator<Item = Slot> + 'a {
+    let key = ctx.index.key(fates.id);
+    let counts_all = ctx.options.contract == Contract::Jepsen;
+    key.slots_with(Sign::Unread).filter(move |slot| {
+        key.was_sent(*slot, Kind::Ok) && (counts_all || !fates.gone_unread.contains(slot))
+    })
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut count = 0;
-    for (id, key) in ctx.index.keys() {
-        let unseen = key.totals.unseen + never_sent(ctx, id);
+    for fates in ctx.fates() {
+        let unseen = unseen(ctx, fates).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(true, -weight, ctx.at(0, id), (id, unseen));
+            tally.add(true, -weight, ctx.at(0, fates.id), (fates, unseen));
             count += unseen;
         }
     }
-    Found { count, sound: count, ..Found::of(tally, |(id, n)| example(ctx, id, n)) }
+    Found { count, sound: count, ..Found::of(tally, |(fates, n)| example(ctx, fates, n)) }
 }
 
 /// The values that the last ok operation polled of a key to which no ok operation sent, if nobody polled it before.
@@ -58,21 +64,22 @@ fn never_sent(ctx: &Context<'_>, id: KeyId) -> u64 {
     if first == Some(last) { polled.len() as u64 } else { 0 }
 }
 
-fn example(ctx: &Context<'_>, id: KeyId, unseen: u64) -> Example {
+fn example(ctx: &Context<'_>, fates: &KeyFates, unseen: u64) -> Example {
     const VALUES_MAX: usize = 32;
-    let key = ctx.index.key(id);
-    let slots: Vec<Slot> = key.slots().filter(|s| is_unseen(key, *s)).take(VALUES_MAX).collect();
+    let (id, key) = (fates.id, ctx.index.key(fates.id));
+    let slots: Vec<Slot> = self::unseen(ctx, fates).take(VALUES_MAX).collect();
     let values: Vec<_> = slots.iter().map(|s| ctx.value(key, *s)).collect();
     let ops: Vec<usize> = slots.iter().filter_map(|s| key.writer(*s)).take(4).collect();
     let name = ctx.key(id);
     let text = match values.first() {
         None => format!(
-            "{} of {name} were first polled by the last operation, and no ok operation sent to it.",
+            "{} of {name} were first polled by the last operation, and no send to it was acknowledged.",
             words::counted(unseen, "value", "values")
         ),
         Some(first) => format!(
-            "{} of {name} had not been read by any ok operation at the end, for instance value {first}.",
+            "When the history ended, no consumer had read {} of {name}, for instance value {}.",
             words::counted(unseen, "acknowledged record", "acknowledged records"),
+            words::value(first),
         ),
     };
     let mut example = match slots.first() {

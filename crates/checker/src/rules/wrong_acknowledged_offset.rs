@@ -21,17 +21,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let (around, fault) = ctx.fault_over(&case.rows);
         let table = ctx.index.key(case.key);
         let text = format!(
-            "{} was told offset {} of {} for value {}{around}; {}, and {} returned {} at offset {}.",
+            "{} was told offset {} of {} for value {}{around}; {}, and {} returned value {} at offset {}.",
             capital(&ctx.op(sent)),
             case.named,
             ctx.key(case.key),
-            ctx.value(table, case.slot),
+            ctx.quoted(table, case.slot),
             case.instead.map_or_else(
                 || "no poll returned anything there".into(),
-                |instead| format!("that offset holds value {}", ctx.value(table, instead)),
+                |instead| format!("that offset holds value {}", ctx.quoted(table, instead)),
             ),
             ctx.op(poll),
-            ctx.value(table, case.slot),
+            ctx.quoted(table, case.slot),
             case.found,
         );
         let mut example = ctx.example(case.key, case.slot, Some(case.named), [sent, poll], text);

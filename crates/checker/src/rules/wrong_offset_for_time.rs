@@ -218,7 +218,7 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
     };
     let (around, fault) = ctx.fault_around(answer.row);
     let text = format!(
-        "{} asked for the first record of {key} at or after {} and was told {reply}{around}; {but}.",
+        "{} asked for the first record of {key} at or after timestamp {} and was told {reply}{around}; {but}.",
         capital(&ctx.op(answer.row)),
         answer.asked,
     );

@@ -116,7 +116,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             None => "it was acknowledged".into(),
         };
         let text = format!(
-            "Process {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
+            "Client {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
             by.process,
             ctx.op(by.row),
             ctx.op(i),

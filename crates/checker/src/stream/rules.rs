@@ -204,7 +204,7 @@ impl Live {
             return;
         }
         let text = format!(
-            "Operation {event} sent to offset {before} of {}, and the next send of the process, value {value} in operation {}, is at \
+            "Operation {event} sent to offset {before} of {}, and the next send of that client, value {value} in operation {}, is at \
              offset {offset}.",
             self.keys.name(n),
             self.at(),

@@ -10,10 +10,12 @@ fn every_history_has_a_story() {
         let (history, report) = case.judged();
         let story = render::explain(&report, &history);
         assert!(story.lines().all(|l| l.chars().count() <= 130), "{}:\n{story}", case.name);
-        for (name, anomaly) in report.violations() {
+        for (name, _) in report.violations() {
             let told = story.contains(name) && story.contains("Allowed with");
             assert!(told, "{}: {name}", case.name);
-            let ops = &anomaly.examples[0].ops;
+        }
+        if let Some((_, worst)) = report.worst().filter(|(_, worst)| worst.violations > 0) {
+            let ops = &worst.examples[0].ops;
             assert!(ops.iter().all(|op| story.contains(&format!("[{op}]"))), "{}", case.name);
         }
         for reason in &report.reasons {

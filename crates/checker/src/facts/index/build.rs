@@ -102,7 +102,7 @@ fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
 
 /// Whether the operation that completed at row `i` sent several records, and only some were acknowledged. The outcome of the others
 /// is unknown. This does not apply to recorders that write no answers at all.
-fn is_partly_answered(history: &History, i: usize) -> bool {
+pub(crate) fn is_partly_answered(history: &History, i: usize) -> bool {
     let is_done = |mop| matches!(mop, MopRef::Send { done: true, .. });
     let several = history.mops(i).len() > 1 && *history.f(i) == F::Send;
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)

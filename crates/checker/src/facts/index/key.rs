@@ -239,6 +239,11 @@ impl KeyIndex {
         some(self.indices[slot.at()])
     }
 
+    /// The lowest offset at which a value is known.
+    pub(crate) fn first_offset(&self, slot: Slot) -> Option<i64> {
+        self.first_and_last(slot).map(|(first, _)| self.offset_at(first))
+    }
+
     /// The first and the last place of a value in the log, picked or not.
     pub(crate) fn first_and_last(&self, slot: Slot) -> Option<(u32, u32)> {
         if self.flags[slot.at()] & ODD != 0 {

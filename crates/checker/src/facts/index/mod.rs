@@ -44,7 +44,7 @@ mod tables;
 mod tombstones;
 mod unplaced;
 
-pub(crate) use build::own;
+pub(crate) use build::{is_partly_answered, own};
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
 pub(crate) use tombstones::mark_tombstones;

@@ -110,8 +110,7 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         ),
         Clause::EventuallyRead => ruling(
             Unspecified,
-            "An acknowledged record that has not been read yet is not necessarily lost: nothing limits how far a consumer may lag. Records \
-             that are provably gone are reported as lost-write or lost-tail.",
+            "An acknowledged record that has not been read yet is not necessarily lost: nothing limits how far a consumer may lag.",
         ),
         Clause::RealTimeOrder => real_time_order(p),
         Clause::Integrity => ruling(
@@ -317,7 +316,7 @@ fn aborted_reads(p: &Promises) -> Rule {
         ),
         (Some(false) | None, _) => ruling(
             Violation,
-            "The producer was told that this record was not written: an ambiguous error is recorded as info, not as fail (KIP-98; Kafka \
+            "The producer was told that this record was not written: an ambiguous error counts as an unknown outcome instead (KIP-98; Kafka \
              protocol, error codes).",
         ),
     }
@@ -406,7 +405,13 @@ fn real_time_order(p: &Promises) -> Rule {
 
 fn atomicity(p: &Promises) -> Rule {
     if p.config.transactional == Some(true) {
-        return durability(p);
+        return weakness(p).unwrap_or_else(|| {
+            ruling(
+                Violation,
+                "A transaction is atomic: once it commits, read_committed consumers receive all of its records, in every partition \
+                 (KIP-98).",
+            )
+        });
     }
     ruling(Allowed, "The sends of one operation are not a transaction here: each is independent.")
 }
@@ -493,9 +498,11 @@ fn exactly_once(p: &Promises) -> Rule {
 
 fn within_budget(p: &Promises, budget: Budget) -> Rule {
     let (declared, what) = match budget {
-        Budget::Gap => (p.budgets.gap_ms, "without an ok send"),
+        Budget::Gap => (p.budgets.gap_ms, "without an acknowledged send"),
         Budget::Election => (p.budgets.election_ms, "for an election"),
-        Budget::Recovery => (p.budgets.recovery_ms, "from the last heal to the next ok send"),
+        Budget::Recovery => {
+            (p.budgets.recovery_ms, "from the last heal to the next acknowledged send")
+        }
         Budget::Stuck => (p.budgets.stuck_ms, "for one operation"),
         Budget::Delivery => (p.budgets.delivery_ms, "until a polling consumer receives a record"),
     };

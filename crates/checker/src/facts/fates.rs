@@ -1,0 +1,420 @@
+//! The fate of every acknowledged record, whatever the contract says of it.
+//!
+//! A record is one acknowledged send. The first of these that applies is its fate:
+//! 1. *present* if the final read returned it;
+//! 2. *lost* if reads prove that (see `facts::losses` and `facts::passed_over`);
+//! 3. *removed* if a client asked to delete it;
+//! 4. if the log was seen to start after it: *removed* if retention or compaction allows that, else *lost*;
+//! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
+//! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
+//!    *removed* if reads passed it and compaction allows that;
+//! 7. *undetermined*.
+
+use super::Context;
+use super::faults::FinalRead;
+use super::index::{KeyIndex, Sign, Slot, is_partly_answered, writes_count};
+use super::losses::{self, bound};
+use super::passed_over::Class;
+use super::retention::{Beginning, Shown};
+use super::sightings::Sightings;
+use crate::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Spans};
+use crate::options::Contract;
+use perjury_history::{KeyId, Kind, MopRef};
+use rustc_hash::FxHashSet;
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+/// What became of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Present,
+    Lost,
+    Removed,
+    Undetermined,
+}
+
+/// One acknowledged send.
+#[derive(Debug, Clone, Copy)]
+struct Record {
+    slot: Slot,
+    /// The lowest offset at which it is known.
+    offset: Option<i64>,
+    /// The row of the acknowledgement.
+    writer: usize,
+    /// Whether other sends have its value, so that only its offset identifies it.
+    is_shared: bool,
+}
+
+/// A record that is lost or duplicated.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Damaged {
+    /// The row of its acknowledgement.
+    pub(crate) writer: usize,
+    /// Whether a consumer had received it.
+    pub(crate) was_read: bool,
+}
+
+/// The fates of the records of one topic-partition.
+#[derive(Debug)]
+pub(crate) struct KeyFates {
+    /// The topic-partition.
+    pub(crate) id: KeyId,
+    /// Its page of the ledger.
+    pub(crate) ledger: PartitionLedger,
+    /// The lost records.
+    pub(crate) lost: Vec<Damaged>,
+    /// The duplicated records.
+    pub(crate) duplicated: Vec<Damaged>,
+    /// The values that nobody read and that are lost or removed, so that nobody ever will.
+    pub(crate) gone_unread: FxHashSet<Slot>,
+}
+
+/// The sends that the tables do not tell apart: those of repeated values, and those to a recreated topic.
+#[derive(Debug, Default)]
+struct Irregular {
+    acknowledged: Vec<Record>,
+    /// How many sends of each repeated value may have written a record.
+    attempts: BTreeMap<Slot, usize>,
+    /// How many records were acknowledged for a recreated topic. Its offsets belong to several logs.
+    recreated: u64,
+}
+
+/// The fates of the records of this shard, in the order of its topic-partitions' ids.
+pub(crate) fn find(ctx: &Context<'_>) -> Vec<KeyFates> {
+    let (sightings, irregular, proved) = (Sightings::find(ctx), irregular(ctx), proved_lost(ctx));
+    ctx.index.map_keys(ctx.options.threads, |id, key| {
+        let log = Log {
+            ctx,
+            id,
+            key,
+            name: ctx.key(id),
+            read: ctx.around.final_read.as_ref(),
+            seen: &sightings[id.index()],
+            proved: &proved,
+            starts: ctx.beginnings().rising(id),
+            furthest: OnceCell::new(),
+        };
+        log.account(&irregular[id.index()])
+    })
+}
+
+/// The values that reads prove to be lost.
+fn proved_lost(ctx: &Context<'_>) -> FxHashSet<(KeyId, Slot)> {
+    // Jepsen also calls a record lost that lies before the offset where a consumer began.
+    let passed = match ctx.options.contract {
+        Contract::Kafka => ctx.lost().to_vec(),
+        Contract::Jepsen => losses::lost(ctx, Contract::Kafka),
+    };
+    // A tail that had to last is in doubt only if an open transaction may hide it.
+    let is_hidden = |id: KeyId, slot: Slot| {
+        let key = ctx.index.key(id);
+        let is_durable = |writer: usize| ctx.promises.durable(ctx.acks(writer));
+        key.first_read(slot).is_some() || key.writer(slot).is_some_and(is_durable)
+    };
+    let tails =
+        ctx.lost_tails().iter().filter(|(id, slot, _, sound)| *sound || !is_hidden(*id, *slot));
+    let truncated = ctx.passed().iter().filter(|passed| passed.class == Class::Truncated);
+    let passed = passed.iter().map(|lost| (lost.key, lost.slot));
+    let tails = tails.map(|(id, slot, ..)| (*id, *slot));
+    passed.chain(tails).chain(truncated.map(|passed| (passed.key, passed.slot))).collect()
+}
+
+/// The irregular sends of every topic-partition, by its id. Most histories have none, and their rows are not visited.
+fn irregular(ctx: &Context<'_>) -> Vec<Irregular> {
+    let mut all: Vec<Irregular> = Vec::new();
+    all.resize_with(ctx.index.keys_len(), Irregular::default);
+    let is_recreated = |id: KeyId| ctx.around.is_recreated(&ctx.key(id));
+    let recreated: FxHashSet<KeyId> =
+        ctx.index.keys().map(|(id, _)| id).filter(|id| is_recreated(*id)).collect();
+    let has_repeats = ctx.index.keys().any(|(_, key)| key.slots_with(Sign::Repeated).len() > 0);
+    if recreated.is_empty() && !has_repeats {
+        return all;
+    }
+    for writer in ctx.history.last_rows(writes_count) {
+        let kind = ctx.history.kind(writer);
+        let is_partly = is_partly_answered(ctx.history, writer);
+        for mop in ctx.history.mops(writer) {
+            let MopRef::Send { key: id, value, offset, done } = mop else { continue };
+            let is_acknowledged = kind == Kind::Ok && (done || !is_partly);
+            let (own, key) = (&mut all[id.index()], ctx.index.key(id));
+            own.recreated += u64::from(is_acknowledged && recreated.contains(&id));
+            let Some(slot) = key.slot_of(value).filter(|slot| key.was_sent_again(*slot)) else {
+                continue;
+            };
+            *own.attempts.entry(slot).or_default() += 1;
+            if is_acknowledged {
+                let offset = key.own_offset(slot, offset);
+                own.acknowledged.push(Record { slot, offset, writer, is_shared: true });
+            }
+        }
+    }
+    all
+}
+
+/// What is known of the log of one topic-partition.
+struct Log<'a> {
+    ctx: &'a Context<'a>,
+    id: KeyId,
+    key: &'a KeyIndex,
+    name: String,
+    read: Option<&'a FinalRead>,
+    seen: &'a Sightings,
+    proved: &'a FxHashSet<(KeyId, Slot)>,
+    /// The starts of the log, ascending.
+    starts: Vec<Beginning>,
+    /// The highest offset that anybody read.
+    furthest: OnceCell<Option<i64>>,
+}
+
+impl Log<'_> {
+    fn account(&self, irregular: &Irregular) -> KeyFates {
+        let mut page = Page::default();
+        page.fates.acknowledged = irregular.recreated;
+        page.fates.undetermined = irregular.recreated;
+        for record in self.unique_records() {
+            let fate = self.fate(record, self.is_there(record));
+            self.enter(&mut page, record, fate, self.key.was_polled(record.slot));
+            if fate == Fate::Present && self.seen.is_ambiguous(record.slot) {
+                let copies = self.copies(record.slot);
+                if copies.len() > 1 && !self.ctx.was_written_again(self.key, record.slot) {
+                    page.enter_copies(&[record], &copies);
+                }
+            }
+        }
+        let mut shared = irregular.acknowledged.clone();
+        shared.sort_by_key(|record| (record.slot, record.offset.is_none()));
+        for records in shared.chunk_by(|one, other| one.slot == other.slot) {
+            let attempts = irregular.attempts.get(&records[0].slot).copied().unwrap_or(0);
+            self.account_shared(&mut page, records, attempts);
+        }
+        page.close(self.id, self.name.clone())
+    }
+
+    /// The acknowledged records whose value identifies them: in the order of offsets, and then those without one.
+    fn unique_records(&self) -> impl Iterator<Item = Record> {
+        let key = self.key;
+        let picked = (0u32..).zip(key.picked());
+        let others =
+            key.conflicts().flat_map(|(at, slots)| slots[1..].iter().map(move |s| (at, Slot(*s))));
+        let is_first = move |(at, slot): &(u32, Slot)| {
+            key.first_and_last(*slot).is_some_and(|(first, _)| first == *at)
+        };
+        let placed = picked.chain(others).filter(is_first);
+        let placed = placed.map(move |(at, slot)| (slot, Some(key.offset_at(at))));
+        let unplaced = key.slots().filter(move |slot| key.first_and_last(*slot).is_none());
+        placed.chain(unplaced.map(|slot| (slot, None))).filter_map(move |(slot, offset)| {
+            let is_meant = key.was_sent(slot, Kind::Ok) && !key.was_sent_again(slot);
+            let writer = key.writer(slot).filter(|_| is_meant)?;
+            // A record that is older than the history may have the same value.
+            let offset = offset.filter(|offset| !key.is_older(*offset)).or_else(|| {
+                let offsets = key.places(slot).into_iter().map(|at| key.offset_at(at));
+                offsets.into_iter().find(|offset| !key.is_older(*offset))
+            });
+            Some(Record { slot, offset, writer, is_shared: false })
+        })
+    }
+
+    /// The records of one repeated value, those with an offset first. One without an offset takes a copy that no other has.
+    fn account_shared(&self, page: &mut Page, records: &[Record], attempts: usize) {
+        let slot = records[0].slot;
+        let copies = self.copies(slot);
+        let (mut taken, mut present) = (FxHashSet::default(), Vec::new());
+        for record in records {
+            let is_there = match record.offset {
+                Some(offset) => copies.binary_search(&offset).is_ok() && taken.insert(offset),
+                None => present.len() < copies.len(),
+            };
+            let fate = self.fate(*record, is_there);
+            present.extend((fate == Fate::Present).then_some(*record));
+            let was_read = record.offset.is_some_and(|at| self.seen.at(slot, at).is_some());
+            self.enter(page, *record, fate, was_read);
+        }
+        // Tombstones may be older than the history, and a send without a partition may have written a copy.
+        if !self.key.is_tombstone(slot) && !self.key.was_sent_unplaced(slot) {
+            let surplus = copies.len().saturating_sub(attempts).min(present.len());
+            page.enter_copies(&present[..surplus], &copies);
+        }
+    }
+
+    fn enter(&self, page: &mut Page, record: Record, fate: Fate, was_read: bool) {
+        page.enter(record, fate, was_read);
+        if matches!(fate, Fate::Lost | Fate::Removed) && self.key.first_read(record.slot).is_none()
+        {
+            page.gone_unread.insert(record.slot);
+        }
+    }
+
+    /// Whether the last look at the log found this record, whose value identifies it.
+    fn is_there(&self, record: Record) -> bool {
+        match self.read {
+            Some(_) => self.seen.returned(record.slot),
+            None if self.seen.is_ambiguous(record.slot) => {
+                self.key.was_polled(record.slot) && !self.copies(record.slot).is_empty()
+            }
+            None => self.key.was_polled(record.slot),
+        }
+    }
+
+    /// The offsets at which the last look found an ambiguous value, ascending. Without a final read, an acknowledgement counts
+    /// as a look if the value was read elsewhere.
+    fn copies(&self, slot: Slot) -> Vec<i64> {
+        let offsets = self.key.places(slot).into_iter().map(|at| self.key.offset_at(at));
+        let is_there = |offset: &i64| match (self.read, self.seen.at(slot, *offset)) {
+            (Some(read), seen) => seen.is_some_and(|seen| seen.invoked > read.begin),
+            (None, Some(seen)) => !self.is_replaced(slot, *offset, seen.row),
+            (None, None) => {
+                let writer = self.key.writer(slot).filter(|_| !self.key.was_sent_again(slot));
+                writer.is_some_and(|writer| !self.is_replaced(slot, *offset, writer))
+            }
+        };
+        offsets.filter(|offset| !self.key.is_older(*offset)).filter(is_there).collect()
+    }
+
+    /// Whether an operation that began after the row `since` found or wrote another value at this offset.
+    fn is_replaced(&self, slot: Slot, offset: i64, since: usize) -> bool {
+        let others = self.key.values_at(self.key.index_from(offset));
+        others.into_iter().filter(|other| *other != slot).any(|other| {
+            let sent = self.key.sent_at(other).filter(|_| !self.key.was_sent_again(other));
+            sent.max(self.seen.at(other, offset).map(|seen| seen.invoked)) > Some(since)
+        })
+    }
+
+    fn fate(&self, record: Record, is_there: bool) -> Fate {
+        if is_there && self.read.is_some() {
+            return Fate::Present;
+        }
+        let fate = self.proved_fate(record).unwrap_or_else(|| match self.read {
+            Some(read) => self.by_final_read(record, read),
+            None if is_there => Fate::Present,
+            None => self.by_last_look(record),
+        });
+        // An acknowledged send may have been aborted, or have gone to a member of a share group who is not in the history.
+        let is_doubtful = self.ctx.promises.aborts_apart || self.ctx.promises.shares;
+        if fate == Fate::Lost && is_doubtful { Fate::Undetermined } else { fate }
+    }
+
+    /// The fate that follows from reads past the record, from a deletion, or from the start of the log.
+    fn proved_fate(&self, record: Record) -> Option<Fate> {
+        let (ctx, id, Record { slot, offset, writer, is_shared }) = (self.ctx, self.id, record);
+        if !self.proved.is_empty() && self.proved.contains(&(id, slot)) {
+            return Some(Fate::Lost);
+        }
+        let is_deleted = match offset.filter(|_| is_shared) {
+            Some(offset) => ctx.removals().is_cut(id, offset.saturating_add(1), usize::MAX),
+            None => ctx.removals().is_deleted(ctx, id, slot, None),
+        };
+        if is_deleted {
+            return Some(Fate::Removed);
+        }
+        let offset = offset?;
+        let beyond = &self.starts[self.starts.partition_point(|start| start.offset <= offset)..];
+        let start = beyond.get(beyond.partition_point(|start| start.row < writer))?;
+        Some(if ctx.beginnings().explain(ctx, id, slot, Some(start.row)) {
+            Fate::Removed
+        } else if start.shown == Shown::Reported {
+            Fate::Lost
+        } else {
+            // Compaction leaves the start of a log where it is, and moves only the first record that a consumer receives.
+            self.compacted(slot).unwrap_or(Fate::Lost)
+        })
+    }
+
+    /// The fate of a record that the final read did not return.
+    fn by_final_read(&self, record: Record, read: &FinalRead) -> Fate {
+        let (ctx, name) = (self.ctx, &self.name);
+        let was_sought = match record.offset {
+            Some(offset) => self.seen.came_by(offset),
+            None => {
+                let ends = read.reached.get(name).zip(read.targets.get(name));
+                ends.is_some_and(|(reached, target)| reached >= target)
+                    && self.seen.began_at_start()
+                    && !ctx.promises.hides_uncommitted
+            }
+        };
+        if !was_sought || record.writer > read.begin {
+            return Fate::Undetermined;
+        }
+        // Retention may have overtaken the final read, unless the log still started before the record afterwards.
+        let start = read.beginnings.get(name);
+        let is_kept = start.is_some_and(|start| *start <= record.offset.unwrap_or(0));
+        let may_have_expired =
+            || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end));
+        self.compacted(record.slot).unwrap_or_else(|| {
+            if is_kept || !may_have_expired() { Fate::Lost } else { Fate::Undetermined }
+        })
+    }
+
+    /// The fate of a record that was not there at the last look, in a history without a final read.
+    fn by_last_look(&self, record: Record) -> Fate {
+        let Some(offset) = record.offset else { return Fate::Undetermined };
+        let since = self.seen.at(record.slot, offset).map_or(0, |seen| seen.row).max(record.writer);
+        if self.seen.is_ambiguous(record.slot) && self.is_replaced(record.slot, offset, since) {
+            return Fate::Lost;
+        }
+        let furthest = || bound(self.key).map(|(place, _)| self.key.offset_at(place));
+        let is_passed = Some(offset) < *self.furthest.get_or_init(furthest);
+        self.compacted(record.slot).filter(|_| is_passed).unwrap_or(Fate::Undetermined)
+    }
+
+    /// The fate of an absent record, if compaction may have removed it.
+    fn compacted(&self, slot: Slot) -> Option<Fate> {
+        let fate = if self.ctx.may_be_compacted { Fate::Undetermined } else { Fate::Removed };
+        self.ctx.removals().is_superseded(self.id, slot).then_some(fate)
+    }
+}
+
+/// The ledger of one topic-partition while it is written.
+#[derive(Default)]
+struct Page {
+    fates: Fates,
+    /// By [`Fate`].
+    offsets: [Spans; 4],
+    copies: Spans,
+    lost: Vec<Damaged>,
+    duplicated: Vec<Damaged>,
+    gone_unread: FxHashSet<Slot>,
+}
+
+impl Page {
+    fn enter(&mut self, record: Record, fate: Fate, was_read: bool) {
+        self.fates.acknowledged += 1;
+        match fate {
+            Fate::Present => self.fates.present += 1,
+            Fate::Removed => self.fates.removed += 1,
+            Fate::Undetermined => self.fates.undetermined += 1,
+            Fate::Lost => {
+                self.fates.lost += 1;
+                self.fates.lost_after_read += u64::from(was_read);
+                self.lost.push(Damaged { writer: record.writer, was_read });
+            }
+        }
+        if let Some(offset) = record.offset {
+            self.offsets[fate as usize].add(offset);
+        }
+    }
+
+    /// These present records are duplicated, and their value is at these offsets.
+    fn enter_copies(&mut self, records: &[Record], offsets: &[i64]) {
+        if records.is_empty() {
+            return;
+        }
+        self.fates.duplicated += records.len() as u64;
+        let damaged = records.iter().map(|one| Damaged { writer: one.writer, was_read: true });
+        self.duplicated.extend(damaged);
+        offsets.iter().for_each(|offset| self.copies.add(*offset));
+    }
+
+    fn close(self, id: KeyId, key: String) -> KeyFates {
+        let Page { fates, offsets, copies, lost, duplicated, gone_unread } = self;
+        let [present, lost_at, removed, undetermined] = offsets.map(OffsetRanges::from);
+        let offsets = FateOffsets {
+            present,
+            lost: lost_at,
+            removed,
+            undetermined,
+            duplicated: copies.into(),
+        };
+        let ledger = PartitionLedger { key, fates, offsets };
+        KeyFates { id, ledger, lost, duplicated, gone_unread }
+    }
+}

@@ -1,0 +1,130 @@
+//! The last looks at each log: what the final read returned, and when records that share an offset or a value were last polled.
+
+use super::Context;
+use super::index::{KeyIndex, Sign, Slot, reads_count};
+use super::observed::seeks;
+use perjury_history::{F, Kind, Process, RecordsRef};
+use std::collections::BTreeMap;
+
+/// The last poll that returned a value at an offset.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sighting {
+    /// The latest invocation of such a poll.
+    pub(crate) invoked: usize,
+    /// The latest completion of one.
+    pub(crate) row: usize,
+}
+
+/// The last looks at one topic-partition.
+#[derive(Debug, Default)]
+pub(crate) struct Sightings {
+    /// By slot, whether the final read returned the value. Empty if it returned nothing.
+    returned: Vec<bool>,
+    /// The lowest and the highest offset that each client of the final read received.
+    spans: BTreeMap<Option<Process>, (i64, i64)>,
+    /// Whether a client of the final read was moved to the beginning of the log.
+    has_rewound: bool,
+    /// By slot, whether the value needs an offset to identify its record, or shares one. Empty if none does.
+    ambiguous: Vec<bool>,
+    /// The sightings of these values by offset.
+    placed: BTreeMap<(Slot, i64), Sighting>,
+}
+
+impl Sightings {
+    /// Those of every topic-partition, by its id. Unless a log has ambiguous values, only the final read is visited.
+    pub(crate) fn find(ctx: &Context<'_>) -> Vec<Sightings> {
+        let mut all: Vec<Sightings> = Vec::new();
+        all.resize_with(ctx.index.keys_len(), Sightings::default);
+        for (id, key) in ctx.index.keys() {
+            all[id.index()].ambiguous = ambiguous(key);
+        }
+        let begin = ctx.around.final_read.as_ref().map(|read| read.begin);
+        let has_ambiguous = all.iter().any(|one| !one.ambiguous.is_empty());
+        let Some(from) = has_ambiguous.then_some(0).or(begin) else { return all };
+        let is_meant = |f: &F| reads_count(f) || *f == F::Assign;
+        for row in ctx.history.client_rows(is_meant, Kind::is_completion).filter(|row| *row >= from)
+        {
+            let invoked = ctx.invoked(row).unwrap_or(row);
+            let is_final = begin.is_some_and(|begin| invoked > begin);
+            if *ctx.history.f(row) == F::Assign {
+                if is_final && ctx.is_ok(row) && seeks(ctx.history, row) {
+                    ctx.index.named(row).iter().for_each(|id| all[id.index()].has_rewound = true);
+                }
+                continue;
+            }
+            for group in ctx.history.polled(row) {
+                let (own, key) = (&mut all[group.key.index()], ctx.index.key(group.key));
+                if is_final {
+                    own.note_final(key, group, ctx.history.process(row));
+                }
+                own.note_ambiguous(key, group, Sighting { invoked, row });
+            }
+        }
+        all
+    }
+
+    fn note_final(&mut self, key: &KeyIndex, group: RecordsRef<'_>, client: Option<Process>) {
+        self.returned.resize(key.slots().len(), false);
+        let (mut low, mut high) = self.spans.get(&client).copied().unwrap_or((i64::MAX, i64::MIN));
+        for (offset, value) in group.iter() {
+            if let Some(slot) = key.slot_of_record(offset, value) {
+                self.returned[slot.at()] = true;
+            }
+            if let Some(offset) = offset {
+                (low, high) = (low.min(offset), high.max(offset));
+            }
+        }
+        self.spans.insert(client, (low, high));
+    }
+
+    fn note_ambiguous(&mut self, key: &KeyIndex, group: RecordsRef<'_>, now: Sighting) {
+        if self.ambiguous.is_empty() {
+            return;
+        }
+        for (offset, value) in group.iter() {
+            let slot = key.slot_of_record(offset, value).filter(|slot| self.ambiguous[slot.at()]);
+            if let Some(at) = slot.zip(offset) {
+                let last = self.placed.entry(at).or_insert(now);
+                *last = Sighting { invoked: last.invoked.max(now.invoked), row: now.row };
+            }
+        }
+    }
+
+    /// Whether the final read returned this value, at any offset.
+    pub(crate) fn returned(&self, slot: Slot) -> bool {
+        self.returned.get(slot.at()) == Some(&true)
+    }
+
+    /// Whether one client of the final read came by this offset.
+    pub(crate) fn came_by(&self, offset: i64) -> bool {
+        self.spans.values().any(|(low, high)| (*low..=*high).contains(&offset))
+    }
+
+    /// Whether the final read began at the beginning of the log.
+    pub(crate) fn began_at_start(&self) -> bool {
+        self.has_rewound || self.came_by(0)
+    }
+
+    /// Whether the value is at several offsets, shares its offset with another, or was sent several times.
+    pub(crate) fn is_ambiguous(&self, slot: Slot) -> bool {
+        self.ambiguous.get(slot.at()) == Some(&true)
+    }
+
+    /// The last poll that returned this ambiguous value at this offset.
+    pub(crate) fn at(&self, slot: Slot, offset: i64) -> Option<Sighting> {
+        self.placed.get(&(slot, offset)).copied()
+    }
+}
+
+/// See [`Sightings::is_ambiguous`].
+fn ambiguous(key: &KeyIndex) -> Vec<bool> {
+    if key.is_plain() && key.slots_with(Sign::Repeated).len() == 0 {
+        return Vec::new();
+    }
+    let mut all = vec![false; key.slots().len()];
+    let sharing = key.conflicts().flat_map(|(_, slots)| slots).map(|slot| Slot(*slot));
+    for slot in sharing.chain(key.duplicated()).chain(key.slots_with(Sign::Repeated)) {
+        all[slot.at()] = true;
+    }
+    all
+}

@@ -1,0 +1,311 @@
+//! The operator's answer: what was lost or duplicated, for how long writes were unavailable, and what would have prevented it.
+
+use crate::facts::Context;
+use crate::facts::fates::Damaged;
+use crate::facts::faults::FaultTimeline;
+use crate::facts::promises::Promises;
+use crate::ledger::{Answer, Fates, Tone};
+use crate::report::{Judgement, Report, Verdict};
+use crate::words;
+use perjury_history::{Acks, KeyId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The anomalies that show records to be lost.
+pub(crate) const OF_LOSS: [&str; 6] = [
+    "lost-write",
+    "lost-tail",
+    "lost-head",
+    "lost-last-value",
+    "truncated-log",
+    "inconsistent-offsets",
+];
+
+/// A setting under which Kafka may lose or duplicate records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Weakness {
+    NoAcks,
+    LeaderAcks,
+    NoIdempotence,
+    UncleanSetting,
+    UncleanRequest,
+    OneCopy,
+    NoFsync,
+}
+
+impl Weakness {
+    /// As the subject of "allows".
+    fn subject(self) -> &'static str {
+        match self {
+            Weakness::NoAcks => "acks=0",
+            Weakness::LeaderAcks => "acks=1",
+            Weakness::NoIdempotence => "enable.idempotence=false",
+            Weakness::UncleanSetting => "unclean.leader.election.enable=true",
+            Weakness::UncleanRequest => "a requested unclean election",
+            Weakness::OneCopy => "a single in-sync replica",
+            Weakness::NoFsync => "acknowledging before fsync",
+        }
+    }
+
+    /// What to set instead.
+    fn remedy(self) -> &'static [&'static str] {
+        match self {
+            Weakness::NoAcks | Weakness::LeaderAcks => &["acks=all"],
+            Weakness::NoIdempotence => &["enable.idempotence=true"],
+            Weakness::UncleanSetting => &["unclean.leader.election.enable=false"],
+            Weakness::UncleanRequest => &["no unclean election"],
+            Weakness::OneCopy => &["at least 3 replicas", "min.insync.replicas=2"],
+            Weakness::NoFsync => &["flush.messages=1"],
+        }
+    }
+
+    /// Those that let a log lose what was already visible.
+    fn of_logs(promises: &Promises) -> impl Iterator<Item = Weakness> + use<> {
+        let is_at_risk = promises.storage_at_risk();
+        let all = [
+            (Weakness::UncleanSetting, promises.config.unclean_leader_election == Some(true)),
+            (Weakness::UncleanRequest, promises.elects_unclean),
+            (Weakness::OneCopy, is_at_risk && !promises.hit_all_storage()),
+            (Weakness::NoFsync, is_at_risk && promises.hit_all_storage()),
+        ];
+        all.into_iter().filter(|(_, applies)| *applies).map(|(weakness, _)| weakness)
+    }
+
+    fn of_acks(acks: Option<Acks>) -> Option<Weakness> {
+        match acks? {
+            Acks::None => Some(Weakness::NoAcks),
+            Acks::Leader => Some(Weakness::LeaderAcks),
+            Acks::All => None,
+        }
+    }
+}
+
+/// How many damaged records of one kind the configuration allows, and by which settings.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Allowance {
+    records: u64,
+    by: BTreeSet<Weakness>,
+}
+
+impl Allowance {
+    fn add(&mut self, records: u64, by: impl IntoIterator<Item = Weakness>) {
+        let mut by = by.into_iter().peekable();
+        if by.peek().is_some() {
+            self.records += records;
+            self.by.extend(by);
+        }
+    }
+
+    /// ", which acks=1 allows", for `all` damaged records of which the contract prohibits some if `is_violation`.
+    fn clause(&self, all: u64, is_violation: bool) -> String {
+        let subjects: Vec<&str> = self.by.iter().map(|weakness| weakness.subject()).collect();
+        let verb = if subjects.len() == 1 { "allows" } else { "allow" };
+        match self.records {
+            0 if is_violation => ", which this configuration does not allow".into(),
+            0 => String::new(),
+            n if n == all => format!(", which {} {verb}", words::list(&subjects)),
+            n => format!(", of which {} {verb} {}", words::list(&subjects), words::count(n)),
+        }
+    }
+}
+
+/// The damage that the configuration allows, judged record by record.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Allowances {
+    lost: Allowance,
+    duplicated: Allowance,
+    /// Settings that allow neither, but must change before producers can be idempotent.
+    in_the_way: BTreeSet<Weakness>,
+}
+
+impl Allowances {
+    /// Those of all shards.
+    pub(crate) fn find(ctx: &Context<'_>) -> Self {
+        let mut own = Allowances::default();
+        for key in ctx.fates() {
+            for record in &key.lost {
+                let (promises, acks) = in_force(ctx, key.id, record);
+                // A consumer receives only what every in-sync replica has, whatever the producer waited for.
+                let acks = acks.filter(|_| !record.was_read);
+                own.lost.add(1, acks.into_iter().chain(Weakness::of_logs(&promises)));
+            }
+            for record in &key.duplicated {
+                let (promises, acks) = in_force(ctx, key.id, record);
+                let retries = !promises.is_idempotent() && promises.config.retries != Some(0);
+                own.in_the_way.extend(acks.filter(|_| retries));
+                let retries = retries.then_some(Weakness::NoIdempotence);
+                own.duplicated.add(1, retries.into_iter().chain(Weakness::of_logs(&promises)));
+            }
+        }
+        ctx.peers.gather(own).into_iter().fold(Allowances::default(), |mut all, shard| {
+            all.lost.add(shard.lost.records, shard.lost.by);
+            all.duplicated.add(shard.duplicated.records, shard.duplicated.by);
+            all.in_the_way.extend(shard.in_the_way);
+            all
+        })
+    }
+
+    /// What is lost and what is duplicated, each with what allows it: "3,512 acknowledged records lost, which acks=1 allows".
+    pub(crate) fn damage(&self, fates: &Fates) -> Vec<String> {
+        let lost = (fates.lost > 0).then(|| lost(fates) + &self.lost.clause(fates.lost, false));
+        let twice = (fates.duplicated > 0)
+            .then(|| duplicated(fates) + &self.duplicated.clause(fates.duplicated, false));
+        lost.into_iter().chain(twice).collect()
+    }
+
+    fn remedy(&self) -> Option<String> {
+        let all = self.lost.by.iter().chain(&self.duplicated.by).chain(&self.in_the_way);
+        let all: BTreeSet<&Weakness> = all.collect();
+        let mut settings: Vec<&str> = all.into_iter().flat_map(|w| w.remedy()).copied().collect();
+        settings.dedup();
+        let promise = match (self.lost.records, self.duplicated.records) {
+            (0, 0) => return None,
+            (_, 0) => "keep such records",
+            (0, _) => "write a retried record only once",
+            _ => "keep such records and to write each only once",
+        };
+        Some(format!("With {}, Kafka promises to {promise}.", words::list(&settings)))
+    }
+}
+
+/// What was promised for a record from its acknowledgement on, and the weakness of that acknowledgement.
+fn in_force<'a>(
+    ctx: &'a Context<'_>,
+    id: KeyId,
+    record: &Damaged,
+) -> (std::borrow::Cow<'a, Promises>, Option<Weakness>) {
+    let promises = if ctx.promises.differ() {
+        let rows = [record.writer, ctx.history.len() - 1];
+        let mut own = ctx.promises.of_case(ctx.history, Some(&ctx.key(id)), &rows);
+        let producer = ctx.promises.of_case(ctx.history, None, &rows[..1]).config;
+        (own.config.acks, own.config.idempotence) = (producer.acks, producer.idempotence);
+        std::borrow::Cow::Owned(own)
+    } else {
+        std::borrow::Cow::Borrowed(ctx.promises)
+    };
+    let acks = Weakness::of_acks(ctx.acks(record.writer).or(promises.config.acks));
+    (promises, acks)
+}
+
+/// "33 acknowledged records lost".
+pub(crate) fn lost(fates: &Fates) -> String {
+    words::counted(fates.lost, "acknowledged record lost", "acknowledged records lost")
+}
+
+/// "4 acknowledged records duplicated".
+pub(crate) fn duplicated(fates: &Fates) -> String {
+    let (one, many) = ("acknowledged record duplicated", "acknowledged records duplicated");
+    words::counted(fates.duplicated, one, many)
+}
+
+/// How worried the reader of a report with this verdict and ledger should be.
+pub(crate) fn tone(verdict: Verdict, fates: &Fates) -> Tone {
+    match verdict {
+        Verdict::Invalid => Tone::Bad,
+        _ if fates.lost + fates.duplicated > 0 => Tone::Warning,
+        Verdict::Unknown => Tone::Unknown,
+        Verdict::Valid => Tone::Good,
+    }
+}
+
+/// The answer of a report that has its verdict; none without a ledger.
+pub(crate) fn write(
+    report: &Report,
+    around: &FaultTimeline,
+    allowed: &Allowances,
+) -> Option<Answer> {
+    let fates = &report.ledger.as_ref()?.fates;
+    Some(Answer {
+        tone: tone(report.verdict, fates),
+        records: records(report, fates, allowed).join(" "),
+        availability: availability(report, around),
+        remedy: allowed.remedy(),
+    })
+}
+
+fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> {
+    let Fates { acknowledged, present, lost, removed, undetermined, duplicated, .. } = *fates;
+    if acknowledged == 0 {
+        return vec!["No record was acknowledged.".into()];
+    }
+    let violates = |name: &str| {
+        report.anomalies.get(name).is_some_and(|one| one.judgement == Judgement::Violation)
+    };
+    let all = words::counted(acknowledged, "acknowledged record", "acknowledged records");
+    let some = |n: u64, one: &str, many: &str| {
+        format!("{} of {all} {}", words::count(n), if n == 1 { one } else { many })
+    };
+    let mut said = Vec::new();
+    if lost > 0 {
+        let clause = allowed.lost.clause(lost, OF_LOSS.into_iter().any(violates));
+        said.push(format!("{}{clause}.", some(lost, "was lost", "were lost")));
+        said.extend(already_read(fates));
+    }
+    if duplicated > 0 {
+        let clause = allowed.duplicated.clause(duplicated, violates("duplicate"));
+        let twice =
+            some(duplicated, "is in the log more than once", "are in the log more than once");
+        said.push(format!("{twice}{clause}."));
+    }
+    if said.is_empty() {
+        said.push(match (undetermined, acknowledged) {
+            (0, 1) => "The one acknowledged record was neither lost nor duplicated.".into(),
+            (0, _) => format!("None of the {all} was lost or duplicated."),
+            _ => format!("No loss or duplicate was found among {all}."),
+        });
+    }
+    if removed > 0 {
+        let removed = words::counted(removed, "record was", "records were");
+        said.push(format!("{removed} removed legally, by retention, compaction or a deletion."));
+    }
+    if undetermined > 0 {
+        let open = words::counted(undetermined, "record is", "records are");
+        said.push(format!("No read shows whether {open} still there."));
+    }
+    if present > 0 && report.coverage.final_read == "absent" {
+        said.push(
+            "Without a final read, a record counts as present if the last read found it.".into(),
+        );
+    }
+    said
+}
+
+/// That consumers had received lost records, if they had.
+fn already_read(fates: &Fates) -> Option<String> {
+    let which = match (fates.lost_after_read, fates.lost) {
+        (0, _) => return None,
+        (1, 1) => "it".to_owned(),
+        (read, lost) if read == lost => "all of them".to_owned(),
+        (read, _) => format!("{} of them", words::count(read)),
+    };
+    Some(format!(
+        "Consumers had already received {which}, so downstream systems hold data that the log no longer returns."
+    ))
+}
+
+/// The longest time for which producers waited in vain, and the fault that it overlaps.
+fn availability(report: &Report, around: &FaultTimeline) -> Option<String> {
+    let felt = report.availability.faults.iter().zip(&around.faults).rev();
+    let worst = felt
+        .filter_map(|(felt, fault)| Some((felt.longest_gap_ms?, fault)))
+        .max_by_key(|(ms, _)| *ms);
+    let overall = report.availability.longest_gap_ms;
+    let long =
+        |ms: u64| words::duration(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
+    match worst.filter(|(ms, _)| *ms > 0 && Some(*ms) >= overall) {
+        Some((ms, fault)) => {
+            let to = fault.key.as_ref().map_or_else(String::new, |key| format!(" to {key}"));
+            Some(format!(
+                "Writes{to} were unavailable for up to {}, when {}.",
+                long(ms),
+                fault.phrase()
+            ))
+        }
+        None => overall.filter(|ms| *ms > 0).map(|ms| {
+            format!(
+                "The longest time that producers waited without any acknowledgement was {}.",
+                long(ms)
+            )
+        }),
+    }
+}

@@ -1,0 +1,166 @@
+//! The story: the verdict in three to eight sentences, with each finding told once.
+
+use super::explain::{
+    SummaryWriter, configuration, counted, counted_cases, counted_together, follows, legal_if,
+    place, qualified, violations,
+};
+use crate::catalogue::{self, Entry};
+use crate::report::{Anomaly, Judgement, Report, Sentence};
+use crate::words;
+use perjury_history::SubVia;
+
+/// Under which promise the violation would be legal, as a sentence.
+fn legal_under(report: &Report, entry: &Entry) -> String {
+    let contract = &report.contract;
+    let is_refuted = |model: &str| contract.refuted.iter().any(|refuted| refuted == model);
+    match (contract.strongest.first(), legal_if(report, entry)) {
+        _ if is_refuted("read-uncommitted") => "No standard model allows it.".to_owned(),
+        (Some(model), _) if !contract.refuted.is_empty() => format!(
+            "It is legal under {model}: if the store promises no more, choose that with --consistency-model."
+        ),
+        (_, "") => "No configuration makes it legal.".to_owned(),
+        (_, legal) => format!("It would be legal under {legal}."),
+    }
+}
+
+/// The sentence that counts these anomalies after an opening; none if there are none.
+fn listing(report: &Report, opening: &str, all: &[(&Entry, &Anomaly)]) -> Option<Sentence> {
+    let count = |(e, a): &(&Entry, &Anomaly)| {
+        format!("{} ({})", counted_cases(report, e, a.listed()), e.name)
+    };
+    let counts: Vec<String> = all.iter().map(count).collect();
+    let ops =
+        all.iter().filter_map(|(_, a)| a.examples.first()).flat_map(|e| e.ops.iter().copied());
+    let text = format!("{opening}: {}.", words::clauses(&counts, 4));
+    (!all.is_empty()).then(|| Sentence { text, ops: ops.take(8).collect() })
+}
+
+impl SummaryWriter<'_> {
+    /// The verdict in three to eight sentences.
+    pub(crate) fn story(&self, report: &Report) -> Vec<Sentence> {
+        let mut story = vec![self.promised(report), self.done(report)];
+        let found = violations(report);
+        if let Some((entry, anomaly)) = found.first() {
+            self.broken(entry, anomaly, report, &mut story);
+            let (following, others): (Vec<_>, Vec<_>) =
+                found[1..].iter().copied().partition(|(e, _)| follows(report, entry.name, e.name));
+            story.extend(listing(report, "As a consequence", &following));
+            story.extend(listing(report, "Besides", &others));
+            let advice = entry.advice(report.contract.models.is_empty());
+            let rule = format!("{} {}", anomaly.rule, legal_under(report, entry));
+            story.push(Sentence { text: rule, ops: Vec::new() });
+            let proved =
+                report.findings.iter().find(|f| f.cause.is_some() && f.is_about(entry.name));
+            story.push(match proved {
+                Some(finding) => {
+                    let ops = finding.chain.iter().filter_map(|link| link.op).take(8).collect();
+                    Sentence { text: format!("Why: {}", finding.why), ops }
+                }
+                None => {
+                    let causes = words::list(advice.causes);
+                    let text = format!("Usual causes are {causes}. {}", advice.advice);
+                    Sentence { text, ops: Vec::new() }
+                }
+            });
+        } else {
+            story.push(self.kept(report));
+        }
+        for reason in report.reason_details.iter().take(8usize.saturating_sub(story.len())) {
+            story.push(Sentence { text: reason.message.clone(), ops: Vec::new() });
+        }
+        story
+    }
+
+    fn promised(&self, report: &Report) -> Sentence {
+        let said = match report.contract.name.as_str() {
+            "none" => Some("The promises are unknown: no model matches the operations.".to_owned()),
+            "invariant" => {
+                Some(format!("What was promised: {}.", words::list(&report.contract.models)))
+            }
+            _ => None,
+        };
+        if let Some(text) = said {
+            return Sentence { text, ops: Vec::new() };
+        }
+        if !report.contract.models.is_empty() {
+            let models = words::list(&report.contract.models);
+            let text = format!("What was promised: {} under {models}.", report.model);
+            return Sentence { text, ops: Vec::new() };
+        }
+        let config = &report.contract.config;
+        let read = match (config.sub_via.contains(&SubVia::Subscribe), config.sub_via.is_empty()) {
+            (true, _) => ", read by consumers that subscribe",
+            (false, false) => ", read by consumers with assigned partitions",
+            (false, true) => "",
+        };
+        let contract = match report.contract.name.as_str() {
+            "jepsen" => "judged by the set of anomalies that Jepsen's tests.kafka allows",
+            _ => "judged by what Apache Kafka documents for it",
+        };
+        let text = format!("What was promised: {}{read}; {contract}.", configuration(config));
+        Sentence { text, ops: Vec::new() }
+    }
+
+    fn done(&self, report: &Report) -> Sentence {
+        let (counts, coverage) = (&report.counts, &report.coverage);
+        if !report.contract.models.is_empty() || report.contract.name == "none" {
+            let n = words::counted(report.operations, "operation", "operations");
+            return Sentence { text: format!("What was done: {n}."), ops: Vec::new() };
+        }
+        let acknowledged =
+            report.ledger.as_ref().map_or(counts.acknowledged, |l| l.fates.acknowledged);
+        let mut text = format!(
+            "What was done: {}, in which {} acknowledged and {} polled",
+            words::counted(report.operations, "operation", "operations"),
+            words::counted(acknowledged, "record was", "records were"),
+            words::counted(counts.polled_records, "record was", "records were"),
+        );
+        if coverage.faults_injected > 0 {
+            let mut kinds: Vec<String> = self.around.faults.iter().map(|f| f.f.clone()).collect();
+            kinds.sort_unstable();
+            kinds.dedup();
+            text.push_str(&format!(
+                "; {} injected ({}), {} witnessed, {} a leader",
+                words::counted(coverage.faults_injected, "fault was", "faults were"),
+                words::list(&kinds),
+                words::counted_or_none(coverage.faults_witnessed, "was", "were"),
+                words::counted_or_none(coverage.leader_kills, "killed", "killed"),
+            ));
+        }
+        text.push('.');
+        let ops = self.around.faults.iter().take(8).map(|f| f.row as u64).collect();
+        Sentence { text, ops }
+    }
+
+    fn broken(&self, entry: &Entry, anomaly: &Anomaly, report: &Report, story: &mut Vec<Sentence>) {
+        if let Some(first) = anomaly.examples.first() {
+            story.push(Sentence { text: first.sentence.clone(), ops: first.ops.clone() });
+        }
+        let all = counted(report, entry, anomaly);
+        if anomaly.listed() > 1 || all != counted_cases(report, entry, 1) {
+            let ops =
+                anomaly.listed_examples().iter().skip(1).filter_map(|e| e.ops.first().copied());
+            story.push(Sentence {
+                text: format!("In all: {}.", qualified(&all, &place(report, entry, anomaly))),
+                ops: ops.take(8).collect(),
+            });
+        }
+    }
+
+    fn kept(&self, report: &Report) -> Sentence {
+        if report.contract.name == "none" {
+            return Sentence { text: "Nothing was checked.".into(), ops: Vec::new() };
+        }
+        let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));
+        let legal = ranked.filter(|(_, a)| a.judgement != Judgement::Violation && !a.harmless);
+        let legal = counted_together(report, &legal.collect::<Vec<_>>());
+        let aside = match legal.len() {
+            0 => String::new(),
+            _ => format!(" These are not violations here: {}.", words::clauses(&legal, 4)),
+        };
+        let sure =
+            report.confidence.as_ref().map_or_else(String::new, |c| format!(" {}.", c.statement));
+        let text = format!("No broken promise was found.{aside}{sure}");
+        Sentence { text, ops: Vec::new() }
+    }
+}
