@@ -1,14 +1,14 @@
 //! Leader responses that omit data the leader has, or claim more than it did.
 
 use super::Proof;
-use super::chain::{self, operation};
+use super::chain::{self, did};
 use crate::facts::Context;
 use crate::facts::index::writes_count;
 use crate::facts::observed::Assignment;
 use crate::facts::replicas::Term;
 use crate::finding::Step;
 use crate::report::Example;
-use crate::words::{capital, duration};
+use crate::words::duration;
 use perjury_history::ReplicaStep;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -35,16 +35,17 @@ pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     }
     let node = term.node;
     let answer = reply.map_or_else(|| "no record".to_owned(), |reply| format!("offset {reply}"));
-    let (op, asked) = (ctx.op(row), example.more.get("asked")?);
+    let asked = example.more.get("asked")?;
     let why = format!(
-        "Node {node} was asked for the first record of {name} at or after {asked} and returned {answer}: its lookup by time skipped offset \
+        "Broker {node} was asked for the first record of {name} at or after timestamp {asked} and returned {answer}: its lookup by time skipped offset \
          {offset}."
     );
-    let text = format!("{} received {answer} from node {node}.", capital(&op));
-    let mut chain = chain::of_example(ctx, example);
+    let done =
+        format!("asked for the first record at or after timestamp {asked}, and was told {answer}");
+    let mut chain = chain::of_case(ctx, example);
     chain.retain(|link| link.op != Some(row as u64));
-    chain.push(operation(ctx, Step::Read, row, Some(node), format!("told {answer}"), text));
-    Some(Proof { cause: "time-search-passes-over", why, key: name, chain })
+    chain.push(did(ctx, Step::Read, row, Some(node), done));
+    Some(Proof::new("time-search-passes-over", why, name, chain))
 }
 
 /// Proves that a leader returned nothing to a group's consumers although it had a record. A single consumer may simply not
@@ -67,17 +68,12 @@ pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     }
     let ms = example.more.get("ms").and_then(Value::as_i64)?;
     let why = format!(
-        "Node {node} had offset {offset} of {name} but told {} members of group {group} in turn that there was nothing new: they polled \
+        "Broker {node} had offset {offset} of {name} but told {} members of group {group} in turn that there was nothing new: they polled \
          for {}.",
         members.len(),
         duration(ms.saturating_mul(1_000_000)),
     );
-    Some(Proof {
-        cause: "new-records-withheld",
-        why,
-        key: name,
-        chain: chain::of_example(ctx, example),
-    })
+    Some(Proof::new("new-records-withheld", why, name, chain::of_example(ctx, example)))
 }
 
 /// Proves that a leader acknowledged a deletion, and moved the beginning of its log only as far as the example's record.
@@ -88,11 +84,15 @@ pub(super) fn not_deleted(ctx: &Context<'_>, example: &Example) -> Option<Proof>
     let node = leader(ctx, &name, (asked, deletion))?.node;
     let mut steps = ctx.around.nodes.of(&name)?.of(node, ctx.history.time(asked)?);
     let moved = steps.find(|s| s.step == ReplicaStep::BeginningMoved { to: offset })?;
+    let own = ctx.observed().deletions.iter().find(|d| d.ended == Some(deletion) && d.key == name);
+    let asked = match own.and_then(|deletion| deletion.below) {
+        Some(below) => format!("the records of {name} below offset {below}"),
+        None => format!("all records of {name}"),
+    };
     let why = format!(
-        "Node {node} acknowledged {}, but advanced the log start offset of {name} only to {offset}.",
-        ctx.op(deletion)
+        "Broker {node} acknowledged the deletion of {asked}, but advanced the log start offset only to {offset}."
     );
     let mut chain = chain::of_example(ctx, example);
     chain.extend(chain::cut(ctx, &name, moved));
-    Some(Proof { cause: "beginning-kept", why, key: name, chain })
+    Some(Proof::new("beginning-kept", why, name, chain))
 }

@@ -1,14 +1,17 @@
 //! The steps of a causal chain, each with the event that shows it.
 
+use super::faults::{self, seen_from};
 use crate::facts::Context;
 use crate::facts::faults::Fault;
-use crate::facts::index::{Slot, writes_count};
+use crate::facts::index::{Slot, is_client};
+use crate::facts::observed::{Ends, FIGURES, LEADER_EPOCH, extension};
 use crate::facts::replicas::{Happened, Replicas, Term};
 use crate::finding::{Lane, Link, Span, Step};
 use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same chain.
@@ -33,61 +36,120 @@ pub(super) fn operation(
     Link { step, time, node, process, label, text, op, line: None }
 }
 
-/// The operations that prove an example, without further details.
+/// Who did the operation of this row: "producer 3", "consumer 5".
+pub(super) fn who(ctx: &Context<'_>, row: usize) -> String {
+    let role = match ctx.history.f(row).as_str() {
+        "send" | "txn" | "init-transactions" => "producer",
+        "poll" | "peek" | "assign" | "subscribe" | "commit" | "committed" | "assigned"
+        | "revoked" | "lost" => "consumer",
+        _ => "client",
+    };
+    named(ctx, role, row)
+}
+
+/// The client of this row in a role.
+pub(super) fn named(ctx: &Context<'_>, role: &str, row: usize) -> String {
+    let shared = extension(ctx.history, row, "producer").and_then(Value::as_u64);
+    match (shared.filter(|_| role == "producer"), ctx.history.process(row)) {
+        (Some(number), _) => format!("{role} {number}"),
+        (None, Some(Process::Client(number))) => format!("{role} {number}"),
+        (None, Some(_)) => "the cluster".to_owned(),
+        (None, None) => format!("a {role}"),
+    }
+}
+
+/// A link that says what a client did: "received offset 7".
+pub(super) fn did(
+    ctx: &Context<'_>,
+    step: Step,
+    row: usize,
+    node: Option<i32>,
+    done: String,
+) -> Link {
+    let who = words::capital(&who(ctx, row));
+    let op =
+        if is_client(ctx.history, row) { format!(" ({})", ctx.op(row)) } else { String::new() };
+    let text = format!("{who} {done}{op}.");
+    operation(ctx, step, row, node, done, text)
+}
+
+/// The operations that prove an example, each with what it did.
 pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    let link = |row: usize| {
-        let reads = *ctx.history.f(row) == F::Poll;
-        let step = if reads { Step::Read } else { Step::Acknowledged };
-        let ended = if ctx.is_ok(row) { "" } else { ", not acknowledged" };
-        let described = ctx.described.get().and_then(|all| all.get(&row).cloned());
-        let (op, done) = (ctx.op(row), described.unwrap_or_else(|| done(&by_key(ctx, row))));
-        let text = match done.as_str() {
-            "nothing" if reads => format!("{} received nothing{ended}.", words::capital(&op)),
-            "nothing" => format!("{}{ended}.", words::capital(&op)),
-            done => format!("{} {done}{ended}.", words::capital(&op)),
-        };
-        operation(ctx, step, row, None, format!("{op}{ended}"), text)
-    };
-    rows(example).map(link).collect()
+    rows(example).map(|row| of_row(ctx, example, row, None)).collect()
 }
 
-/// The operations that prove an example, each with what it did with the example's record or its group's offset. Only the shard that
-/// has the topic-partition knows that.
+/// The same, with what each did with the example's record. Only the shard that has the topic-partition knows that.
 pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    let to_link = |(mut link, row): (Link, usize)| {
-        let (op, name) = (ctx.op(row), example.key.as_deref().unwrap_or_default());
-        if let Some(done) = with_group(ctx, name, row) {
-            link.label = format!("{op} {done}");
-            link.text = format!("{} {done} for {name}.", words::capital(&op));
-        } else if let Some(done) = with_record(ctx, example, row) {
-            link.label = format!("{op} {done}");
-        }
-        link
-    };
-    of_example(ctx, example).into_iter().zip(rows(example)).map(to_link).collect()
+    rows(example).map(|row| of_row(ctx, example, row, with_record(ctx, example, row))).collect()
 }
 
-fn with_group(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
+fn of_row(ctx: &Context<'_>, example: &Example, row: usize, known: Option<String>) -> Link {
+    let f = ctx.history.f(row);
+    let step = if *f == F::Poll { Step::Read } else { Step::Acknowledged };
+    let name = example.key.as_deref().unwrap_or_default();
+    let plain = || {
+        let described = ctx.described.get().and_then(|all| all.get(&row).cloned());
+        let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), f.as_str()) {
+            (done, _) if done != "nothing" => done,
+            (_, "poll") => "received nothing".to_owned(),
+            (_, "init-transactions") => "took over the transactional id".to_owned(),
+            _ if !is_client(ctx.history, row) => format!("reported the state of {name}"),
+            (_, other) => format!("called {other}"),
+        };
+        match ctx.history.kind(row) {
+            Kind::Fail if *f == F::Txn => format!("{done}, and its transaction was aborted"),
+            Kind::Fail => format!("{done}, which failed"),
+            Kind::Info if is_client(ctx.history, row) => format!("{done}, with an unknown outcome"),
+            _ => done,
+        }
+    };
+    did(ctx, step, row, None, known.or_else(|| observed(ctx, name, row)).unwrap_or_else(plain))
+}
+
+/// What an operation did with a group's offset or assignment, or learnt of the ends of a log.
+fn observed(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
     let observed = ctx.observed();
     if let Some(answer) = observed.committed.iter().find(|a| a.row == row && a.at.1 == name) {
         let offset = answer.offset.map_or_else(|| "no offset".into(), |at| format!("offset {at}"));
-        return Some(format!("was told {offset}"));
+        return Some(format!("was told by the coordinator that {offset} of {name} was committed"));
     }
-    let mut claims = observed.claims.iter().filter(|_| !writes_count(ctx.history.f(row)));
-    let claim = claims.find(|c| c.row == row && c.at.1 == name)?;
-    Some(format!("stored offset {}", claim.offset))
+    if let Some(claim) = observed.claims.iter().find(|c| c.row == row && c.at.1 == name) {
+        return Some(format!("committed offset {} of {name}", claim.offset));
+    }
+    if let Some(given) = observed.assignments.iter().find(|a| a.row == row && a.key == name) {
+        let generation = given.generation.map(|number| format!(" in generation {number}"));
+        return Some(format!("was assigned {name}{}", generation.unwrap_or_default()));
+    }
+    if let Some(ends) = observed.ends.iter().find(|e| e.row == row && e.key == name) {
+        return Some(format!("was told {} for {name}", figures(ends)));
+    }
+    let below = observed.deletions.iter().find(|d| d.ended == Some(row) && d.key == name)?.below?;
+    Some(format!("deleted the records of {name} below offset {below}"))
+}
+
+/// The offsets in an answer about the ends of a log.
+fn figures(ends: &Ends) -> String {
+    let named = FIGURES.into_iter().zip(ends.figures).take(LEADER_EPOCH);
+    let all = [("log start offset", ends.beginning)].into_iter().chain(named);
+    words::list(&Vec::from_iter(all.filter_map(|(name, at)| Some(format!("{name} {}", at?)))))
 }
 
 fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
     let (key, value) = (ctx.key_named(example.key.as_deref()?)?, example.value.as_ref()?);
     let is_it = |of: KeyId, slot: Slot| of == key && ctx.value(ctx.index.key(key), slot) == *value;
-    let (mut wrote, mut read) = (false, false);
-    ctx.index.for_each_write(row, |of, slot, _| wrote |= is_it(of, slot));
-    ctx.index.for_each_read(row, |of, slot, _| read |= is_it(of, slot));
-    Some(match (wrote, read) {
-        (true, _) if ctx.is_ok(row) => format!("wrote {value}, acknowledged"),
-        (true, _) if ctx.history.kind(row) == Kind::Fail => format!("sent {value} and failed"),
-        (false, true) => format!("read {value}"),
+    let (mut wrote, mut read) = (None, None);
+    let placed = |of, slot, offset| is_it(of, slot).then(|| ctx.placed(of, slot, offset));
+    ctx.index.for_each_write(row, |of, slot, at| wrote = wrote.take().or(placed(of, slot, at)));
+    ctx.index.for_each_read(row, |of, slot, at| read = read.take().or(placed(of, slot, at)));
+    let is_txn = *ctx.history.f(row) == F::Txn && ctx.promises.config.transactional != Some(false);
+    Some(match (wrote, read, ctx.history.kind(row)) {
+        (Some(it), _, Kind::Ok) if is_txn => format!("wrote {it} and committed the transaction"),
+        (Some(it), _, Kind::Ok) => format!("wrote {it}, which was acknowledged"),
+        (Some(it), _, Kind::Fail) if is_txn => {
+            format!("wrote {it} in a transaction that was aborted")
+        }
+        (Some(it), _, Kind::Fail) => format!("sent {it}, which failed"),
+        (None, Some(it), _) => format!("received {it}"),
         _ => return None,
     })
 }
@@ -154,9 +216,9 @@ fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
     [sends.collect(), reads.collect()]
 }
 
-/// What an operation did, as a phrase: "sent 3 records to orders-0 and read orders-2 (offsets 20–31)".
+/// What an operation did, as a phrase: "sent 3 records to orders-0 and received orders-2 (offsets 20–31)".
 fn done(keys: &ByKey) -> String {
-    let to_link = ["sent", "read"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
+    let to_link = ["sent", "received"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
     let to_link: Vec<String> = to_link
         .map(|(verb, all)| {
             format!("{verb} {}", words::list_some(&Vec::from_iter(all.values()), KEYS_MAX))
@@ -201,8 +263,8 @@ pub(super) fn elected(ctx: &Context<'_>, term: &Term, remark: &str) -> Link {
         }
         None => (String::new(), String::new()),
     };
-    let label = format!("leader{epoch}{from}");
-    let text = format!("Node {node} became leader{epoch}{end}{remark}.");
+    let label = format!("becomes leader{epoch}{from}");
+    let text = format!("Broker {node} became leader{epoch}{end}{remark}.");
     of_node(ctx, Step::Elected, (node, term.time, term.row), label, text)
 }
 
@@ -212,20 +274,20 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &Happened) -> Option<Link>
     let node = what.node;
     Some(match what.step {
         ReplicaStep::Truncated { from, to } => {
-            let from = from.map_or_else(String::new, |from| format!(" from {from}"));
-            let label = format!("cuts its log{from} to {to}");
-            let text = format!("Node {node} truncated its log of {key}{from} to offset {to}.");
+            let from = from.map_or_else(String::new, |from| format!(" from offset {from}"));
+            let label = format!("truncates its log to offset {to}");
+            let text = format!("Broker {node} truncated its log of {key}{from} to offset {to}.");
             of_node(ctx, Step::Truncated, at, label, text)
         }
         ReplicaStep::Recovered { end } => {
-            let label = format!("back, log ends at {end}");
+            let label = format!("restarts; its log ends at offset {end}");
             let text =
-                format!("Node {node} came back, and its log of {key} ended at offset {end}.");
+                format!("Broker {node} came back, and its log of {key} ended at offset {end}.");
             of_node(ctx, Step::Restarted, at, label, text)
         }
         ReplicaStep::BeginningMoved { to } => {
-            let label = format!("deletes all below {to}");
-            let text = format!("Node {node} deleted the records of {key} below offset {to}.");
+            let label = format!("deletes all records below offset {to}");
+            let text = format!("Broker {node} deleted the records of {key} below offset {to}.");
             of_node(ctx, Step::Truncated, at, label, text)
         }
         ReplicaStep::Leads { .. } | ReplicaStep::Follows { .. } => return None,
@@ -236,7 +298,11 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &Happened) -> Option<Link>
 pub(super) fn faults(ctx: &Context<'_>, from: i64, to: i64) -> Vec<Link> {
     let struck = |start: i64| start >= from && start <= to && start - from <= SAME_STORY_NS;
     let faults = ctx.around.faults.iter().filter(|f| f.witnessed && f.start.is_some_and(struck));
-    faults.flat_map(|fault| fault.nodes.iter().map(|node| hit(fault, *node))).collect()
+    faults.flat_map(hits).collect()
+}
+
+fn hits(fault: &Fault) -> Vec<Link> {
+    fault.nodes.iter().map(|node| hit(fault, *node)).collect()
 }
 
 fn hit(fault: &Fault, node: i32) -> Link {
@@ -262,13 +328,29 @@ pub(super) fn out_of_sync(
 ) -> Vec<Link> {
     let Some(left) = replicas.left_in_sync(node, leader, time) else { return Vec::new() };
     let stayed = match left.nodes.as_slice() {
-        [one] => format!("node {one} alone"),
-        many => format!("nodes {}", words::list(many)),
+        [one] => format!("broker {one} alone"),
+        many => format!("brokers {}", words::list(many)),
     };
-    let text = format!("Node {node} was out of the in-sync set of {key}, which held {stayed}.");
+    let text =
+        format!("Broker {node} dropped out of the in-sync replicas of {key}, leaving {stayed}.");
     let at = (node, left.time, left.row);
-    let link = of_node(ctx, Step::OutOfSync, at, "not in sync".to_owned(), text);
+    let link =
+        of_node(ctx, Step::OutOfSync, at, "drops out of the in-sync replicas".to_owned(), text);
     fault_of(ctx, node, left.time).into_iter().chain([link]).collect()
+}
+
+/// The last fault that hit a node between two times. What it ended may be noticed only after it was healed.
+pub(super) fn last_fault(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> Vec<Link> {
+    let is_between = |start: i64| from <= start && start <= to && to - start <= SAME_STORY_NS;
+    let had =
+        |f: &&Fault| f.witnessed && f.nodes.contains(&node) && f.start.is_some_and(is_between);
+    ctx.around.faults.iter().rfind(had).map_or_else(Vec::new, hits)
+}
+
+/// The fault that a node had at this time, on all nodes that it hit.
+pub(super) fn shared_fault(ctx: &Context<'_>, node: i32, time: i64) -> Vec<Link> {
+    let own = fault_of(ctx, node, time);
+    own.and_then(|link| faults::of_link(ctx, &link)).map_or_else(Vec::new, hits)
 }
 
 /// The fault that a node had at this time.
@@ -282,19 +364,10 @@ pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> 
     ctx.around.faults.iter().rev().find(had).map(|fault| hit(fault, node))
 }
 
-/// A fault that was aimed at the leader of another topic-partition, as it affected this one: its node may have led this one too.
-fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<Fault> {
-    fault.key.as_deref().filter(|aim| *aim != key && fault.target.as_deref() == Some("leader"))?;
-    let terms = ctx.around.nodes.of(key).map_or(&[][..], |replicas| replicas.terms.as_slice());
-    let term = terms.iter().rfind(|term| Some(term.time) <= fault.start)?;
-    let hit_leader = fault.nodes.contains(&term.node);
-    Some(Fault { key: Some(key.to_owned()), hit_leader, ..fault.clone() })
-}
-
 /// The chain with its faults described for the topic-partition that it is about.
 pub(super) fn about(ctx: &Context<'_>, key: Option<&str>, mut chain: Vec<Link>) -> Vec<Link> {
-    for link in chain.iter_mut().filter(|link| link.step == Step::Fault) {
-        let fault = ctx.around.faults.iter().find(|fault| link.op == Some(fault.row as u64));
+    for link in &mut chain {
+        let fault = faults::of_link(ctx, link);
         let own = fault.zip(key).and_then(|(fault, key)| seen_from(ctx, key, fault));
         if let Some((own, node)) = own.zip(link.node) {
             *link = hit(&own, node);
@@ -315,7 +388,7 @@ pub(super) fn name_own_key(ctx: &Context<'_>, example: &mut Example) {
 
 /// Sorts the links by time, with each event once.
 pub(super) fn ordered(mut chain: Vec<Link>) -> Vec<Link> {
-    chain.sort_by_key(|link| (link.time, link.op));
+    chain.sort_by_key(|link| (link.time, link.op, link.node));
     chain.dedup_by(|b, a| a.op == b.op && a.node == b.node && a.text == b.text);
     chain
 }
@@ -327,7 +400,12 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
     let terms = replicas.map_or(&[][..], |r| r.terms.as_slice());
     let end = (0..ctx.history.len()).rev().find_map(|row| ctx.history.time(row)).unwrap_or(to);
     let lane = |node: i32| {
-        let down = ctx.around.nodes.away(node, i64::MIN, end);
+        let mut down = ctx.around.nodes.away(node, i64::MIN, end);
+        // The end of a process is noticed some time after its kill.
+        for (since, _) in &mut down {
+            let fault = fault_of(ctx, node, *since).and_then(|link| faults::of_link(ctx, &link));
+            *since = fault.filter(|f| faults::kills(f)).and_then(|f| f.start).unwrap_or(*since);
+        }
         let led =
             terms.iter().enumerate().filter(|(_, term)| term.node == node).map(|(n, term)| {
                 let next = terms.get(n + 1).map_or(end, |next| next.time);

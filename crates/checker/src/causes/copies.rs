@@ -13,7 +13,6 @@ use crate::facts::observed::extension;
 use crate::finding::{Link, Step};
 use crate::report::Example;
 use crate::rules::observe::Observations;
-use crate::words::capital;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{KeyId, Note, Process, StoredEpoch};
 use serde_json::Value;
@@ -71,7 +70,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
             links.push(elected(ctx, after, ""));
         }
         let why = format!(
-            "Node {} appended a batch to {name} at offset {second} that its log held at offset {first}: it did not recognise the retry.",
+            "Broker {} appended a batch to {name} at offset {second} that its log held at offset {first}: it did not recognise the retry.",
             after.node
         );
         ("retry-appended-again", why)
@@ -79,13 +78,13 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
         links.extend(chain::faults(ctx, before.time, after.time));
         links.push(elected(ctx, after, ", and did not know what producers had sent before"));
         let why = format!(
-            "Node {} became leader of {name} and appended a batch again that its own log held at offset {first}: it had forgotten the \
+            "Broker {} became leader of {name} and appended a batch again that its own log held at offset {first}: it had forgotten the \
              producers' sequence numbers.",
             after.node
         );
         ("producers-forgotten", why)
     };
-    Some(Proof { cause, why, key: name.to_owned(), chain: links })
+    Some(Proof::new(cause, why, name.to_owned(), links))
 }
 
 /// The operation that shows a copy, at this offset of the leader's log.
@@ -97,11 +96,12 @@ fn shows(
 ) -> Link {
     let (name, table) = (ctx.key(key), ctx.index.key(key));
     let value = ctx.value(table, slot);
-    let text =
-        format!("{} shows value {value} at offset {offset} of {name}.", capital(&ctx.op(row)));
-    let is_sender = Some(row) == table.writer(slot);
-    let step = if is_sender { Step::Acknowledged } else { Step::Read };
-    operation(ctx, step, row, node, format!("{value} at offset {offset}"), text)
+    let (step, verb) = if Some(row) == table.writer(slot) {
+        (Step::Acknowledged, "got an acknowledgement of")
+    } else {
+        (Step::Read, "received")
+    };
+    chain::did(ctx, step, row, node, format!("{verb} value {value} at offset {offset} of {name}"))
 }
 
 /// Adds to the link of a copy what the log says of it.
@@ -158,8 +158,8 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
         }) if producer == whose => {
             let because =
                 reason.map_or_else(String::new, |reason| format!(" It had logged: {reason}"));
-            let text = format!("The producer of process {whose} started a new epoch.{because}");
-            let label = "new producer epoch".to_owned();
+            let text = format!("Producer {whose} started a new epoch.{because}");
+            let label = "starts a new producer epoch".to_owned();
             let (time, op) = (ctx.history.time(row), Some(row as u64));
             let step = Step::ProducerEpoch;
             Some(Link {
@@ -176,7 +176,7 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
         _ => None,
     })?;
     let value = ctx.value(table, slot);
-    let text = format!("Value {value} was handed to the producer of process {whose}, once.");
-    let sent = operation(ctx, Step::Acknowledged, sent, None, format!("sends {value}"), text);
+    let text = format!("Value {value} was handed to producer {whose} once.");
+    let sent = operation(ctx, Step::Acknowledged, sent, None, format!("sends value {value}"), text);
     Some((Link { process: Some(whose), ..sent }, raised))
 }

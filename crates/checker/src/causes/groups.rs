@@ -37,7 +37,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             links.extend(chain::faults(ctx, from, to));
             links.push(elected(ctx, term, ", and with it coordinator of its groups"));
             let why = format!(
-                "Node {} took over as coordinator and did not know what groups had committed to its predecessor.",
+                "Broker {} took over as coordinator and did not know what groups had committed to its predecessor.",
                 term.node
             );
             ("commits-lost-with-coordinator", why, key.clone())
@@ -51,7 +51,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             ("older-commit-answered", why.to_owned(), example.key.clone()?)
         }
     };
-    Some(Proof { cause, why, key, chain: links })
+    Some(Proof::new(cause, why, key, links))
 }
 
 /// Proves how a member could keep committing or reading a topic-partition that had been assigned to another.
@@ -64,10 +64,12 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     if claimed.is_none() && !reads_count(ctx.history.f(went_on)) {
         return None;
     }
+    ctx.observed().assignments.iter().find(|a| a.row == given && a.key == key)?;
     let (cause, why) = if was_not_informed(ctx, &key, (given, went_on), claimed)? {
         let why = format!(
-            "The coordinator assigned {key} to member {} without waiting for its previous owner, which kept reading and was never told.",
-            ctx.observed().assignments.iter().find(|a| a.row == given && a.key == key)?.member
+            "The coordinator assigned {key} to {} without waiting for its previous owner, {}, which carried on and was never told.",
+            chain::named(ctx, "consumer", given),
+            chain::named(ctx, "consumer", went_on),
         );
         ("rebalance-did-not-wait", why)
     } else {
@@ -77,7 +79,7 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         );
         ("old-generation-accepted", why)
     };
-    Some(Proof { cause, why, key, chain: chain::of_case(ctx, example) })
+    Some(Proof::new(cause, why, key, chain::of_case(ctx, example)))
 }
 
 /// Whether the member that kept a topic-partition still owned it as far as it knew, and was reachable when another was assigned
@@ -153,5 +155,5 @@ fn moved(ctx: &Context<'_>, example: &Example, committed: Range, reply: i64) -> 
         }
         _ => return None,
     };
-    Some(Proof { cause, why, key, chain: chain::of_case(ctx, example) })
+    Some(Proof::new(cause, why, key, chain::of_case(ctx, example)))
 }

@@ -5,11 +5,11 @@
 //! higher offset.
 
 use super::Proof;
-use super::chain::{self, elected, operation};
+use super::chain::{self, elected};
 use crate::facts::Context;
-use crate::facts::observed::{Ends, LEADER_EPOCH};
+use crate::facts::observed::{Ends, FIGURES, LEADER_EPOCH};
 use crate::facts::replicas::Term;
-use crate::finding::Step;
+use crate::finding::{Link, Step};
 use crate::report::Example;
 
 /// Proves why the later of the example's two responses had a lower offset.
@@ -18,8 +18,9 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let answer = |op: u64| ctx.observed().ends.iter().find(|e| e.row as u64 == op && e.key == name);
     let [earlier, later] = example.ops[..] else { return None };
     let (earlier, later) = (answer(earlier)?, answer(later)?);
-    let mut ends = (0..LEADER_EPOCH).filter_map(|at| earlier.figures[at].zip(later.figures[at]));
-    let (more, less) = ends.find(|(more, less)| less < more)?;
+    let mut ends = (0..LEADER_EPOCH)
+        .filter_map(|at| Some((FIGURES[at], earlier.figures[at]?, later.figures[at]?)));
+    let (figure, more, less) = ends.find(|(_, more, less)| less < more)?;
     let replied = ctx.history.time(earlier.row)?;
     let (asked, answered) = (ctx.history.time(later.invoked)?, ctx.history.time(later.row)?);
     let names = |reply: &Ends, term: &Term| {
@@ -41,13 +42,13 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let had_answered = names(earlier, term) || more > start || (more == start && is_late);
     let (cause, why, by) = if by_new && more <= start {
         let why = format!(
-            "Node {} became leader of {name} and reported its end before it knew how far its predecessor had committed.",
+            "Broker {} became leader of {name} and reported the end of the log before it knew how far its predecessor had committed.",
             term.node
         );
         ("new-leader-behind", why, [former, Some(term.node)])
     } else if !by_new && had_answered && less <= start {
         let why = format!(
-            "Node {} had been deposed as leader of {name} but kept answering with stale data.",
+            "Broker {} had been deposed as leader of {name} but kept answering with stale data.",
             former?
         );
         ("deposed-leader-answers", why, [Some(term.node), former])
@@ -55,13 +56,15 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         return None;
     };
     let link = |(row, end, node): (usize, i64, Option<i32>)| {
-        let op = crate::words::capital(&ctx.op(row));
-        let text = format!("{op} received end offset {end} for {name}.");
-        operation(ctx, Step::Read, row, node, format!("told end {end}"), text)
+        let done = format!("was told {figure} {end} for {name}");
+        Link {
+            label: format!("is told {figure} {end}"),
+            ..chain::did(ctx, Step::Read, row, node, done)
+        }
     };
     let mut links = Vec::from([(earlier.row, more, by[0]), (later.row, less, by[1])].map(link));
     links.extend(former.and_then(|node| chain::fault_of(ctx, node, term.time)));
     links.extend(chain::faults(ctx, replied.min(term.time), answered));
     links.push(elected(ctx, term, ""));
-    Some(Proof { cause, why, key: name.to_owned(), chain: links })
+    Some(Proof::new(cause, why, name.to_owned(), links))
 }

@@ -17,6 +17,9 @@ use crate::rules::observe::Observations;
 use perjury_history::{KeyId, ReplicaStep, may_take_data};
 use std::collections::BTreeSet;
 
+/// How much later than its other log lines the election of a broker may be seen.
+const TAKEOVER_NS: i64 = 100_000_000;
+
 /// A record at an offset that a client observed.
 struct Record {
     key: KeyId,
@@ -83,7 +86,7 @@ fn prove_before(
     };
     links.push(first_promise(ctx, &record, term));
     links.extend(instead);
-    Some(Proof { cause, why, key: record.name, chain: links })
+    Some(Proof::new(cause, why, record.name, links))
 }
 
 /// Whether another record was at this offset before it, and before that election. Then this one may be the new leader's own,
@@ -117,10 +120,10 @@ pub(super) fn discarded(
     };
     let discard @ (node, at, _) = replicas.discards.iter().copied().find(is_between)?;
     let why = format!(
-        "Node {node}, leader of {name}, no longer had the topic in its metadata and deleted its log, including offset {offset}."
+        "Broker {node}, leader of {name}, no longer had the topic in its metadata and deleted its log, including offset {offset}."
     );
     let text = format!(
-        "Node {node} did not find the topic in its metadata, and deleted its log of {name}."
+        "Broker {node} did not find the topic in its metadata, and deleted its log of {name}."
     );
     let mut links = chain::faults(ctx, time, at);
     let back = replicas.of(node, time).take_while(|step| step.time <= at).last();
@@ -130,7 +133,7 @@ pub(super) fn discarded(
     links.extend(chain::of_example(ctx, example).into_iter().filter(is_proof));
     let record = Record { key, name, offset, slot, row, time, acknowledged: true };
     links.push(first_promise(ctx, &record, term));
-    Some(Proof { cause: "topic-forgotten", why, key: record.name, chain: links })
+    Some(Proof::new("topic-forgotten", why, record.name, links))
 }
 
 type Why = (&'static str, String, Vec<Link>);
@@ -149,7 +152,12 @@ fn replaced(
     let mut links = chain::faults(ctx, record.time, next.time);
     // The acknowledgement or read may have been in flight when the fault hit, or may have come from a leader that was cut off.
     links.extend(chain::fault_of(ctx, old, next.time));
+    links.extend(chain::last_fault(ctx, old, term.time, next.time));
     let lack = lack(replicas, new, record, Some(next));
+    if matches!(lack, Lack::Never) {
+        // What kept the successor from fetching the record.
+        links.extend(chain::shared_fault(ctx, new, record.time));
+    }
     let forgot = match lack {
         Lack::AtRestart(how)
             if new == old || had(how, offset) || lost_data(ctx, new, record.time, next.time) =>
@@ -166,25 +174,25 @@ fn replaced(
     let (cause, why, remark) = if let Some(how) = forgot {
         links.extend(cut(ctx, name, how));
         let why = format!(
-            "Offset {offset} of {name} was {promised} before it was safely on disk: node {} came back without it.",
+            "Offset {offset} of {name} was {promised} before it was safely on disk: broker {} came back without it.",
             how.node
         );
         ("not-on-disk", why, "")
     } else if let Lack::Cut(how) = lack {
         links.extend(cut(ctx, name, how));
         let why = format!(
-            "Node {new} had offset {offset} of {name}, but truncated it away when it became leader."
+            "Broker {new} had offset {offset} of {name}, but truncated it away when it became leader."
         );
         ("leader-cut-its-log", why, "")
     } else if !replicas.was_in_sync(new, old, next.time)? {
         let why = format!(
-            "Node {new} was elected leader of {name} although it was not in sync: it did not have offset {offset}."
+            "Broker {new} was elected leader of {name} although it was not in sync: it did not have offset {offset}."
         );
         links.extend(chain::out_of_sync(ctx, (name, replicas), new, old, next.time));
         ("unclean-election", why, ", although it was not in sync")
     } else {
         let why = format!(
-            "Node {old} {} offset {offset} of {name} before node {new}, which was in sync, had it; then node {new} became leader.",
+            "Broker {old} {} offset {offset} of {name} before it had reached broker {new}, an in-sync replica, which then became leader.",
             if record.acknowledged { "acknowledged" } else { "showed consumers" },
         );
         let cause = if record.acknowledged { "acknowledged-early" } else { "served-uncommitted" };
@@ -192,7 +200,7 @@ fn replaced(
     };
     let value = ctx.value(ctx.index.key(record.key), record.slot);
     let epoch = next.epoch.map_or_else(String::new, |epoch| format!(" in epoch {epoch}"));
-    let label = format!("leader{epoch}, without {value}");
+    let label = format!("becomes leader{epoch}, without value {value}");
     links.push(Link { label, ..elected(ctx, next, remark) });
     links.extend(last_copies(ctx, replicas, record));
     Some((cause, why, links))
@@ -260,10 +268,18 @@ fn kept(
             ("beginning-deleted", "which its settings do not allow")
         };
         let why = format!(
-            "Node {} deleted the start of its log of {name}, including offset {offset}, {remark}.",
+            "Broker {} deleted the start of its log of {name}, including offset {offset}, {remark}.",
             moved.node
         );
-        return Some((cause, why, cut(ctx, name, moved).into_iter().collect()));
+        let mut links = Vec::from_iter(cut(ctx, name, moved));
+        // A broker may have done it when it took over.
+        let took_over =
+            |t: &&Term| t.node == moved.node && t.time <= moved.time.saturating_add(TAKEOVER_NS);
+        if let Some(next) = later.first().filter(|_| !is_legal).filter(took_over) {
+            links.extend(chain::last_fault(ctx, term.node, term.time, next.time));
+            links.push(elected(ctx, next, ""));
+        }
+        return Some((cause, why, links));
     }
     if let Some((follows, leads)) =
         later.iter().find_map(|t| Some((tail(replicas, record, term, t)?, t)))
@@ -272,13 +288,13 @@ fn kept(
         let ReplicaStep::Follows { end, .. } = follows.step else { return None };
         let began = term.start.unwrap_or_default();
         let why = format!(
-            "Node {node} kept its divergent records in {name} from offset {began}, where epoch {} had begun, instead of truncating them; \
+            "Broker {node} kept its divergent records in {name} from offset {began}, where epoch {} had begun, instead of truncating them; \
              then it became leader.",
             term.epoch.unwrap_or_default()
         );
-        let label = format!("follows, log ends at {end}");
+        let label = format!("follows, but keeps its own records from offset {began} on");
         let text = format!(
-            "Node {node} followed node {} with a log of {name} that ended at offset {end}, and did not truncate it to {began}.",
+            "Broker {node} followed broker {} with a log of {name} that ended at offset {end}, and did not truncate it to {began}.",
             term.node
         );
         let at = (node, follows.time, follows.row);
@@ -294,7 +310,7 @@ fn kept(
     (replicas.term_of(offset, ctx.history.time(older)?)? == replicas.term_of(offset, record.time)?)
         .then(|| {
             let why = format!(
-                "Node {} acknowledged the record with offset {offset} of {name}, which belonged to an older record, and did not write it: \
+                "Broker {} acknowledged the record with offset {offset} of {name}, which belonged to an older record, and did not write it: \
                  it mistook the batch for a retry.",
                 term.node
             );
@@ -327,14 +343,15 @@ fn first_promise(ctx: &Context<'_>, record: &Record, term: &Term) -> Link {
     let (op, node) = (ctx.op(*row), term.node);
     let (step, label, text) = if record.acknowledged {
         let text = format!(
-            "Node {node}, leader of {name}, acknowledged value {value} at offset {offset} ({op})."
+            "Broker {node}, leader of {name}, acknowledged value {value} at offset {offset} ({op})."
         );
-        (Step::Acknowledged, format!("{value} acknowledged at offset {offset}"), text)
+        (Step::Acknowledged, format!("value {value} acknowledged at offset {offset}"), text)
     } else {
         let text = format!(
-            "Node {node}, leader of {name}, returned to {op} value {value} at offset {offset}."
+            "Broker {node}, leader of {name}, returned value {value} at offset {offset} to {} ({op}).",
+            chain::named(ctx, "consumer", *row)
         );
-        (Step::Read, format!("reads {value} at offset {offset}"), text)
+        (Step::Read, format!("receives value {value} at offset {offset}"), text)
     };
     operation(ctx, step, *row, Some(node), label, text)
 }
@@ -356,7 +373,7 @@ fn last_copies(ctx: &Context<'_>, replicas: &Replicas, record: &Record) -> Vec<L
         // After later elections, what a node truncates there may be another record.
         let terms = replicas.terms.iter().filter(|t| t.time > record.time && t.time <= how.time);
         if had(how, record.offset) && terms.count() <= 1 {
-            link.label = format!("{}, with its copy of {value}", link.label);
+            link.label = format!("{}, dropping value {value}", link.label);
         }
         Some(link)
     };
@@ -376,11 +393,12 @@ fn instead(ctx: &Context<'_>, seen: &Observations, record: &Record) -> Option<Li
         let replicas = ctx.around.nodes.of(name)?;
         Some(replicas.terms.iter().rfind(|term| term.time <= time)?.node)
     });
-    let text = format!(
-        "{} found value {value} at offset {offset} of {name}.",
-        crate::words::capital(&ctx.op(row))
-    );
     let lost = ctx.value(ctx.index.key(record.key), record.slot);
-    let label = format!("finds {value} at offset {offset}, not {lost}");
-    Some(operation(ctx, Step::Read, row, node, label, text))
+    let found = format!("value {value} at offset {offset}");
+    let (done, label) = if seen.get(record.key, offset, other).polled.is_some() {
+        (format!("received {found} of {name}"), format!("receives {found}, not value {lost}"))
+    } else {
+        (format!("wrote {found} of {name}"), format!("writes {found}, in place of value {lost}"))
+    };
+    Some(Link { label, ..chain::did(ctx, Step::Read, row, node, done) })
 }

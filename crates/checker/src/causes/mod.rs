@@ -9,6 +9,8 @@ mod answers;
 mod brief;
 mod chain;
 mod copies;
+mod faults;
+mod folding;
 mod groups;
 mod leaders;
 mod loss;
@@ -18,7 +20,7 @@ mod writes;
 
 pub(crate) use brief::brief;
 
-use crate::catalogue::{self, Clause};
+use self::folding::{Group, Named};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::{Finding, Link};
@@ -27,7 +29,7 @@ use crate::rules::observe::Observations;
 use perjury_history::{KeyId, SHRUNK_FROM, Scalar};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The result of a proof.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -40,58 +42,13 @@ struct Proof {
     /// The topic-partition.
     key: String,
     chain: Vec<Link>,
+    /// The position of the example that it is about, among those of its anomaly.
+    example: Option<usize>,
 }
 
-/// Clauses that break as a consequence of something else, and do not identify a cause by themselves.
-const SYMPTOMS: [Clause; 8] = [
-    Clause::PositionBetweenPolls,
-    Clause::NoSkipBetweenPolls,
-    Clause::PositionWithinPoll,
-    Clause::NoCircularReads,
-    Clause::WriteIsolation,
-    Clause::Serializability,
-    Clause::Linearizability,
-    Clause::EventuallyRead,
-];
-
-/// One cause and the anomalies that it explains, the worst first.
-struct Group<'r> {
-    proof: Option<Proof>,
-    anomalies: Vec<(&'r str, &'r Anomaly)>,
-}
-
-impl Group<'_> {
-    /// Whether the cause broke a promise.
-    fn is_violation(&self) -> bool {
-        self.anomalies.iter().any(|(_, anomaly)| anomaly.judgement == Judgement::Violation)
-    }
-
-    /// Whether a violation without its own proof follows from this cause: it involves the same operations, or is a symptom that
-    /// does not identify a cause. What a cluster may do explains no violation.
-    fn explains(&self, name: &str, anomaly: &Anomaly) -> bool {
-        if !self.is_violation() {
-            return false;
-        }
-        let is_consequence = match self.proof.as_ref().map(|proof| proof.cause) {
-            // What compaction removed is missing in every other sense, too.
-            Some("compaction-kept-older") => name.starts_with("lost-"),
-            // A group resumes where its coordinator says.
-            Some("end-of-log-committed" | "commit-taken-for-last") => {
-                matches!(name, "skipped-past-commit" | "phantom-commit")
-            }
-            _ => false,
-        };
-        if is_consequence {
-            return true;
-        }
-        let ops = |anomaly: &Anomaly| -> BTreeSet<u64> {
-            anomaly.examples.iter().flat_map(|e| e.ops.iter().copied()).collect()
-        };
-        let entry = catalogue::entry(name);
-        let follows = entry.is_some_and(|e| SYMPTOMS.contains(&e.clause));
-        let shown = ops(anomaly);
-        self.proof.is_some()
-            && (follows || self.anomalies.iter().any(|(_, a)| !shown.is_disjoint(&ops(a))))
+impl Proof {
+    fn new(cause: brief::Cause, why: String, key: String, chain: Vec<Link>) -> Self {
+        Proof { cause, why, key, chain: chain::ordered(chain), example: None }
     }
 }
 
@@ -118,40 +75,42 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut open = Vec::new();
     for (name, anomaly) in anomalies {
-        let Some(proof) = proofs.remove(name).and_then(most_common) else {
+        let own = most_common(proofs.remove(name).unwrap_or_default());
+        let Some(cause) = own.first().map(|proof| proof.cause) else {
             open.push((name, anomaly));
             continue;
         };
-        let same = |g: &&mut Group<'_>| g.proof.as_ref().is_some_and(|p| p.cause == proof.cause);
-        match groups.iter_mut().find(same) {
-            Some(group) => group.anomalies.push((name, anomaly)),
-            None => groups.push(Group { proof: Some(proof), anomalies: vec![(name, anomaly)] }),
-        }
+        let at = groups.iter().position(|group| group.cause == Some(cause)).unwrap_or_else(|| {
+            groups.push(Group { cause: Some(cause), proofs: Vec::new(), anomalies: Vec::new() });
+            groups.len() - 1
+        });
+        groups[at].proofs.push((name, own));
+        groups[at].anomalies.push((name, anomaly));
     }
     if !groups.iter().any(Group::is_violation) && ctx.around.nodes.spoke() {
         // Only what nothing else explains can be the fetches' own fault.
-        let left_out = |(name, anomaly): &(&str, &Anomaly)| {
+        let left_out = |(name, anomaly): &&Named<'_>| {
             anomaly.judgement == Judgement::Violation && reads::PASSED_OVER.contains(name)
         };
-        if let Some(proof) = open.iter().any(left_out).then(|| reads::prove(ctx)).flatten() {
+        if let Some(&(name, _)) = open.iter().find(left_out)
+            && let Some(proof) = reads::prove(ctx)
+        {
             let (anomalies, rest) =
                 open.into_iter().partition(|(name, _)| reads::PASSED_OVER.contains(name));
-            groups.push(Group { proof: Some(proof), anomalies });
+            let cause = Some(proof.cause);
+            groups.push(Group { cause, proofs: vec![(name, vec![proof])], anomalies });
             open = rest;
         }
     }
-    for (name, anomaly) in open.into_iter().filter(|(_, a)| a.judgement == Judgement::Violation) {
-        match groups.iter_mut().find(|group| group.explains(name, anomaly)) {
-            Some(group) => group.anomalies.push((name, anomaly)),
-            None => groups.push(Group { proof: None, anomalies: vec![(name, anomaly)] }),
+    for named in open.into_iter().filter(|(_, a)| a.judgement == Judgement::Violation) {
+        match groups.iter_mut().find(|group| group.explains(named)) {
+            Some(group) => group.anomalies.push(named),
+            None => groups.push(Group { cause: None, proofs: Vec::new(), anomalies: vec![named] }),
         }
     }
-    let rank = |(name, anomaly): &(&str, &Anomaly)| (anomaly.judgement, catalogue::severity(name));
-    for group in &mut groups {
-        group.anomalies.sort_by_key(rank);
-    }
-    groups.sort_by_key(|group| group.anomalies.first().map(rank));
-    groups.into_iter().filter_map(|group| finding(ctx, group)).collect()
+    groups.iter_mut().for_each(Group::sort);
+    groups.sort_by_key(Group::rank);
+    groups.iter().filter_map(|group| finding(ctx, group)).collect()
 }
 
 const UNPROVED: &str = "The cause is not proved.";
@@ -170,9 +129,11 @@ pub(crate) fn unexamined(report: &Report) -> Vec<Finding> {
         explains: Vec::new(),
         cause: None,
         why: UNPROVED.to_owned(),
+        fault: None,
         missing: Vec::new(),
         chain: Vec::new(),
         nodes: Vec::new(),
+        diagram: None,
     };
     report.by_severity().into_iter().filter(is_open).map(finding).collect()
 }
@@ -195,18 +156,22 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
         }
     }
     let mut all: BTreeMap<String, Vec<Proof>> = BTreeMap::new();
-    for ((name, _), proof) in ctx.peers.union(own).collect::<BTreeMap<_, _>>() {
-        all.entry(name).or_default().push(proof);
+    for ((name, at), proof) in ctx.peers.union(own).collect::<BTreeMap<_, _>>() {
+        all.entry(name).or_default().push(Proof { example: Some(at), ..proof });
     }
     overrule(&mut all);
     all
 }
 
-fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Shown> {
+fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
     let (name, anomaly) = *group.anomalies.first()?;
     let example = anomaly.examples.first();
-    let (cause, why, key, chain) = match group.proof {
-        Some(Proof { cause, why, key, chain }) => (Some(cause.to_owned()), why, Some(key), chain),
+    let proved = group.proved();
+    let proof = proved.and_then(|(_, proofs)| proofs.first());
+    let (cause, why, key, chain) = match proof.cloned() {
+        Some(Proof { cause, why, key, chain, .. }) => {
+            (Some(cause.to_owned()), why, Some(key), chain)
+        }
         None => {
             let key = example.and_then(|e| e.key.clone());
             let why = UNPROVED.to_owned();
@@ -216,7 +181,9 @@ fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Shown> {
     let replicas = key.as_ref().and_then(|key| ctx.around.nodes.of(key));
     let missing = Vec::from_iter(cause.is_none().then(|| missing(ctx, name)));
     let chain = chain::ordered(chain::about(ctx, key.as_deref(), chain));
-    let shown = shown(anomaly, key.as_deref(), &chain);
+    let is_own = proved.is_some_and(|((of, _), _)| of == name);
+    let own = proof.and_then(|proof| proof.example).filter(|_| is_own);
+    let shown = own.unwrap_or_else(|| shown(anomaly, key.as_deref(), &chain));
     debug_assert!(cause.as_deref().is_none_or(|cause| brief(cause).is_some()), "{cause:?}");
     let finding = Finding {
         signature: cause.clone().unwrap_or_else(|| name.to_owned()),
@@ -226,9 +193,11 @@ fn finding(ctx: &Context<'_>, group: Group<'_>) -> Option<Shown> {
         explains: group.anomalies[1..].iter().map(|(name, _)| (*name).to_owned()).collect(),
         cause,
         why,
+        fault: proved.and_then(|((_, anomaly), proofs)| faults::of_all(ctx, anomaly, proofs)),
         missing,
         nodes: chain::lanes(ctx, replicas, &chain),
         chain,
+        diagram: None,
     };
     Some((finding, shown))
 }
@@ -257,12 +226,12 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
 }
 
 /// What a history must hold so that causes can be proved.
-const SILENT: &str = "The history does not say what the replicas did: which node became leader at which offset, and whose log was \
-                      truncated. Perjury records this when it starts the nodes itself, as with `perjury run --cluster kafka`. On other \
+const SILENT: &str = "The history does not say what the replicas did: which broker became leader at which offset, and whose log was \
+                      truncated. Perjury records this when it starts the brokers itself, as with `perjury run --cluster kafka`. On other \
                       Apache Kafka clusters, the brokers log it at level INFO (state.change.logger, UnifiedLog and LogManager).";
 
 /// The text for a history that does have the nodes' reports.
-const UNEXPLAINED: &str = "The elections and log changes that the nodes reported do not explain it. Their requests and responses would: \
+const UNEXPLAINED: &str = "The elections and log changes that the brokers reported do not explain it. Their requests and responses would: \
                            Apache Kafka's brokers log them with kafka.request.logger at level DEBUG.";
 
 /// Causes of which some cases look like those of another one, but not the other way round.
@@ -281,19 +250,22 @@ fn overrule(all: &mut BTreeMap<String, Vec<Proof>>) {
         };
         for proofs in all.values_mut().filter(|proofs| proofs.iter().any(|p| p.cause == other)) {
             proofs.retain(|p| p.cause != other);
-            proofs.push(proof.clone());
+            // It may be about an example of another anomaly.
+            proofs.push(Proof { example: None, ..proof.clone() });
         }
     }
 }
 
-/// The proof that most cases have; the first one of them.
-fn most_common(proofs: Vec<Proof>) -> Option<Proof> {
+/// The proofs of the cause that most cases have.
+fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
     let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
     for proof in &proofs {
         *votes.entry(proof.cause).or_default() += 1;
     }
-    let most = votes.values().copied().max()?;
-    proofs.into_iter().find(|proof| votes[proof.cause] == most)
+    let most = votes.values().copied().max();
+    let cause = proofs.iter().map(|proof| proof.cause).find(|cause| Some(votes[cause]) == most);
+    proofs.retain(|proof| Some(proof.cause) == cause);
+    proofs
 }
 
 /// Whether the report has violations of this name.
@@ -382,10 +354,10 @@ fn mechanism(
         "lost-last-value" => {
             let key = example.key.clone()?;
             let why = format!(
-                "Compaction of {key} removed the last value of a record's key and kept an older one."
+                "Compaction of {key} removed the newest value of a record key and kept an older one."
             );
             let chain = chain::of_example(ctx, example);
-            Some(Proof { cause: "compaction-kept-older", why, key, chain })
+            Some(Proof::new("compaction-kept-older", why, key, chain))
         }
         _ => None,
     }
@@ -411,4 +383,12 @@ fn slots(ctx: &Context<'_>, key: KeyId, offset: i64, wanted: Option<&Scalar>) ->
     let mut slots = table.values_at(place);
     slots.sort_by_key(|slot| wanted != Some(&ctx.value(table, *slot)));
     slots
+}
+
+/// The first record after this offset that anybody received: the row of that read, and the record's offset.
+fn read_after(ctx: &Context<'_>, key: KeyId, offset: i64) -> Option<(usize, i64)> {
+    let table = ctx.index.key(key);
+    let places = table.index_from(offset.saturating_add(1))..u32::try_from(table.len()).ok()?;
+    let read = |place| Some((table.first_read(table.picked_at(place))?, table.offset_at(place)));
+    places.into_iter().find_map(read)
 }

@@ -6,11 +6,10 @@
 //! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
 
 use super::Proof;
-use super::chain::operation;
+use super::chain::{did, who};
 use crate::facts::Context;
 use crate::facts::walk::Gap;
 use crate::finding::Step;
-use crate::words::capital;
 use perjury_history::{F, KeyId, Process, ReplicaStep};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,9 +61,9 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         }
         let why = format!(
             "Fetches from {} were answered from a later offset than they asked for: {} did not receive offset {}, which was in the log \
-             before its consumer began to fetch.",
+             before it began to fetch.",
             ctx.key(case.key),
-            ctx.op(case.poll),
+            who(ctx, case.poll),
             case.offset
         );
         return Some(proof(ctx, &case, "fetch-begins-too-late", why));
@@ -79,7 +78,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         "Consumers of {} that had caught up and were waiting received the newest records instead of those at their position: {} did not \
          receive offset {}.",
         ctx.key(case.key),
-        ctx.op(case.poll),
+        who(ctx, case.poll),
         case.offset
     );
     Some(proof(ctx, &case, "waiting-fetch-skips", why))
@@ -88,14 +87,11 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
 fn proof(ctx: &Context<'_>, case: &Case, cause: &'static str, why: String) -> Proof {
     let Case { offset, sent, poll, node, .. } = *case;
     let key = ctx.key(case.key);
-    let text = format!("{} was acknowledged at offset {offset} of {key}.", capital(&ctx.op(sent)));
-    let label = format!("offset {offset} acknowledged");
-    let acknowledged = operation(ctx, Step::Acknowledged, sent, Some(node), label, text);
-    let reader = capital(&ctx.op(poll));
-    let text = format!("{reader} received records around offset {offset}, but not that one.");
-    let label = format!("passes over offset {offset}");
-    let passed = operation(ctx, Step::Read, poll, Some(node), label, text);
-    Proof { cause, why, key, chain: vec![acknowledged, passed] }
+    let done = format!("wrote offset {offset} of {key}, which was acknowledged");
+    let acknowledged = did(ctx, Step::Acknowledged, sent, Some(node), done);
+    let done = format!("received later records of {key}, but not offset {offset}");
+    let passed = did(ctx, Step::Read, poll, Some(node), done);
+    Proof::new(cause, why, key, vec![acknowledged, passed])
 }
 
 /// When each process was assigned what it reads: the rows of the invocations, ascending. Nothing that was fetched before is

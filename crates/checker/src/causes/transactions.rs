@@ -7,12 +7,11 @@
 //! its place. So the next transaction must have ended the same way as this one, or most aborted records must have been read.
 
 use super::Proof;
-use super::chain::{self, operation};
+use super::chain::{self, did};
 use crate::facts::Context;
 use crate::facts::observed::{Committed, extension};
-use crate::finding::Step;
+use crate::finding::{Link, Step};
 use crate::report::{Example, Report};
-use crate::words::capital;
 use perjury_history::Kind;
 
 /// The error that a coordinator returns to the producer of a transaction that has ended: Kafka's code and librdkafka's name for it.
@@ -31,38 +30,36 @@ pub(super) fn prove(
         let time = ctx.history.time(usize::try_from(*example.ops.first()?).ok()?)?;
         Some(r.terms.iter().rev().find(|t| t.time <= time)?.node)
     });
-    let leader = node.map_or_else(|| "A leader".to_owned(), |node| format!("Node {node}"));
+    let leader = node.map_or_else(|| "A leader".to_owned(), |node| format!("Broker {node}"));
     let mut chain = chain::of_case(ctx, example);
+    if name == "torn-transaction" {
+        chain.extend(passed(ctx, example));
+    }
     let (cause, why) = if violated("zombie-write") {
         let why = "A producer kept writing after another one had taken over its transactional id: it was not fenced.";
         ("old-producer-accepted", why.to_owned())
     } else if violated("hanging-transaction") {
         let why = format!(
-            "A transaction ended and {key} was not told: without its marker there, its records stay open until another transaction \
-             ends, and then count as that one's."
+            "A transaction ended, but {key} never got its marker: there it stays open, and holds back read_committed consumers, until \
+             another transaction of its producer ends."
         );
         ("marker-missing", why)
     } else if let Some(refused) = refused(ctx) {
-        let op = ctx.op(refused);
-        let text = format!("{} was refused: its transaction had already been ended.", capital(&op));
-        let label = "refused: already ended".to_owned();
-        chain.push(operation(ctx, Step::Acknowledged, refused, None, label, text));
-        let why = format!(
-            "The coordinator ended transactions that their producers had not ended, as the error of {op} shows: a late request for an \
-             earlier transaction was applied to the next one."
-        );
-        ("late-end-of-transaction", why)
+        let done = "was refused, because its transaction had already been ended".to_owned();
+        chain.push(did(ctx, Step::Acknowledged, refused, None, done));
+        let why = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
+                   applied to the next.";
+        ("late-end-of-transaction", why.to_owned())
     } else if violated("early-read") || violated("precommitted-read") {
         let why = format!(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
         ("open-transaction-served", why)
     } else if name == "torn-transaction" && was_aborted_there(ctx, example)? {
-        if let ([_, read], Some(value)) = (&mut chain[..], &example.value) {
-            read.label = format!("{} read a part of it, nobody {value}", read.label);
-        }
-        let why = "One transaction was committed on some partitions and aborted on others: its markers differ.";
-        ("markers-differ", why.to_owned())
+        let why = format!(
+            "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
+        );
+        ("markers-differ", why)
     } else if name == "G1a" && !violated("torn-transaction") && are_served(ctx, &key)? {
         let why = format!(
             "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
@@ -71,7 +68,15 @@ pub(super) fn prove(
     } else {
         return None;
     };
-    Some(Proof { cause, why, key, chain })
+    Some(Proof::new(cause, why, key, chain))
+}
+
+/// The consumer that read past the example's record.
+fn passed(ctx: &Context<'_>, example: &Example) -> Option<Link> {
+    let (name, offset) = (example.key.as_deref()?, example.offset?);
+    let (row, next) = super::read_after(ctx, ctx.key_named(name)?, offset)?;
+    let done = format!("read on to offset {next} of {name}, and never received offset {offset}");
+    Some(did(ctx, Step::Read, row, None, done))
 }
 
 /// Whether only a marker of its own can hide the example's record: no leader lacked it, and the next transaction of its producer in
@@ -130,17 +135,16 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
         })?;
     let to = answer.offset?;
     let mut chain = chain::of_case(ctx, example);
-    let (op, asked) = (ctx.op(aborted), ctx.op(answer.row));
-    let text = format!("{} was to commit position {to} of {key}, and was aborted.", capital(&op));
-    let label = format!("aborts position {to}");
-    chain.push(operation(ctx, Step::Acknowledged, aborted, None, label, text));
-    let text = format!("{} fetched position {to} of {key}.", capital(&asked));
-    chain.push(operation(ctx, Step::Read, answer.row, None, format!("told position {to}"), text));
+    chain.retain(|link| ![aborted, answer.row].iter().any(|row| link.op == Some(*row as u64)));
+    let done = format!("aborted a transaction that would have committed offset {to} of {key}");
+    chain.push(did(ctx, Step::Acknowledged, aborted, None, done));
+    let done = format!("was told by the coordinator that offset {to} of {key} was committed");
+    chain.push(did(ctx, Step::Read, answer.row, None, done));
     let why = format!(
-        "Position {to} of {key}, which {op} was to commit, stayed although its transaction was aborted: the next consumer resumed after \
+        "The coordinator kept offset {to} of {key} as committed although its transaction was aborted: the next consumer resumed after \
          records that nobody had processed."
     );
-    Some(Proof { cause: "aborted-position-kept", why, key, chain })
+    Some(Proof::new("aborted-position-kept", why, key, chain))
 }
 
 /// The first operation that was refused since its transaction had ended.

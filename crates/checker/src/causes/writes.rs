@@ -5,14 +5,13 @@
 //! should have been rejected. Consumers verify checksums, so a record that arrives changed was changed before its checksum was
 //! computed.
 
-use super::chain::operation;
+use super::chain::{did, operation, who};
 use super::{Proof, slots};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::replicas::Term;
 use crate::finding::{Link, Step};
 use crate::report::Example;
-use crate::words::capital;
 use perjury_history::KeyId;
 
 /// What one operation sent to one topic-partition.
@@ -51,13 +50,13 @@ impl<'c, 'h> Sent<'c, 'h> {
     fn link(&self, node: i32, slot: Slot, offset: Option<i64>) -> Link {
         let (value, op) = (self.value(slot), self.ctx.op(self.row));
         let place = offset.map_or_else(String::new, |offset| format!(" at offset {offset}"));
-        let text = format!("Node {node} acknowledged value {value} of {op}{place}.");
-        let label = format!("{value} acknowledged{place}");
+        let text = format!("Broker {node} acknowledged value {value}{place} ({op}).");
+        let label = format!("value {value} acknowledged{place}");
         operation(self.ctx, Step::Acknowledged, self.row, Some(node), label, text)
     }
 
     fn proof(&self, cause: &'static str, why: String, chain: Vec<Link>) -> Proof {
-        Proof { cause, why, key: self.name.clone(), chain }
+        Proof::new(cause, why, self.name.clone(), chain)
     }
 }
 
@@ -91,14 +90,13 @@ fn out_of_batch(sent: &Sent<'_, '_>, slot: Slot, offset: i64) -> Option<Proof> {
     let together = sent.records.contains(&(before, Some(offset - 1)));
     let alone = slots(ctx, sent.key, offset, None) == [slot];
     let node = leader(ctx, &sent.name, offset, sent.row).filter(|_| together && alone)?.node;
-    let (name, op, reader) = (&sent.name, ctx.op(sent.row), ctx.op(poll));
+    let name = &sent.name;
     let why = format!(
-        "Node {node} wrote only a part of what {op} sent to {name}: offset {offset} was acknowledged and holds nothing, although those \
+        "Broker {node} wrote only a part of a batch to {name}: offset {offset} was acknowledged but holds nothing, although the offsets \
          on both sides of it were read."
     );
-    let text = format!("{} received offset {} of {name}.", capital(&reader), offset - 1);
-    let label = format!("reads offset {}", offset - 1);
-    let read = operation(ctx, Step::Read, poll, Some(node), label, text);
+    let done = format!("received offset {} of {name}, but never offset {offset}", offset - 1);
+    let read = did(ctx, Step::Read, poll, Some(node), done);
     let chain = vec![sent.link(node, slot, Some(offset)), read];
     Some(sent.proof("batch-written-in-part", why, chain))
 }
@@ -110,9 +108,9 @@ fn whole_batch(sent: &Sent<'_, '_>, slot: Slot, behind: &[(Slot, Option<i64>)]) 
     let (next, offset) = behind.iter().filter(read).find_map(|(slot, at)| Some((*slot, (*at)?)))?;
     let node = sent.leader(offset)?.node;
     let why = format!(
-        "Node {node} did not write value {} of {}, but accepted value {} after it: it accepts batches of {} whose predecessor is missing.",
+        "Broker {node} did not write value {} of {}, but accepted value {} after it: it accepts batches of {} whose predecessor is missing.",
         sent.value(slot),
-        sent.ctx.op(sent.row),
+        who(sent.ctx, sent.row),
         sent.value(next),
         sent.name,
     );
@@ -140,12 +138,12 @@ pub(super) fn reordered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         return None;
     }
     let why = format!(
-        "Node {node} wrote value {} to {} before value {}, which {} had sent first: it did not keep the order of one producer's \
+        "Broker {node} wrote value {} to {} before value {}, which {} had sent first: it did not keep the order of one producer's \
          batches.",
         sent.value(second.0),
         sent.name,
         sent.value(first.0),
-        ctx.op(sent.row),
+        who(ctx, sent.row),
     );
     let chain =
         vec![sent.link(node, first.0, Some(first.1)), next.link(node, second.0, Some(second.1))];
@@ -159,22 +157,12 @@ pub(super) fn changed(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let [sent, poll] = example.ops[..] else { return None };
     let (sent, poll) = (usize::try_from(sent).ok()?, usize::try_from(poll).ok()?);
     let node = leader(ctx, &name, offset, sent).filter(|_| ctx.is_ok(sent))?.node;
-    let (op, reader) = (ctx.op(sent), ctx.op(poll));
     let why = format!(
-        "Node {node} changed the record of {op} at offset {offset} of {name} before it computed the checksum that consumers verify."
+        "Broker {node} changed the record at offset {offset} of {name} before it computed the checksum that consumers verify."
     );
-    let text = format!(
-        "Node {node}, leader of {name}, acknowledged the record of {op} at offset {offset}."
-    );
-    let label = format!("offset {offset} acknowledged");
-    let acknowledged = operation(ctx, Step::Acknowledged, sent, Some(node), label, text);
-    let text = format!("{} received another record there.", capital(&reader));
-    let label = format!("reads another record at offset {offset}");
-    let read = operation(ctx, Step::Read, poll, None, label, text);
-    Some(Proof {
-        cause: "record-changed-by-leader",
-        why,
-        key: name,
-        chain: vec![acknowledged, read],
-    })
+    let done = format!("wrote the record at offset {offset} of {name}, which was acknowledged");
+    let acknowledged = did(ctx, Step::Acknowledged, sent, Some(node), done);
+    let done = format!("received other bytes at offset {offset}, under a valid checksum");
+    let read = did(ctx, Step::Read, poll, None, done);
+    Some(Proof::new("record-changed-by-leader", why, name, vec![acknowledged, read]))
 }

@@ -77,7 +77,11 @@ fn a_replica_in_sync_without_the_record_shows_an_early_acknowledgement() {
     assert_eq!(cause(&report), Some("acknowledged-early"));
     let finding = worst(&report);
     assert!(finding.is_about("lost-write") && finding.is_about("inconsistent-offsets"));
-    assert!(finding.why.contains("before node 2, which was in sync, had it"), "{}", finding.why);
+    assert!(
+        finding.why.contains("before it had reached broker 2, an in-sync replica"),
+        "{}",
+        finding.why
+    );
     let lines: Vec<_> = finding.chain.iter().filter_map(|link| link.line.as_deref()).collect();
     assert_eq!(lines, ["as logged"]);
 }
@@ -87,7 +91,7 @@ fn the_diagram_says_who_had_the_record_and_who_did_not() {
     let cut = said(1, json!({"step": "truncated", "from": 2, "to": 1}));
     let report = lost(&[1, 2, 3], vec![leads(2, 1), cut]);
     let chain = &worst(&report).chain;
-    for end in ["without 11", "with its copy of 11", "finds 12 at offset 1, not 11"] {
+    for end in ["without value 11", "dropping value 11", "value 12 at offset 1, not value 11"] {
         assert!(chain.iter().any(|link| link.label.ends_with(end)), "{end}: {chain:?}");
     }
 }
@@ -111,8 +115,7 @@ fn the_kill_of_a_leader_is_told_although_its_acknowledgement_came_afterwards() {
 fn a_leader_that_was_not_in_sync_shows_an_unclean_election() {
     let report = lost(&[1, 3], vec![leads(2, 1)]);
     assert_eq!(cause(&report), Some("unclean-election"));
-    let told =
-        |link: &Link| link.text.contains("out of the in-sync set of t-0, which held nodes 1 and 3");
+    let told = |link: &Link| link.text.contains("in-sync replicas of t-0, leaving brokers 1 and 3");
     assert!(worst(&report).chain.iter().any(told), "{:?}", worst(&report).chain);
 }
 

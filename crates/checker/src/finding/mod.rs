@@ -1,5 +1,8 @@
 //! Findings: the anomalies with one cause, and the events that prove the cause.
 
+pub mod diagram;
+
+use self::diagram::Diagram;
 use crate::report::Judgement;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct Finding {
     /// Identifies the same problem across runs: the cause's name, or the anomaly's if no cause is proved.
     pub signature: String,
-    /// The worst anomaly that it explains.
+    /// The anomaly whose promise the cause broke; the others are its consequences.
     pub anomaly: String,
     /// How the contract classifies that anomaly.
     pub judgement: Judgement,
@@ -23,6 +26,10 @@ pub struct Finding {
     pub cause: Option<String>,
     /// One sentence that states the cause, or that no cause is proved.
     pub why: String,
+    /// The fault between the promise and its breach, in words that hold for all cases and end a sentence: `all brokers were killed`.
+    /// Absent if a proof has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
     /// The evidence that is missing to prove a cause or the rest of the chain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
@@ -31,6 +38,9 @@ pub struct Finding {
     /// The state of each node during the chain, in ascending order of nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<Lane>,
+    /// The picture of the case that the chain is about; absent for cycles, and for histories that are not Kafka's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagram: Option<Box<Diagram>>,
 }
 
 impl Finding {
@@ -40,17 +50,9 @@ impl Finding {
         self.anomaly == anomaly || self.explains.iter().any(|name| name == anomaly)
     }
 
-    /// The fault that hit between the promise and its breach, as the end of a sentence. Of several it is the one of the node
-    /// that had made the promise.
+    /// The fault that hit between the promise and its breach, as the end of a sentence.
     pub(crate) fn fault(&self) -> Option<String> {
-        let is_promise = |link: &&Link| matches!(link.step, Step::Acknowledged | Step::Read);
-        let promised = self.chain.iter().filter(is_promise).find_map(|link| link.node);
-        let own = |link: &&Link| promised.is_none() || link.node == promised;
-        let fault = self.chain.iter().filter(|link| link.step == Step::Fault).find(own)?;
-        let text = fault.text.trim_end_matches('.');
-        let mut chars = text.chars();
-        let first = chars.next()?.to_lowercase();
-        Some(first.chain(chars).collect())
+        self.fault.clone()
     }
 }
 
