@@ -9,6 +9,8 @@
 //! Runs execute in parallel, each as a child process with its own store ([`CalibrationRunner`]). Each outcome is appended
 //! to a file at once, so an interrupted calibration can be resumed.
 //!
+//! The records of every run are also counted a second time ([`recount()`]), and compared with the ledger of its report.
+//!
 //! # Estimates for other runs
 //! [`power`] states for each bug the probability that a run of a given plan finds it. Its trials are *faults*, not writes:
 //! what happens to the writes under one fault has one cause. The chance per trial is the lower end of the interval of the
@@ -20,6 +22,7 @@ mod detect;
 mod files;
 mod outcome;
 mod power;
+mod recount;
 mod runner;
 mod summary;
 mod table;
@@ -30,9 +33,10 @@ pub use detect::{Detection, detect};
 pub use files::{CalibrationError, Calibrations};
 pub use outcome::Outcome;
 pub use power::power;
+pub use recount::{Recounted, ledger_differences, recount};
 pub use runner::CalibrationRunner;
 pub use summary::{
-    BugResult, Calibration, Causes, CellResult, CleanResult, FalsePositive, NotRun, Recall, SCHEMA,
-    summarise,
+    BugResult, Calibration, Causes, CellResult, CleanResult, FalsePositive, Miscount, NotRun,
+    Recall, SCHEMA, summarise,
 };
 pub use table::text;

@@ -3,6 +3,7 @@
 use super::cells::cause;
 use super::design::Trial;
 use super::detect::{Detection, detect};
+use super::recount::{ledger_differences, recount};
 use perjury_checker::{Judgement, Report};
 use perjury_store::RunDir;
 use perjury_testbed::Bug;
@@ -48,6 +49,9 @@ pub struct Outcome {
     /// When the violation first showed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
+    /// Where the report's ledger differs from the recount: empty if nowhere, absent if they were not compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger_differences: Option<Vec<String>>,
     /// The total duration of the run, in milliseconds.
     pub wall_ms: u64,
     /// Its directory below that of the calibration, where it was kept.
@@ -91,8 +95,13 @@ impl Outcome {
             let list = if convicts { &mut outcome.anomalies } else { &mut outcome.noted };
             list.insert(name, if convicts { anomaly.violations } else { anomaly.count });
         }
+        let text = std::fs::read_to_string(dir.history_path()).unwrap_or_default();
+        // The file of a run that was long enough to have segments holds only its end.
+        if !dir.path().join("segments").exists() {
+            let ledger = serde_json::json!(report.ledger);
+            outcome.ledger_differences = Some(ledger_differences(&recount(&text), &ledger));
+        }
         if outcome.found() {
-            let text = std::fs::read_to_string(dir.history_path()).unwrap_or_default();
             outcome.detection = detect(&text);
         }
         outcome
@@ -107,7 +116,15 @@ impl Outcome {
     /// Whether the outcome is not what a perfect checker would have said.
     #[must_use]
     pub fn is_unexpected(&self) -> bool {
-        self.found() != self.bug.is_some() || self.verdict == "none" || self.wrong_cause().is_some()
+        self.found() != self.bug.is_some()
+            || self.verdict == "none"
+            || self.wrong_cause().is_some()
+            || self.miscounted().is_some()
+    }
+
+    /// Where the report's ledger differs from the recount, if it does.
+    pub(super) fn miscounted(&self) -> Option<&[String]> {
+        self.ledger_differences.as_deref().filter(|differences| !differences.is_empty())
     }
 
     /// A cause that the report names and that is not the bug's.

@@ -125,6 +125,7 @@ mod tests {
                     ms: 100 * n as u64,
                     operations: n as u64,
                 }),
+                ledger_differences: None,
                 wall_ms: 1,
                 run: None,
                 problem: None,

@@ -141,6 +141,7 @@ fn surprise(outcome: &Outcome) -> String {
     let names: Vec<&str> = outcome.anomalies.keys().map(String::as_str).collect();
     let what = match (&outcome.problem, outcome.bug) {
         (Some(problem), _) => format!("failed: {problem}"),
+        _ if outcome.miscounted().is_some() => "its ledger differs from the recount".to_owned(),
         (None, None) => format!("accused the correct cluster of {}", names.join(", ")),
         (None, Some(_)) => match outcome.wrong_cause() {
             Some(cause) => format!("named another cause ({cause})"),

@@ -160,6 +160,17 @@ pub struct FalsePositive {
     pub run: Option<String>,
 }
 
+/// A run whose ledger differs from the recount of its history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Miscount {
+    /// Which run it was.
+    pub key: String,
+    /// Each count that differs, as a phrase.
+    pub differences: Vec<String>,
+    /// Its directory, inside the calibration's directory.
+    pub run: Option<String>,
+}
+
 /// The result of a calibration, as `calibration.json` holds it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Calibration {
@@ -203,10 +214,24 @@ pub struct Calibration {
     pub clean: Vec<CleanResult>,
     /// The runs that reported a violation on the correct testbed.
     pub false_positives: Vec<FalsePositive>,
+    /// How many runs had their ledger compared with a recount of their history.
+    #[serde(default)]
+    pub recounted: u64,
+    /// Those in which the two differ.
+    #[serde(default)]
+    pub miscounts: Vec<Miscount>,
     /// Runs without a verdict, with what went wrong.
     pub failed: BTreeMap<String, String>,
     /// The result in a sentence.
     pub statement: String,
+}
+
+impl Calibration {
+    /// Whether it shows a defect: a correct cluster was accused, or a ledger differs from the recount.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        !self.false_positives.is_empty() || !self.miscounts.is_empty()
+    }
 }
 
 /// Summarises the outcomes. `id` is the calibration's name and `made` the time of this summary.
@@ -258,11 +283,18 @@ pub fn summarise(
                 run: o.run.clone(),
             })
             .collect(),
+        recounted: outcomes.iter().filter(|o| o.ledger_differences.is_some()).count() as u64,
+        miscounts: outcomes.iter().filter_map(miscount).collect(),
         failed: failed.collect(),
         statement: String::new(),
     };
     calibration.statement = statement(&calibration);
     calibration
+}
+
+fn miscount(outcome: &Outcome) -> Option<Miscount> {
+    let differences = outcome.miscounted()?.to_vec();
+    Some(Miscount { key: outcome.key.clone(), differences, run: outcome.run.clone() })
 }
 
 fn statement(c: &Calibration) -> String {
@@ -273,9 +305,14 @@ fn statement(c: &Calibration) -> String {
         0 => String::new(),
         n => format!("; {n} of them did too little to be checked"),
     };
+    let ledgers = match (c.recounted, c.miscounts.len()) {
+        (0, _) => String::new(),
+        (runs, 0) => format!("; the ledger equals the recount in {runs} of {runs} runs"),
+        (runs, wrong) => format!("; the ledger differs from the recount in {wrong} of {runs} runs"),
+    };
     format!(
         "{always} of {} bugs found in every run, {} in some; {} of {} runs of the correct cluster accused \
-         (at 95 % confidence at most {:.1} %){idle}",
+         (at 95 % confidence at most {:.1} %){idle}{ledgers}",
         c.bugs.len(),
         c.bugs.iter().filter(|b| !b.always && b.recall.found > 0).count(),
         c.accused.found,

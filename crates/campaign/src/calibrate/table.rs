@@ -5,7 +5,8 @@ use perjury_testbed::Bug;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-/// The whole result in lines: recall by bug, the confusion table of bugs and anomalies, false positives by fault.
+/// The whole result in lines: recall by bug, the confusion table of bugs and anomalies, false positives by fault, and
+/// wrong ledgers.
 #[must_use]
 pub fn text(c: &Calibration) -> String {
     let mut out = String::new();
@@ -26,6 +27,7 @@ pub fn text(c: &Calibration) -> String {
     confusion(&mut out, c);
     causes(&mut out, c);
     clean(&mut out, c);
+    miscounts(&mut out, c);
     out
 }
 
@@ -181,5 +183,16 @@ fn clean(out: &mut String, c: &Calibration) {
     }
     for (key, why) in &c.failed {
         let _ = writeln!(out, "failed: {key}: {why}");
+    }
+}
+
+fn miscounts(out: &mut String, c: &Calibration) {
+    for wrong in &c.miscounts {
+        let kept = wrong.run.as_deref().unwrap_or("not kept");
+        line(out, "");
+        line(out, &format!("the ledger differs from the recount: {} ({kept})", wrong.key));
+        for difference in &wrong.differences {
+            line(out, &format!("  {difference}"));
+        }
     }
 }

@@ -51,7 +51,7 @@ pub(crate) struct Args {
     /// Stretch all times by this factor, in percent, on a slow or busy machine.
     #[arg(long, default_value_t = 100, value_name = "PERCENT")]
     time_scale: u32,
-    /// Keep all runs [default: only those with an unexpected verdict or cause].
+    /// Keep all runs [default: only those with an unexpected verdict, cause or ledger].
     #[arg(long)]
     keep: bool,
     /// Resume an interrupted calibration, with its original design [default: the newest].
@@ -77,8 +77,8 @@ enum Form {
     Json,
 }
 
-/// Exits with 0; with 1 after a false positive, since then the checker is wrong or the cluster is not correct; and with 2
-/// while runs are missing.
+/// Exits with 0; with 1 after a false positive, since then the checker is wrong or the cluster is not correct, or if a ledger differs
+/// from the recount; and with 2 while runs are missing.
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let store = stores::made(&args.store)?;
     let calibrations = Calibrations::of(&store);
@@ -87,10 +87,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         None => make(args, &calibrations, quiet)?,
     };
     print(args.output, &calibration)?;
-    Ok(ExitCode::from(match (calibration.false_positives.is_empty(), calibration.complete) {
-        (false, _) => exit::INVALID,
-        (true, false) => exit::UNKNOWN,
-        (true, true) => exit::VALID,
+    Ok(ExitCode::from(match (calibration.has_failed(), calibration.complete) {
+        (true, _) => exit::INVALID,
+        (false, false) => exit::UNKNOWN,
+        (false, true) => exit::VALID,
     }))
 }
 

@@ -49,6 +49,8 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     assert_eq!((&result["complete"], &result["runs"]), (&Value::Bool(true), &Value::from(10)));
     assert_eq!(result["accused"]["found"], 0, "{said}");
     assert_eq!(result["accused"]["runs"], 6);
+    assert_eq!(result["recounted"], 10);
+    assert_eq!(result["miscounts"], serde_json::json!([]));
     let cells = result["cells"].as_array().unwrap();
     assert_eq!(cells.len(), 4);
     for cell in cells {
@@ -72,6 +74,13 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     let lines = fs::read_to_string(&path).unwrap();
     assert_eq!(lines.lines().count(), 10);
     assert!(kept.iter().all(|line| lines.lines().any(|now| now == *line)), "kept lines stay");
+
+    // A ledger that differs from the recount fails the calibration.
+    let wrong = r#""ledger_differences":["lost on orders-0: 0 in the ledger, 2 in the recount"]"#;
+    fs::write(&path, lines.replacen(r#""ledger_differences":[]"#, wrong, 1)).unwrap();
+    let failed = perjury(&["calibrate", "--resume", "--store", store]);
+    assert_eq!(failed.status.code(), Some(1), "{}", stderr(&failed));
+    assert!(stdout(&failed).contains("lost on orders-0: 0 in the ledger"), "{}", stdout(&failed));
 
     // Its measurements appear next to the verdict of a run in this store that is long enough for such a trial.
     let run = support::run(
