@@ -1,4 +1,4 @@
-//! Developer commands: `cargo xtask demo | test | web | wheel | tidy | bench | compare-porcupine | mutants`.
+//! Developer commands: `cargo xtask demo | test | web | wheel | tidy | bench | compare-porcupine | mutants | record`.
 //!
 //! Every command installs or builds what it needs through package managers and says so before it does.
 #![expect(
@@ -14,6 +14,7 @@ mod mutants;
 mod porcupine;
 mod process;
 mod purity;
+mod record;
 mod soak;
 mod test;
 mod tidy;
@@ -50,6 +51,8 @@ enum Command {
     ComparePorcupine,
     /// Remove each rule in turn and expect tests to fail.
     Mutants(mutants::Args),
+    /// Record the stored histories of the known bugs and of correct clusters anew.
+    Record(record::Args),
 }
 
 fn main() -> ExitCode {
@@ -72,5 +75,6 @@ fn run(command: Command) -> Result<()> {
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
+        Command::Record(args) => record::run(&args),
     }
 }
