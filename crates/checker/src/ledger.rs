@@ -53,7 +53,7 @@ impl OffsetRanges {
 
 /// Offsets while they are collected, in any order. Those that arrive in order take no room.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Spans(Vec<[i64; 2]>);
+pub(crate) struct Spans(pub(crate) Vec<[i64; 2]>);
 
 impl Spans {
     pub(crate) fn add(&mut self, offset: i64) {

@@ -2,9 +2,9 @@
 
 import { useState } from "preact/hooks";
 import { alone, api, fileUrl, service } from "../api/client";
-import type { FileEntry } from "../api/types";
+import type { FileEntry, Report } from "../api/types";
 import { bytes } from "../lib/format";
-import { rerun } from "../lib/kcat";
+import { bootstrap, damage, kcat, rerun } from "../lib/kcat";
 import { may, session } from "../lib/session";
 import { go, permalink, place } from "../lib/state";
 import { useAction } from "../lib/use-fetch";
@@ -114,8 +114,24 @@ export function TakeAway() {
         <Command what="Repeat this run" line={`perjury replay ${alone ? "BUNDLE.zip" : detail.path}`} />
       )}
       {again !== null && <Command what="Or with all options" line={again} />}
+      {report && <Inspect report={report} />}
     </>
   );
+}
+
+/** How many ranges of offsets get a command. */
+const RANGES_MAX = 24;
+
+/** Commands that read the damaged offsets from the cluster. */
+function Inspect({ report }: { report: Report }) {
+  const servers = bootstrap(useRun().detail.header?.["cluster"]);
+  const isolation = report.contract.config.isolation_level ?? null;
+  const lines = damage(report).flatMap(
+    ({ key, first, last }) => kcat(key, first, servers, isolation, last - first + 1) ?? [],
+  );
+  if (lines.length === 0) return null;
+  const more = lines.length > RANGES_MAX ? [`# These are the first ${RANGES_MAX} ranges of offsets.`] : [];
+  return <Command what="Inspect the damage" line={[...lines.slice(0, RANGES_MAX), ...more].join("\n")} />;
 }
 
 /** A one-file report's own metadata. */
@@ -186,7 +202,7 @@ function Evidence() {
       </fieldset>
       <p class="quiet">
         The zip holds the report, the shrunk and the full history, plan, seed, schedule, configuration, log slices and a
-        manifest with hashes. <code>perjury verify FILE</code> proves it on any machine.
+        manifest with hashes. <code>perjury verify FILE</code> checks it on any machine.
       </p>
     </div>
   );
@@ -246,7 +262,7 @@ function Files({ id, files }: { id: string; files: FileEntry[] }) {
       <FileList id={id} files={top} />
       {node.length > 0 && (
         <details>
-          <summary>{node.length} files of the nodes</summary>
+          <summary>{node.length} files of the brokers</summary>
           <FileList id={id} files={node} />
         </details>
       )}

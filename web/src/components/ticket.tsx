@@ -1,7 +1,8 @@
 // A ticket of a run: copied, or filled into the form of a tracker.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { alone, api } from "../api/client";
+import { alone, api, service } from "../api/client";
+import { session } from "../lib/session";
 import { formUrl, type TrackerName, TRACKERS } from "../lib/tracker";
 import { useFetch } from "../lib/use-fetch";
 import { CopyButton, Problem } from "./basics";
@@ -9,13 +10,14 @@ import { useRun } from "./run-context";
 
 /** One press copies the whole ticket; another opens a form with it. */
 export function TicketActions() {
-  const { id, detail } = useRun();
+  const { id, detail, report } = useRun();
+  const isDamaged = (report?.ledger?.lost ?? 0) + (report?.ledger?.duplicated ?? 0) > 0;
   const [open, setOpen] = useState(false);
   return (
     <>
       <CopyButton text={() => api.ticket(id, "github").then((t) => t.text)}>Copy for GitHub</CopyButton>
       <CopyButton text={() => api.ticket(id, "jira").then((t) => t.text)}>Copy for Jira</CopyButton>
-      {!alone && detail.summary.violations > 0 && (
+      {!alone && (detail.summary.violations > 0 || isDamaged) && (
         <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
           Create an issue
         </button>
@@ -48,7 +50,11 @@ function keep(tracker: TrackerName, project: string): void {
 }
 
 function Form() {
-  const { id } = useRun();
+  const { id, report } = useRun();
+  const mayAsk = session.value !== null && !session.value.only;
+  const known = useFetch(mayAsk ? `findings ${id}` : null, (signal) => service.findings(id, signal));
+  const finding = known.data?.findings.find(({ signature }) => signature === report?.findings?.[0]?.signature);
+  const filed = finding?.status === "open" ? null : finding?.ticket;
   const [{ tracker: name, project }, setPlace] = useState(last);
   const tracker = TRACKERS[name];
   const ticket = useFetch(`${id} ${tracker.flavor}`, () => api.ticket(id, tracker.flavor));
@@ -91,6 +97,15 @@ function Form() {
         <button type="button" class="button primary" disabled>
           Open the filled form
         </button>
+      )}
+      {filed && (
+        <p role="status">
+          This finding already has{" "}
+          <a href={filed} target="_blank" rel="noopener noreferrer">
+            an issue
+          </a>
+          . The form would create another.
+        </p>
       )}
       {ticket.error && <Problem error={ticket.error} retry={ticket.reload} />}
       {ticket.data && (

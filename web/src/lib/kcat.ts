@@ -1,6 +1,6 @@
 // Commands that show a log position with a well-known tool.
 
-import type { Json } from "../api/types";
+import type { Json, Report } from "../api/types";
 
 /** Quotes for a POSIX shell. */
 const quoted = (text: string): string => (/^[\w.:,/=-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
@@ -19,12 +19,49 @@ export function bootstrap(cluster: Json | undefined): string | null {
   return addresses.length === 0 ? null : addresses.join(",");
 }
 
-/** A kcat line that reads the records at an offset, if the key names a topic-partition. */
-export function kcat(key: string, offset: number, servers: string | null, isolation: string | null): string | null {
+/** A kcat line that reads `count` records from an offset on, if the key names a topic-partition. */
+export function kcat(
+  key: string,
+  offset: number,
+  servers: string | null,
+  isolation: string | null,
+  count = 1,
+): string | null {
   const cut = /^(.+)-(\d+)$/.exec(key);
   if (!cut) return null;
   const level = isolation === null ? "" : ` -X isolation.level=${quoted(isolation)}`;
-  return `kcat -b ${servers === null ? '"$BOOTSTRAP"' : quoted(servers)} -C -t ${quoted(cut[1] ?? "")} -p ${cut[2]} -o ${offset} -c 1 -e${level} -f '%p %o %k %s\\n'`;
+  return `kcat -b ${servers === null ? '"$BOOTSTRAP"' : quoted(servers)} -C -t ${quoted(cut[1] ?? "")} -p ${cut[2]} -o ${offset} -c ${count} -e${level} -f '%p %o %k %s\\n'`;
+}
+
+/** Consecutive damaged offsets of one topic-partition. */
+export interface Damage {
+  key: string;
+  first: number;
+  last: number;
+}
+
+/**
+ * The offsets of lost and duplicated records, and those at which a promise broke, in order. The offsets of consequences
+ * are not among them: a consumer that steps over damage is seen at the intact records around it.
+ */
+export function damage(report: Pick<Report, "ledger" | "findings" | "anomalies">): Damage[] {
+  const of = (key: string, ranges: number[][]) => ranges.map(([first = 0, last = 0]) => ({ key, first, last }));
+  const records = (report.ledger?.partitions ?? []).flatMap(({ key, offsets }) =>
+    of(key, [...offsets.lost.ranges, ...offsets.duplicated.ranges]),
+  );
+  const cases = (report.findings ?? [])
+    .filter((finding) => finding.judgement === "violation")
+    .flatMap((finding) => report.anomalies[finding.anomaly]?.places ?? [])
+    .flatMap((place) => of(place.key, place.offsets.ranges));
+  const all = [...records, ...cases].filter((range) => range.first >= 0);
+  all.sort((a, b) => a.key.localeCompare(b.key, "en", { numeric: true }) || a.first - b.first);
+  const joined: Damage[] = [];
+  for (const range of all) {
+    const before = joined.at(-1);
+    if (before?.key === range.key && range.first <= before.last + 1) before.last = Math.max(before.last, range.last);
+    else joined.push(range);
+  }
+  return joined;
 }
 
 /** The command that repeats the run, as the run itself recorded it; older runs did not. */

@@ -1,15 +1,21 @@
 //! The report as annotations of a GitHub Actions workflow.
 
-use super::plain;
+use super::{is_harmless, paragraph, plain};
+use crate::ledger::Tone;
 use crate::report::{Judgement, Report};
 use crate::words;
 use std::fmt::Write;
 
 /// One workflow command for each anomaly and for each reason of an unknown verdict. Violations are errors, unspecified
-/// anomalies and unknowns are warnings, and allowed anomalies are notices.
+/// anomalies and unknowns are warnings, and allowed anomalies are notices. Lost or duplicated records that break no promise are a
+/// warning, and harmless observations are left out.
 pub fn annotations(report: &Report) -> String {
     let mut out = String::new();
-    for (name, anomaly) in report.by_severity() {
+    let is_warning = report.answer.as_ref().is_some_and(|answer| answer.tone == Tone::Warning);
+    if let Some(answer) = paragraph(report).filter(|_| is_warning) {
+        let _ = writeln!(out, "::warning title=perjury::{}", message(&answer));
+    }
+    for (name, anomaly) in report.by_severity().into_iter().filter(|(_, a)| !is_harmless(a)) {
         let level = match anomaly.judgement {
             Judgement::Violation => "error",
             Judgement::Unspecified => "warning",

@@ -15,13 +15,16 @@ fn block(block: &Block) -> Vec<String> {
     let mut lines = vec![String::new()];
     match block {
         Block::Title(title) => return vec![format!("h2. {}", escape(title))],
+        Block::Answer(text) => lines.push(format!("bq. {}", escape(text))),
         Block::Point(word, text) => lines.push(format!("*{word}:* {}", escape(text))),
         Block::Story(sentences) => {
             lines.extend(sentences.iter().map(|text| format!("# {}", escape(text))));
         }
-        Block::Chain(finding) => {
+        // Jira draws none.
+        Block::Diagram(_) => return Vec::new(),
+        Block::Chain(chain) => {
             lines.push("||time||event||".to_owned());
-            lines.extend(finding.chain.iter().map(|link| {
+            lines.extend(chain.iter().map(|link| {
                 let at = link.time.map_or_else(|| " ".to_owned(), words::seconds);
                 format!("|{at}|{}|", escape(&link.text))
             }));
@@ -36,12 +39,12 @@ fn block(block: &Block) -> Vec<String> {
             lines.extend(literal.iter().map(|l| plain(l).replace("{noformat}", "(noformat)")));
             lines.push("{noformat}".to_owned());
         }
-        Block::Attached(file, sha256) => {
+        Block::Evidence(file, sha256) => {
             let hash =
                 sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 {hash})"));
             let file = escape(file);
             lines.push(format!(
-                "Attached: {file}{hash}, every operation and the whole report. Check it with {{{{perjury verify {file}}}}}."
+                "*Evidence:* {file}{hash} holds every operation and the whole report. Check it with {{{{perjury verify {file}}}}}."
             ));
         }
     }

@@ -5,7 +5,8 @@
 //! harness itself failed, `coverage` is an *error*: nothing was tested.
 
 use super::origin::Origin;
-use super::plain;
+use super::{paragraph, plain};
+use crate::ledger::Ledger;
 use crate::report::{Judgement, Report, Verdict};
 use quick_xml::events::{BytesDecl, BytesText, Event};
 use quick_xml::writer::ElementWriter;
@@ -65,7 +66,19 @@ fn properties(out: &mut Writer, report: &Report, origin: &Origin) -> io::Result<
         ("contract".to_owned(), report.contract.name.clone()),
         ("operations".to_owned(), report.operations.to_string()),
     ];
+    if let Some(Ledger { fates, .. }) = &report.ledger {
+        let figures = [
+            ("acknowledged", fates.acknowledged),
+            ("present", fates.present),
+            ("lost", fates.lost),
+            ("removed", fates.removed),
+            ("undetermined", fates.undetermined),
+            ("duplicated", fates.duplicated),
+        ];
+        all.extend(figures.map(|(name, n)| (format!("ledger.{name}"), n.to_string())));
+    }
     let listed = [
+        ("answer", paragraph(report)),
         ("run", origin.run.clone()),
         ("cluster", origin.cluster.clone()),
         ("seed", origin.seed.map(|seed| seed.to_string())),

@@ -1,52 +1,68 @@
 //! Commands that show the damage on the cluster itself.
 
-use crate::report::{Example, Report};
+use crate::ledger::{OffsetRanges, Spans};
+use crate::report::Report;
 use perjury_history::IsolationLevel;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-/// The most offsets of one example that get a line.
-const OFFSETS_MAX: usize = 2;
-
-/// Lines for `kcat` (formerly kafkacat) that read the records in question, at most `max` of them; `$B` stands for the
-/// bootstrap servers. Cases without topic-partition or offset produce no line.
+/// Lines for `kcat` (formerly kafkacat), at most `max` of them, each of which reads one range of damaged offsets; `$B` stands for
+/// the bootstrap servers. Cases without topic-partition or offset produce no line.
 ///
 /// The consumer uses the run's isolation level, because the promises depend on it.
 pub fn kcat(report: &Report, max: usize) -> Vec<String> {
     let isolation = report.contract.config.isolation_level;
     let isolation = isolation.map_or("read_committed", IsolationLevel::as_str);
-    let mut seen = BTreeSet::new();
-    let mut lines = Vec::new();
-    // One case of each anomaly first, so that the first lines show every kind of damage.
-    let found = report.by_severity();
-    let deepest = found.iter().map(|(_, a)| a.examples.len()).max().unwrap_or(0);
-    for nth in 0..deepest {
-        for example in found.iter().filter_map(|(_, a)| a.examples.get(nth)) {
-            for (topic, partition, offset) in places(example) {
-                if lines.len() < max && seen.insert((topic, partition, offset)) {
-                    lines.push(format!(
-                        "kcat -b $B -C -t {} -p {partition} -o {offset} -c 1 -e -X isolation.level={isolation} -f '%p %o %k %s\\n'",
-                        quoted(topic)
-                    ));
-                }
+    let mut ranges = Vec::new();
+    for (key, all) in damaged(report) {
+        let Some(at) = topic_partition(key) else { continue };
+        let joined =
+            OffsetRanges::from(Spans(all)).ranges.into_iter().filter(|[first, _]| *first >= 0);
+        ranges.extend(joined.enumerate().map(|(nth, range)| (nth, at, range)));
+    }
+    // The first range of every topic-partition comes before the second of any.
+    ranges.sort_by_key(|(nth, ..)| *nth);
+    ranges.truncate(max);
+    ranges.sort_by_key(|(_, at, range)| (*at, *range));
+    let line = |(_, (topic, partition), [first, last]): (usize, (&str, u32), [i64; 2])| {
+        format!(
+            "kcat -b $B -C -t {} -p {partition} -o {first} -c {} -e -X isolation.level={isolation} -f '%p %o %k %s\\n'",
+            quoted(topic),
+            last.abs_diff(first) + 1,
+        )
+    };
+    ranges.into_iter().map(line).collect()
+}
+
+/// The offsets of lost and duplicated records, and those at which a promise broke. The offsets of consequences are not among them:
+/// a consumer that steps over damage is seen at the intact records around it.
+fn damaged(report: &Report) -> BTreeMap<&str, Vec<[i64; 2]>> {
+    let mut all: BTreeMap<&str, Vec<[i64; 2]>> = BTreeMap::new();
+    for partition in report.ledger.iter().flat_map(|ledger| &ledger.partitions) {
+        let (lost, copies) = (&partition.offsets.lost, &partition.offsets.duplicated);
+        all.entry(&partition.key).or_default().extend(lost.ranges.iter().chain(&copies.ranges));
+    }
+    let leads = |name: &str| match report.findings.as_slice() {
+        [] => report.worst().is_some_and(|(worst, _)| worst == name),
+        findings => findings.iter().any(|finding| finding.anomaly == name),
+    };
+    for (_, anomaly) in report.violations().filter(|(name, _)| leads(name)) {
+        for place in &anomaly.places {
+            all.entry(&place.key).or_default().extend(&place.offsets.ranges);
+        }
+        // Reports of earlier releases have only examples.
+        for example in anomaly.listed_examples().iter().filter(|_| anomaly.places.is_empty()) {
+            if let Some((key, offset)) = example.key.as_deref().zip(example.offset) {
+                all.entry(key).or_default().push([offset, offset]);
             }
         }
     }
-    lines
+    all
 }
 
-/// The topic, partition and offsets of an example.
-fn places(example: &Example) -> Vec<(&str, &str, i64)> {
-    let Some((topic, partition)) = example.key.as_deref().and_then(|k| k.rsplit_once('-')) else {
-        return Vec::new();
-    };
-    if topic.is_empty() || partition.is_empty() || !partition.bytes().all(|b| b.is_ascii_digit()) {
-        return Vec::new();
-    }
-    let more = example.more.get("offsets").and_then(|o| o.as_array());
-    let more = more.into_iter().flatten().filter_map(serde_json::Value::as_i64);
-    let offsets: BTreeSet<i64> =
-        example.offset.into_iter().chain(more).filter(|o| *o >= 0).collect();
-    offsets.into_iter().take(OFFSETS_MAX).map(|offset| (topic, partition, offset)).collect()
+fn topic_partition(key: &str) -> Option<(&str, u32)> {
+    let (topic, partition) = key.rsplit_once('-')?;
+    // In `orders--1` the partition is not known.
+    (!topic.is_empty() && !key.ends_with("--1")).then_some((topic, partition.parse().ok()?))
 }
 
 /// The word as a shell takes it literally.

@@ -21,16 +21,20 @@ fn block(block: &Block) -> Vec<String> {
     let mut lines = vec![String::new()];
     match block {
         Block::Title(title) => return vec![format!("## {}", escape(title))],
+        Block::Answer(text) => lines.push(format!("> {}", escape(text))),
         Block::Point(word, text) => lines.push(format!("**{word}:** {}", escape(text))),
         Block::Story(sentences) => {
             let numbered = sentences.iter().enumerate();
             lines.extend(numbered.map(|(i, text)| format!("{}. {}", i + 1, escape(text))));
         }
-        Block::Chain(finding) => {
+        Block::Diagram(finding) => {
             lines.push("```mermaid".to_owned());
             lines.extend(sequence(finding));
-            lines.extend(["```", "", "| time | event |", "|--:|---|"].map(str::to_owned));
-            lines.extend(finding.chain.iter().map(|link| {
+            lines.push("```".to_owned());
+        }
+        Block::Chain(chain) => {
+            lines.extend(["| time | event |", "|--:|---|"].map(str::to_owned));
+            lines.extend(chain.iter().map(|link| {
                 let at = link.time.map_or_else(String::new, words::seconds);
                 format!("| {at} | {} |", escape(&link.text))
             }));
@@ -46,11 +50,11 @@ fn block(block: &Block) -> Vec<String> {
             lines.extend(literal.iter().map(|line| plain(line).replace("```", "'''")));
             lines.push("```".to_owned());
         }
-        Block::Attached(file, sha256) => {
+        Block::Evidence(file, sha256) => {
             let hash =
                 sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 `{hash}`)"));
             lines.push(format!(
-                "Attached: `{file}`{hash}, every operation and the whole report. Check it with `perjury verify {file}`."
+                "**Evidence:** `{file}`{hash} holds every operation and the whole report. Check it with `perjury verify {file}`."
             ));
         }
     }

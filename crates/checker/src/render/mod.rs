@@ -13,6 +13,7 @@ mod markdown;
 mod origin;
 mod sarif;
 mod sequence;
+mod subject;
 mod text;
 mod ticket;
 
@@ -24,8 +25,8 @@ pub use kcat::kcat;
 pub use markdown::{markdown, markdown_from};
 pub use origin::Origin;
 pub use sarif::{sarif, sarif_from};
+pub use subject::{signature, title};
 pub use text::text;
-pub use ticket::title;
 
 use crate::judgement::explain::follows;
 use crate::report::{Anomaly, Judgement, Report};
@@ -61,6 +62,16 @@ fn judged(judgement: Judgement) -> &'static str {
         Judgement::Allowed => "allowed here",
         Judgement::Unspecified => "unspecified",
     }
+}
+
+/// Whether it is only an observation. What a contract prohibits is an anomaly, however harmless it is.
+fn is_harmless(anomaly: &Anomaly) -> bool {
+    anomaly.harmless && anomaly.judgement != Judgement::Violation
+}
+
+/// The operator's answer as one paragraph.
+fn paragraph(report: &Report) -> Option<String> {
+    report.answer.as_ref().map(|_| answer(report).map(String::as_str).collect::<Vec<_>>().join(" "))
 }
 
 /// Control characters taken out, so that no text from outside can move a cursor or break a line.

@@ -1,9 +1,9 @@
 //! The report as SARIF 2.1.0: one result for each anomaly. An anomaly has no location in source code; the history's
-//! events are listed in the message and in the properties.
+//! events are listed in the message and in the properties. A harmless observation is a result of the kind `informational`.
 
 use super::origin::Origin;
-use super::plain;
-use crate::report::{Judgement, Report};
+use super::{is_harmless, plain};
+use crate::report::{Anomaly, Judgement, Report};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -31,6 +31,8 @@ fn log(report: &Report, origin: &Origin) -> Value {
         "properties": {
             "verdict": report.verdict,
             "reasons": report.reasons,
+            "answer": report.answer,
+            "ledger": report.ledger.as_ref().map(|ledger| ledger.fates),
             "seed": origin.seed,
             "cluster": origin.cluster,
             "versions": origin.versions.iter().cloned().collect::<BTreeMap<_, _>>(),
@@ -70,7 +72,8 @@ fn results(report: &Report) -> Vec<Value> {
             json!({
                 "ruleId": name,
                 "ruleIndex": index,
-                "level": level(anomaly.judgement),
+                "kind": if is_harmless(anomaly) { "informational" } else { "fail" },
+                "level": level(anomaly),
                 "message": { "text": text },
                 "locations": [{
                     "physicalLocation": { "artifactLocation": { "uri": HISTORY } },
@@ -85,8 +88,10 @@ fn results(report: &Report) -> Vec<Value> {
         .collect()
 }
 
-fn level(judgement: Judgement) -> &'static str {
-    match judgement {
+fn level(anomaly: &Anomaly) -> &'static str {
+    match anomaly.judgement {
+        // SARIF allows no other level for what is not a failure (3.27.10).
+        _ if is_harmless(anomaly) => "none",
         Judgement::Violation => "error",
         Judgement::Unspecified => "warning",
         Judgement::Allowed => "note",

@@ -16,3 +16,4 @@ mod shards;
 mod shrink;
 mod stream;
 mod support;
+mod tickets;

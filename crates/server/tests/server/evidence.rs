@@ -20,6 +20,6 @@ async fn what_cannot_be_had_says_what_to_ask_for() {
         let [title, text] = ["title", "text"].map(|part| ticket[part].as_str().unwrap());
         assert!(text.starts_with(begin) && text.lines().count() <= 60, "{text}");
         assert!(title.chars().count() <= 80 && !title.is_empty(), "{title}");
-        assert!(text.contains("Attached"), "{text}");
+        assert!(text.contains("perjury verify ") && !text.contains("Attached"), "{text}");
     }
 }

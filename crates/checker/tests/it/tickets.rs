@@ -1,0 +1,124 @@
+//! Tickets and commands say what the report's data says, and tell one finding.
+
+use crate::support;
+use perjury_checker::finding::{Link, Step};
+use perjury_checker::{Report, Verdict, render};
+
+fn reports() -> impl Iterator<Item = (String, Report)> {
+    support::corpus().into_iter().map(|case| {
+        let report = perjury_checker::check(&support::read(&case.path), &case.options());
+        (case.name, report)
+    })
+}
+
+/// The ticket without its escapes.
+fn ticket(report: &Report) -> String {
+    let origin = render::Origin { bundle: Some("e.zip".into()), ..Default::default() };
+    let text = render::markdown_from(report, &origin).replace('\\', "");
+    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&#64;", "@"), ("&amp;", "&")];
+    entities.into_iter().fold(text, |text, (entity, plain)| text.replace(entity, plain))
+}
+
+#[test]
+fn a_ticket_starts_with_the_answer_and_tells_the_first_finding() {
+    let mut allowed_losses = 0;
+    for (name, report) in reports() {
+        let text = ticket(&report);
+        assert!(text.ends_with("`perjury verify e.zip`.\n"), "{name} is cut off: {text}");
+        if let Some(answer) = &report.answer {
+            assert!(text.lines().nth(2).unwrap().contains(&answer.records), "{name}: {text}");
+        }
+        let lost = report.ledger.as_ref().map_or(0, |ledger| ledger.fates.lost);
+        if lost > 0 {
+            assert!(text.contains(&format!(", {lost} lost")), "{name}: {text}");
+            assert!(render::signature(&report).is_some(), "{name}");
+        }
+        if report.verdict == Verdict::Invalid {
+            let finding = &report.findings[0];
+            let rule = &report.anomalies[&finding.anomaly].rule;
+            assert!(text.contains(&format!("**Expected:** {rule}")), "{name}: {text}");
+            assert_eq!(render::signature(&report), Some(finding.signature.as_str()), "{name}");
+        } else if lost > 0 {
+            allowed_losses += 1;
+            let title = render::title(&report);
+            assert!(title.starts_with(&format!("{lost} acknowledged record")), "{name}: {title}");
+        }
+    }
+    assert!(allowed_losses > 0);
+}
+
+#[test]
+fn a_long_chain_keeps_its_fault_election_and_truncation() {
+    let has_cause = |(_, report): &(String, Report)| {
+        report.verdict == Verdict::Invalid && report.findings[0].cause.is_some()
+    };
+    let (_, mut report) = reports().find(has_cause).unwrap();
+    let reads = [Step::Read; 15];
+    let decisive = [Step::Fault, Step::Fault, Step::Elected, Step::Truncated];
+    let steps = [&[Step::Acknowledged][..], &reads, &decisive, &reads].concat();
+    let like = report.findings[0].chain[0].clone();
+    let link = |(at, step): (usize, &Step)| Link {
+        step: *step,
+        text: format!("Event {at}."),
+        ..like.clone()
+    };
+    report.findings[0].chain = steps.iter().enumerate().map(link).collect();
+    let text = ticket(&report);
+    for at in [0, 16, 17, 18, 19, 34] {
+        assert!(text.contains(&format!("| Event {at}. |")), "{at}: {text}");
+    }
+    assert!(text.matches("| Event ").count() <= 8 && text.lines().count() <= 60, "{text}");
+}
+
+#[test]
+fn kcat_reads_only_damaged_offsets_and_every_lost_one() {
+    let mut commands = 0;
+    for (name, report) in reports() {
+        let mut read = Vec::new();
+        for line in render::kcat(&report, usize::MAX) {
+            let after =
+                |flag: &str| line.split(' ').skip_while(|word| *word != flag).nth(1).unwrap();
+            let [first, count] = ["-o", "-c"].map(|flag| after(flag).parse::<i64>().unwrap());
+            let key = format!("{}-{}", after("-t").trim_matches('\''), after("-p"));
+            read.extend((first..first + count).map(|offset| (key.clone(), offset)));
+            commands += 1;
+        }
+        let within =
+            |ranges: &[[i64; 2]], at: i64| ranges.iter().any(|[a, b]| (*a..=*b).contains(&at));
+        let partitions = || report.ledger.iter().flat_map(|ledger| &ledger.partitions);
+        for (key, at) in &read {
+            let is_damaged = partitions().filter(|p| p.key == *key).any(|p| {
+                within(&p.offsets.lost.ranges, *at) || within(&p.offsets.duplicated.ranges, *at)
+            });
+            let leads = report.findings.iter().map(|finding| &report.anomalies[&finding.anomaly]);
+            let is_case = leads.filter(|lead| lead.violations > 0).any(|lead| {
+                lead.places.iter().any(|p| p.key == *key && within(&p.offsets.ranges, *at))
+                    || lead.places.is_empty() && lead.examples.iter().any(|e| e.offset == Some(*at))
+            });
+            assert!(is_damaged || is_case, "{name}: offset {at} of {key}");
+        }
+        for partition in partitions().filter(|p| read.iter().any(|(key, _)| *key == p.key)) {
+            for [first, _] in partition.offsets.lost.ranges.iter().filter(|[first, _]| *first >= 0)
+            {
+                assert!(read.contains(&(partition.key.clone(), *first)), "{name}: {first}");
+            }
+        }
+    }
+    assert!(commands > 30, "{commands}");
+}
+
+#[test]
+fn harmless_observations_are_not_presented_as_anomalies() {
+    let mut observations = 0;
+    for (case, report) in reports() {
+        let sarif: serde_json::Value = serde_json::from_str(&render::sarif(&report)).unwrap();
+        for (name, _) in report.anomalies.iter().filter(|(_, a)| a.harmless && a.violations == 0) {
+            observations += 1;
+            assert!(!render::annotations(&report).contains(&format!("title={name} ")), "{case}");
+            let results = sarif["runs"][0]["results"].as_array().unwrap();
+            let result = results.iter().find(|result| result["ruleId"] == *name).unwrap();
+            assert_eq!([&result["kind"], &result["level"]], ["informational", "none"], "{case}");
+        }
+    }
+    assert!(observations > 0);
+}
