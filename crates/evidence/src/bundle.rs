@@ -4,7 +4,7 @@ use crate::container::{extend, members, pack};
 use crate::data::{self, Page};
 use crate::error::EvidenceError;
 use crate::hash::sha256;
-use crate::prepared::{EvidenceOptions, Prepared};
+use crate::prepared::{EvidenceOptions, Prepared, worst};
 use crate::sign::SecretKey;
 use crate::source::Source;
 use crate::texts::{self, pretty, texts};
@@ -110,7 +110,7 @@ pub fn bundle(
         html_data_sha256: data_sha256,
         members: Vec::new(),
     };
-    let origin = texts::origin(&prepared);
+    let origin = texts::origin(&prepared.id, &prepared.history);
     files.push((HISTORY.into(), prepared.text));
     let packed = pack(&files)?;
     let found = members(&packed).map_err(|flaw| flaw.of(&manifest.run))?;
@@ -156,7 +156,7 @@ impl Manifest {
 
 /// The file name of this run's bundle with default options.
 pub fn bundle_name(run: &str, report: &Report) -> String {
-    named(run, report.worst().map(|(name, _)| name), "zip")
+    named(run, worst(report), "zip")
 }
 
 /// A file name of plain characters.

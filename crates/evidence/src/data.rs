@@ -3,11 +3,14 @@
 use crate::error::EvidenceError;
 use crate::hash::sha256;
 use crate::page::{self, inside};
-use crate::prepared::{Focus, Prepared};
+use crate::prepared::Prepared;
 use crate::proof::Proof;
+use crate::shortened::shortened;
 use crate::sign::SecretKey;
 use crate::texts;
-use perjury_checker::{glossary, render};
+use perjury_checker::render::{self, Origin};
+use perjury_checker::report::Example;
+use perjury_checker::{Report, glossary};
 use perjury_history::{History, Kind};
 use perjury_view::log::log;
 use perjury_view::operation::{Op, OperationView, rows};
@@ -20,29 +23,53 @@ pub(crate) const SCHEMA: &str = "perjury.evidence/1";
 /// The largest one-file report. What does not fit is left out, first the operations farthest from the anomaly.
 pub const PAGE_BYTES_MAX: usize = 5_000_000;
 
-/// How many offsets before and after the damage of a log are shown, how many keys, and how many lines of nodes.
-const OFFSETS_AROUND: i64 = 60;
-const KEYS_MAX: usize = 8;
+/// How many lines of the brokers' logs are shown.
 const NODE_LINES_MAX: usize = 2000;
 /// How many polled records of one operation are shown.
 pub(crate) const RECORDS_MAX: usize = 100;
 
-/// How much goes in: operations, points of the timeline, lines of nodes, and whether the whole history does.
-struct Size {
-    operations: usize,
-    points: usize,
-    lines: usize,
-    whole: bool,
+/// Which history a page carries.
+enum Carried {
+    Whole,
+    /// The shrunk one, if there is one.
+    Shrunk,
+    Nothing,
 }
 
+/// How much goes in.
+struct Size {
+    operations: usize,
+    /// Points of the timeline.
+    points: usize,
+    /// Lines of the brokers' logs.
+    lines: usize,
+    /// Topic-partitions whose logs are shown.
+    keys: usize,
+    /// Offsets before and after the damage in each of them.
+    around: i64,
+    history: Carried,
+}
+
+const FULL: Size = Size {
+    operations: 5000,
+    points: 4000,
+    lines: NODE_LINES_MAX,
+    keys: 8,
+    around: 60,
+    history: Carried::Whole,
+};
+const LEAST: Size =
+    Size { operations: 40, points: 200, lines: 40, keys: 2, around: 10, history: Carried::Shrunk };
+
 /// From the largest to the smallest; the first that fits is taken.
-const SIZES: [Size; 6] = [
-    Size { operations: 5000, points: 4000, lines: NODE_LINES_MAX, whole: true },
-    Size { operations: 1500, points: 4000, lines: NODE_LINES_MAX, whole: true },
-    Size { operations: 400, points: 2000, lines: 500, whole: true },
-    Size { operations: 2000, points: 4000, lines: NODE_LINES_MAX, whole: false },
-    Size { operations: 300, points: 1000, lines: 200, whole: false },
-    Size { operations: 40, points: 200, lines: 40, whole: false },
+const SIZES: [Size; 7] = [
+    FULL,
+    Size { operations: 1500, ..FULL },
+    Size { operations: 400, points: 2000, lines: 500, ..FULL },
+    Size { operations: 2000, history: Carried::Shrunk, ..FULL },
+    Size { operations: 300, points: 1000, lines: 200, history: Carried::Shrunk, ..FULL },
+    LEAST,
+    Size { history: Carried::Nothing, ..LEAST },
 ];
 
 /// A page with its data.
@@ -63,10 +90,12 @@ pub(crate) fn page(prepared: &Prepared, key: Option<&SecretKey>) -> Result<Page,
     let (whole, part) = (Proof::whole(prepared).filter(fits), Proof::shrunk(prepared));
     let mut bytes = 0;
     for size in &SIZES {
-        let proof = if size.whole { whole.as_ref() } else { part.as_ref() };
-        if size.whole && proof.is_none() {
-            continue;
-        }
+        let proof = match size.history {
+            Carried::Whole if whole.is_none() => continue,
+            Carried::Whole => whole.as_ref(),
+            Carried::Shrunk => part.as_ref(),
+            Carried::Nothing => None,
+        };
         let sections = sections(prepared, size, proof);
         let manifest = manifest(prepared, &sections, &[parts.before, parts.after]);
         let data_sha256 = manifest["data_sha256"].as_str().unwrap_or_default().to_owned();
@@ -88,18 +117,17 @@ pub(crate) fn page(prepared: &Prepared, key: Option<&SecretKey>) -> Result<Page,
 
 /// All of the data but the manifest.
 fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<String, Value> {
-    let (report, origin) = (&prepared.report, texts::origin(prepared));
+    let (report, origin) = (&prepared.report, texts::origin(&prepared.id, &prepared.history));
     let Ok(timeline) = timeline(&prepared.history, None, None, size.points);
-    let ticket =
-        |text: String| json!({"title": render::title(report), "text": text, "attachment": ""});
+    let summary = shortened(prepared.summary.clone());
     let parts = [
         ("schema", SCHEMA.into()),
-        ("run", prepared.summary.clone()),
+        ("run", summary.clone()),
         (
             "detail",
             json!({
-                "summary": prepared.summary,
-                "report": report,
+                "summary": summary,
+                "report": shortened(json!(report)),
                 "plan": prepared.plan,
                 "header": prepared.header,
                 "files": [],
@@ -109,19 +137,23 @@ fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<Stri
             }),
         ),
         ("timeline", json!(timeline)),
-        ("operations", operations(prepared, size.operations)),
-        ("logs", logs(prepared, size.lines)),
+        ("operations", shortened(operations(prepared, size.operations))),
+        ("logs", shortened(logs(prepared, size))),
         ("glossary", entries(prepared)),
-        (
-            "ticket",
-            json!({
-                "github": ticket(render::markdown_from(report, &origin)),
-                "jira": ticket(render::jira(report, &origin)),
-            }),
-        ),
+        ("ticket", tickets(report, &origin)),
         ("proof", json!(proof)),
     ];
     parts.into_iter().map(|(name, part)| (name.to_owned(), part)).collect()
+}
+
+/// The tickets as the server gives them.
+pub(crate) fn tickets(report: &Report, origin: &Origin) -> Value {
+    let ticket =
+        |text: String| json!({"title": render::title(report), "text": text, "attachment": ""});
+    json!({
+        "github": ticket(render::markdown_from(report, origin)),
+        "jira": ticket(render::jira(report, origin)),
+    })
 }
 
 /// Operations as the server lists them: all, or those nearest to the anomalies.
@@ -139,15 +171,18 @@ fn operations(prepared: &Prepared, max: usize) -> Value {
     json!({"history": name, "items": shown.into_iter().map(view).collect::<Vec<_>>()})
 }
 
+/// The examples of the report: those of the focus, then the others, the worst first.
+fn examples(prepared: &Prepared) -> impl Iterator<Item = &Example> {
+    let mut all = prepared.report.by_severity();
+    all.sort_by_key(|(name, _)| prepared.focus.as_ref().is_none_or(|focus| focus.anomaly != *name));
+    all.into_iter().flat_map(|(_, anomaly)| &anomaly.examples)
+}
+
 /// The events that the report mentions, those of the focus first.
 fn centres(prepared: &Prepared) -> Vec<usize> {
-    let report = &prepared.report;
-    let of = |focus: &Focus| report.anomalies.get(&focus.anomaly);
-    let focused = prepared.focus.as_ref().and_then(of);
-    let examples = focused.into_iter().chain(report.anomalies.values()).flat_map(|a| &a.examples);
-    let story = report.story.iter().flat_map(|s| &s.ops);
+    let story = prepared.report.story.iter().flat_map(|s| &s.ops);
     let kept = prepared.shrunk.iter().flat_map(|s| s.rows.iter().copied());
-    let events = examples.flat_map(|e| &e.ops).chain(story);
+    let events = examples(prepared).flat_map(|e| &e.ops).chain(story);
     kept.chain(events.filter_map(|i| usize::try_from(*i).ok())).collect()
 }
 
@@ -167,22 +202,22 @@ fn nearest(h: &History, firsts: &[usize], centres: &[usize], max: usize) -> Vec<
 }
 
 /// The logs of the keys that the anomalies touch, and what the nodes printed meanwhile.
-fn logs(prepared: &Prepared, lines_max: usize) -> Value {
+fn logs(prepared: &Prepared, size: &Size) -> Value {
     let mut views = Vec::new();
     let mut keys = BTreeSet::new();
-    for example in prepared.report.anomalies.values().flat_map(|a| &a.examples) {
+    for example in examples(prepared) {
         let Some(key) = example.key.as_ref().filter(|k| !keys.contains(k)) else { continue };
-        if keys.len() == KEYS_MAX {
+        if keys.len() == size.keys {
             break;
         }
         keys.insert(key);
         let offset = example.offset.unwrap_or(0);
-        let from = offset.saturating_sub(OFFSETS_AROUND).max(0);
-        let view = log(&prepared.history, key, from, offset.saturating_add(OFFSETS_AROUND));
+        let from = offset.saturating_sub(size.around).max(0);
+        let view = log(&prepared.history, key, from, offset.saturating_add(size.around));
         let view = view.filter(|view| !view.is_too_large);
         views.extend(view.map(|view| json!(view)));
     }
-    let lines = &prepared.lines[..lines_max.min(prepared.lines.len())];
+    let lines = &prepared.lines[..size.lines.min(prepared.lines.len())];
     views.push(json!({"lines": lines, "more": prepared.lines.len() > lines.len()}));
     Value::Array(views)
 }

@@ -2,6 +2,7 @@
 
 use perjury_checker::Report;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -25,6 +26,27 @@ impl Outcome {
             reasons: report.reasons.clone(),
             anomalies: report.anomalies.iter().map(|(n, a)| (n.clone(), count(a))).collect(),
         }
+    }
+
+    /// The outcome that a report of any version states; `None` if it is not a report.
+    pub(crate) fn stated(report: &Value) -> Option<Outcome> {
+        let counts = |(name, a): (&String, &Value)| {
+            Some((name.clone(), (a["count"].as_u64()?, a["violations"].as_u64()?)))
+        };
+        Some(Outcome {
+            verdict: report["verdict"].as_str()?.to_owned(),
+            reasons: Vec::deserialize(&report["reasons"]).ok()?,
+            anomalies: report["anomalies"]
+                .as_object()?
+                .iter()
+                .map(counts)
+                .collect::<Option<_>>()?,
+        })
+    }
+
+    /// Whether this anomaly breaks a promise.
+    pub(crate) fn is_violated(&self, anomaly: &str) -> bool {
+        self.anomalies.get(anomaly).is_some_and(|(_, violations)| *violations > 0)
     }
 }
 

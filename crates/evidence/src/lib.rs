@@ -5,7 +5,8 @@
 //!   one-file report. Secrets are always removed; values, hosts and keys are redacted on request, without changing the
 //!   verdict.
 //! - [`verify`] checks either using only the file: hashes, signature, and the verdict recomputed from the contained history.
-//!   It reports exactly what differs: the file of the bundle, the part of the page, the operation.
+//!   It reports exactly what was changed: the file of the bundle, the part of the page, the operation. That another version of
+//!   the checker judges the history differently is reported separately, and is not a change.
 //! - [`ticket`] turns a report into requests to bug trackers.
 //!
 //! All input is untrusted: archives are read within limits, and every byte of one is accounted for.
@@ -30,6 +31,7 @@ mod page;
 mod prepared;
 mod proof;
 mod redact;
+mod shortened;
 mod shrunk;
 mod sign;
 mod source;

@@ -8,10 +8,12 @@ use crate::source::Source;
 use crate::{CheckArguments, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
+use perjury_checker::ledger::Fates;
+use perjury_checker::report::Anomaly;
 use perjury_history::{History, jsonl};
 use perjury_secrets::Secrets;
-use perjury_store::{LogLine, LogQuery, RunDir, read_logs};
-use serde::Serialize;
+use perjury_store::{LogLine, LogQuery, RunDir, RunFinding, read_logs};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 
@@ -89,7 +91,7 @@ impl Prepared {
         let mut header = json!(history.header);
         cleaner.json(&mut header);
         cleaner.json(&mut summary);
-        judge_summary(&mut summary, &report);
+        let summary = judge_summary(&summary, &report);
         let shrunk = focus.as_ref().and_then(|f| shrunk(&history, &report, f, &judged.options()));
         Ok(Prepared {
             lines: lines.into_iter().map(|line| clean_line(&cleaner, line)).collect(),
@@ -110,11 +112,16 @@ impl Prepared {
     }
 }
 
+/// The anomaly that evidence is about unless another one is asked for.
+pub(crate) fn worst(report: &Report) -> Option<&str> {
+    let all = report.worst().into_iter().chain(report.by_severity());
+    all.filter(|(_, anomaly)| !is_harmless(anomaly)).map(|(name, _)| name).next()
+}
+
 /// The anomaly that is asked for, or the worst one that is there.
 fn focus(id: &str, report: &Report, wanted: Option<&str>) -> Result<Option<Focus>, EvidenceError> {
     let Some(wanted) = wanted else {
-        let worst = report.worst();
-        return Ok(worst.map(|(name, _)| Focus { anomaly: name.to_owned(), example: 0 }));
+        return Ok(worst(report).map(|name| Focus { anomaly: name.to_owned(), example: 0 }));
     };
     let (name, example) = match wanted.rsplit_once(':') {
         Some((name, n)) => (name, n.parse::<usize>().ok().and_then(|n| n.checked_sub(1))),
@@ -244,16 +251,27 @@ fn cleaned(
     let name = "the cleaned history";
     let history = jsonl::read(new.as_slice(), name, &jsonl::ReadOptions::default())?;
     let report = judged.check(&history);
-    let (then, now) = (Outcome::of(&before), Outcome::of(&report));
-    if then == now {
+    let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
+    if Outcome::of(&before) == Outcome::of(&report) && fates(&before) == fates(&report) {
         return Ok((new, history, report));
     }
     let redaction = if redaction.is_none() { "secrets".into() } else { redaction.to_string() };
     Err(EvidenceError::VerdictChanged {
         redaction,
-        before: then.to_string(),
-        after: now.to_string(),
+        before: conclusion(&before),
+        after: conclusion(&report),
     })
+}
+
+/// All that redaction must preserve, for a message.
+fn conclusion(report: &Report) -> String {
+    let records = report.ledger.as_ref().map_or_else(String::new, |ledger| {
+        let Fates { present, lost, removed, undetermined, duplicated, .. } = ledger.fates;
+        format!(
+            " with {present} records present, {lost} lost, {removed} removed, {undetermined} undetermined and {duplicated} duplicated"
+        )
+    });
+    format!("{}{records}", Outcome::of(report))
 }
 
 /// The history's text without secrets; `None` when it holds none.
@@ -299,15 +317,47 @@ fn pseudonymous(cleaner: &mut Cleaner, history: &History) -> Vec<u8> {
     out
 }
 
-/// The line of the list of runs, brought in line with the report.
-fn judge_summary(summary: &mut Value, report: &Report) {
-    let counts = report.anomalies.iter().map(|(name, a)| (name.clone(), Value::from(a.count)));
+/// The line of the list of runs. Only what describes the run itself is taken from the stored one: the rest quotes the stored
+/// report, which is not redacted.
+pub(crate) fn judge_summary(stored: &Value, report: &Report) -> Value {
+    const OF_THE_RUN: [&str; 14] = [
+        "id",
+        "name",
+        "time",
+        "status",
+        "workload",
+        "nemesis",
+        "seed",
+        "cluster",
+        "cluster_name",
+        "cluster_address",
+        "bugs",
+        "started",
+        "finished",
+        "problem",
+    ];
+    let own = OF_THE_RUN.into_iter().map(|name| (name.to_owned(), stored[name].clone()));
+    let mut summary = Value::Object(own.collect());
+    let counts = |harmless: bool| {
+        let all = report.anomalies.iter().filter(|(_, a)| is_harmless(a) == harmless);
+        Value::Object(all.map(|(name, a)| (name.clone(), a.count.into())).collect())
+    };
+    let findings = Vec::<RunFinding>::deserialize(json!(report.findings)).unwrap_or_default();
     summary["verdict"] = report.verdict.as_str().into();
     summary["reasons"] = report.reasons.clone().into();
     summary["operations"] = report.operations.into();
-    summary["anomalies"] = Value::Object(counts.collect());
+    summary["anomalies"] = counts(false);
+    summary["observations"] = counts(true);
     summary["violations"] = report.anomalies.values().map(|a| a.violations).sum::<u64>().into();
+    summary["findings"] = json!(findings);
     summary["headline"] = report.headline.clone().into();
+    summary["answer"] = json!(report.answer);
+    summary["ledger"] = json!(report.ledger.as_ref().map(|ledger| ledger.fates));
+    summary
+}
+
+fn is_harmless(anomaly: &Anomaly) -> bool {
+    anomaly.harmless && anomaly.violations == 0
 }
 
 fn clean_line(cleaner: &Cleaner, mut line: Line) -> Line {

@@ -39,10 +39,9 @@ impl Source {
         let name = format!("{id}/history.jsonl");
         let last = jsonl::read(text.as_slice(), &name, &jsonl::ReadOptions::default())?;
         let is_whole = last.header.part.is_none();
-        let history = perjury_intake::join_segments(last, &path, &name)?;
+        let mut history = perjury_intake::join_segments(last, &path, &name)?;
         if !is_whole {
-            text.clear();
-            jsonl::write(&history, &mut text).map_err(StoreError::io("write", &path))?;
+            (text, history) = native(history, &path)?;
         }
         // Evidence is for the report that the run has, which may have been made with further options.
         let judged = match run.dir.contract() {
@@ -69,13 +68,9 @@ impl Source {
         let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
         let history =
             perjury_intake::read_stream(text.as_slice(), &name, None, &std::env::temp_dir())?;
-        let native = formats::detect(&text[..text.len().min(4096)], &name);
-        let text = if native == Some(formats::Format::Jsonl) {
-            text
-        } else {
-            let mut out = Vec::new();
-            jsonl::write(&history, &mut out).map_err(StoreError::io("write", path))?;
-            out
+        let (text, history) = match formats::detect(&text[..text.len().min(4096)], &name) {
+            Some(formats::Format::Jsonl) => (text, history),
+            _ => native(history, path)?,
         };
         let summary = json!({
             "id": name, "name": name, "time": "", "status": "complete",
@@ -88,10 +83,26 @@ impl Source {
         Ok(Source { id: name, text, history, summary, plan, judged, dir: None })
     }
 
+    /// The driver of its cluster, under which a store knows its findings; empty if the history does not say.
+    pub fn driver(&self) -> &str {
+        let driver = self.history.header.cluster["driver"].as_str().unwrap_or_default();
+        driver.split(' ').next().unwrap_or_default()
+    }
+
     /// Its name in messages: `<name>/<time>`, or the name of the file.
     pub fn id(&self) -> &str {
         &self.id
     }
+}
+
+/// The history in its native form, and as it is read from that: evidence must report what its recipient will find.
+fn native(history: History, path: &Path) -> Result<(Vec<u8>, History), EvidenceError> {
+    let mut text = Vec::new();
+    jsonl::write(&history, &mut text).map_err(StoreError::io("write", path))?;
+    drop(history);
+    let name = path.display().to_string();
+    let history = jsonl::read(text.as_slice(), &name, &jsonl::ReadOptions::default())?;
+    Ok((text, history))
 }
 
 /// Reads a file that may become a member of a bundle.

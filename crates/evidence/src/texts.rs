@@ -1,30 +1,40 @@
 //! The small files of a bundle.
 
 use crate::prepared::Prepared;
+use perjury_checker::Report;
 use perjury_checker::render::{self, Origin};
+use perjury_history::History;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// How many records get a line that reads them from the cluster.
+/// How many ranges of damaged offsets get a command that reads them from the cluster.
 const KCAT_MAX: usize = 24;
 /// The name by which a bundle is called in the commands inside it.
 const BUNDLE: &str = "BUNDLE.zip";
 
-/// The program and version that makes bundles.
+/// The program that makes bundles: its version, and the hash of its checker's sources.
 pub(crate) fn tool() -> String {
-    format!("perjury {}", env!("CARGO_PKG_VERSION"))
+    format!("perjury {} (checker {})", env!("CARGO_PKG_VERSION"), env!("PERJURY_CHECKER"))
 }
 
 /// What the texts say of the run.
-pub(crate) fn origin(prepared: &Prepared) -> Origin {
-    let header = serde_json::from_value(prepared.header.clone()).unwrap_or_default();
-    Origin { run: Some(prepared.id.clone()), ..Origin::of(&header) }
+pub(crate) fn origin(run: &str, history: &History) -> Origin {
+    Origin { run: Some(run.to_owned()), ..Origin::of(&history.header) }
+}
+
+/// The report in the forms that people read: name and content.
+pub(crate) fn renderings(report: &Report, origin: &Origin) -> [(String, String); 3] {
+    let origin = Origin { bundle: Some(BUNDLE.into()), ..origin.clone() };
+    [
+        ("report.md".to_owned(), render::markdown_from(report, &origin)),
+        ("report.jira.txt".to_owned(), render::jira(report, &origin)),
+        ("report.txt".to_owned(), render::text(report)),
+    ]
 }
 
 /// All texts: name and content. Commands in them call the bundle by a name that the reader replaces.
 pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
-    let origin = Origin { bundle: Some(BUNDLE.into()), ..origin(prepared) };
     let header = &prepared.header;
     let schedule = json!({
         "planned": prepared.plan["schedule"],
@@ -39,18 +49,16 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
     let seed = header["seed"].as_u64().map_or_else(|| "none recorded".into(), |s| s.to_string());
     let versions =
         json!({"evidence": tool(), "run": header["versions"], "history_format": header["format"]});
-    let mut texts = vec![
-        ("README.txt".to_owned(), readme(prepared)),
-        ("report.md".to_owned(), render::markdown_from(&prepared.report, &origin)),
-        ("report.jira.txt".to_owned(), render::jira(&prepared.report, &origin)),
-        ("report.txt".to_owned(), render::text(&prepared.report)),
+    let mut texts = vec![("README.txt".to_owned(), readme(prepared))];
+    texts.extend(renderings(&prepared.report, &origin(&prepared.id, &prepared.history)));
+    texts.extend([
         ("reproduce.txt".to_owned(), reproduce(prepared)),
         ("plan.json".to_owned(), pretty(&prepared.plan)),
         ("schedule.json".to_owned(), pretty(&schedule)),
         ("seed.txt".to_owned(), format!("{seed}\n")),
         ("versions.json".to_owned(), pretty(&versions)),
         ("config.json".to_owned(), pretty(&config)),
-    ];
+    ]);
     texts.extend(logs(prepared));
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
@@ -110,6 +118,12 @@ fn reproduce(prepared: &Prepared) -> String {
 fn readme(prepared: &Prepared) -> String {
     let mut out = String::new();
     let _ = writeln!(out, "{}\n", prepared.report.headline);
+    if let Some(answer) = &prepared.report.answer {
+        let more = answer.remedy.iter().chain(&answer.availability);
+        let sentences: Vec<&str> =
+            [&answer.records].into_iter().chain(more).map(|s| &**s).collect();
+        let _ = writeln!(out, "{}\n", sentences.join(" "));
+    }
     for (i, sentence) in prepared.report.story.iter().enumerate() {
         let _ = writeln!(out, "{}. {}", i + 1, sentence.text);
     }
@@ -133,9 +147,10 @@ fn readme(prepared: &Prepared) -> String {
     let _ = write!(
         out,
         "
-This is the evidence of run {}, made by {}. It was recorded while a cluster was broken on
-purpose: every operation of every client, every response, and every fault. An
-operation is invoked and ends as ok (it happened), fail (it did not) or info (unknown).
+This is the evidence of run {}, made by {}.
+It holds every operation of every client, every response, and every fault. In the history an
+operation is invoked and ends as ok (it happened), fail (it did not) or info (it timed out, or
+its outcome is unknown for another reason).
 {redacted}
 
 report.html      everything in one page; opens in any browser, without network
@@ -144,8 +159,8 @@ report.json      the checker's report as data
 history.jsonl    all {} events, one per line
 {shrunk}reproduce.txt    commands: check again, run again, inspect the damage
 plan.json        the plan; seed.txt, schedule.json, versions.json, config.json: its parts
-logs/            what the nodes printed within two seconds of the anomaly
-nodes/           the nodes' configurations
+logs/            what the brokers logged within two seconds of the anomaly
+nodes/           the brokers' configurations
 manifest.json    a SHA-256 of every file, and what was concluded
 
 To verify it you need only this file and the program: perjury verify {BUNDLE} checks

@@ -11,6 +11,7 @@
 
 use crate::bundle::Bundle;
 use crate::hash::sha256;
+use perjury_checker::Report;
 use perjury_checker::render::{self, Origin};
 use serde_json::{Value, json};
 use std::fmt;
@@ -38,6 +39,11 @@ impl Tracker {
             Tracker::Gitea => "gitea",
             Tracker::Jira => "jira",
         }
+    }
+
+    /// Whether its API can attach a file to an issue.
+    pub fn takes_files(self) -> bool {
+        self != Tracker::Github
     }
 
     /// The environment variable that holds the token.
@@ -174,22 +180,42 @@ pub struct Ticket {
 }
 
 impl Ticket {
-    /// The ticket for a bundle. It quotes the bundle's SHA-256, so the recipient can tell that it is the right one.
+    /// The ticket for a bundle. It tells the finding that explains the bundle's anomaly, or else the worst one. It quotes the
+    /// bundle's SHA-256, so the recipient can tell that it is the right one.
     pub fn new(tracker: Tracker, bundle: &Bundle) -> Ticket {
         let origin = Origin {
             bundle: Some(bundle.file_name.clone()),
             bundle_sha256: Some(sha256(&[&bundle.bytes])),
             ..bundle.origin.clone()
         };
+        let report = focused(bundle);
         let text = match tracker {
-            Tracker::Jira => render::jira(&bundle.report, &origin),
-            Tracker::Github | Tracker::Gitea => render::markdown_from(&bundle.report, &origin),
+            Tracker::Jira => render::jira(&report, &origin),
+            Tracker::Gitea => render::markdown_from(&report, &origin),
+            Tracker::Github => {
+                render::markdown_from(&report, &origin)
+                    + "GitHub's API takes no files: if it is not in a comment below, ask the author of this issue for it.\n"
+            }
         };
         // Its first line is the title once more.
         let (_, body) = text.split_once('\n').unwrap_or_default();
         let body = body.trim_start().chars().take(BODY_CHARS_MAX).collect();
-        Ticket { title: render::title(&bundle.report), body }
+        Ticket { title: render::title(&report), body }
     }
+}
+
+/// The signature of the finding that the ticket for this bundle tells; `None` if the run has nothing to report.
+pub fn signature(bundle: &Bundle) -> Option<String> {
+    render::signature(&focused(bundle)).map(str::to_owned)
+}
+
+/// The bundle's report, with the finding that explains the bundle's anomaly first.
+fn focused(bundle: &Bundle) -> Report {
+    let mut report = bundle.report.clone();
+    if let Some(anomaly) = &bundle.manifest.anomaly {
+        report.findings.sort_by_key(|finding| !finding.is_about(anomaly));
+    }
+    report
 }
 
 impl Target {

@@ -1,4 +1,8 @@
 //! Verification using only the file: hashes, signature, and the recomputed verdict.
+//!
+//! The checker is deterministic, so evidence that names this program's checker must say exactly what a new check says. Evidence of
+//! another checker need not: rules are corrected and sentences rewritten. There only its hashes, its signature and the agreement of
+//! its parts can show a change, and what the new check finds is reported beside what it claims.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest, PAGE, REPORT, SCHEMA, SHRUNK, SIGNATURE};
 use crate::container::{Member, members};
@@ -6,14 +10,16 @@ use crate::error::EvidenceError;
 use crate::hash::sha256;
 use crate::page::looks_like_one;
 use crate::sign::{PublicKey, Signed};
-use crate::verify_page::verify_page;
+use crate::texts;
+use crate::verify_page::{shows, verify_page};
 use crate::{CheckArguments, Outcome};
 use perjury_checker::Report;
 use perjury_history::{History, jsonl};
 use serde::Serialize;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Something that changed since the evidence was created.
+/// Something that changed since the evidence was created, or that is judged differently now.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Mismatch {
     /// The file of the bundle, the part of the page, or the operation.
@@ -54,14 +60,36 @@ pub struct Verification {
     pub rechecked: Rechecked,
     /// The public key of a valid signature.
     pub signed_by: Option<String>,
-    /// Everything that is wrong; empty when the evidence is verified.
+    /// Everything that was changed or forged; empty when the evidence is intact.
     pub breaches: Vec<Mismatch>,
+    /// Whether the evidence names the checker that this program has.
+    pub same_checker: bool,
+    /// What this program judges differently from the other checker that made the evidence.
+    pub differences: Vec<Mismatch>,
+    /// Whether the differences extend to the verdict, or to the violation that the evidence is about.
+    pub disputed: bool,
 }
 
 impl Verification {
     /// Whether the evidence is unchanged, and its history produces the verdict that it claims.
     pub fn is_verified(&self) -> bool {
-        self.breaches.is_empty() && self.rechecked != Rechecked::Nothing
+        self.is_intact() && self.rechecked != Rechecked::Nothing && !self.disputed
+    }
+
+    /// Whether nothing shows that the evidence was changed, whatever this program makes of its history.
+    pub fn is_intact(&self) -> bool {
+        self.breaches.is_empty()
+    }
+
+    pub(crate) fn made_by(&mut self, tool: &str) {
+        tool.clone_into(&mut self.tool);
+        self.same_checker = tool == texts::tool();
+    }
+
+    /// Records that the new check contradicts the evidence, which only another checker can explain.
+    fn contradicted(&mut self, member: &str, what: String) {
+        let all = if self.same_checker { &mut self.breaches } else { &mut self.differences };
+        all.push(Mismatch { member: member.to_owned(), what });
     }
 
     pub(crate) fn breach(&mut self, member: impl Into<String>, what: impl Into<String>) {
@@ -93,21 +121,26 @@ impl Verification {
         }
     }
 
-    /// Judges the history again and compares.
+    /// Judges the history again and compares. `anomaly` is the one that the evidence is about.
     pub(crate) fn recheck(
         &mut self,
         text: &[u8],
         judged: &CheckArguments,
+        anomaly: Option<&str>,
         member: &str,
-    ) -> Option<History> {
-        let (history, outcome) = self.judge(text, judged, member)?;
+    ) -> Option<(History, Report)> {
+        let history = self.read(text, member)?;
+        let report = judged.check(&history);
+        let outcome = Outcome::of(&report);
         if let Some(claimed) = self.claimed.as_ref().filter(|c| **c != outcome) {
+            let is_gone = |name: &str| claimed.is_violated(name) && !outcome.is_violated(name);
+            self.disputed = claimed.verdict != outcome.verdict || anomaly.is_some_and(is_gone);
             let what = format!("it gives {outcome}, and the evidence claims {claimed}");
-            self.breach(member, what);
+            self.contradicted(member, what);
         }
         self.found = Some(outcome);
         self.rechecked = Rechecked::Whole;
-        Some(history)
+        Some((history, report))
     }
 
     /// Judges the part of a history that is said to show the anomaly.
@@ -118,34 +151,27 @@ impl Verification {
         anomaly: Option<&str>,
         member: &str,
     ) {
-        let Some((_, outcome)) = self.judge(text, judged, member) else { return };
-        if let Some(anomaly) = anomaly.filter(|a| !outcome.anomalies.contains_key(*a)) {
-            self.breach(member, format!("it does not show {anomaly}"));
+        let Some(history) = self.read(text, member) else { return };
+        let outcome = Outcome::of(&judged.check(&history));
+        let missing = anomaly.filter(|a| !outcome.anomalies.contains_key(*a));
+        if let Some(anomaly) = missing {
+            self.contradicted(member, format!("it does not show {anomaly}"));
         }
         if self.rechecked == Rechecked::Nothing {
             self.rechecked = Rechecked::Shrunk;
             self.found = Some(outcome);
+            self.disputed = missing.is_some();
         }
     }
 
-    fn judge(
-        &mut self,
-        text: &[u8],
-        judged: &CheckArguments,
-        member: &str,
-    ) -> Option<(History, Outcome)> {
-        match jsonl::read(text, member, &jsonl::ReadOptions::default()) {
-            Ok(history) => {
-                let outcome = Outcome::of(&judged.check(&history));
-                Some((history, outcome))
-            }
-            Err(e) => {
-                self.breach(member, format!("it is not a history: {e}"));
-                None
-            }
-        }
+    fn read(&mut self, text: &[u8], member: &str) -> Option<History> {
+        let read = jsonl::read(text, member, &jsonl::ReadOptions::default());
+        read.map_err(|e| self.contradicted(member, format!("it is not a history: {e}"))).ok()
     }
 }
+
+/// What is wrong with a text or a report that this checker would have written otherwise.
+pub(crate) const NOT_ITS_OWN: &str = "it is not what the checker that it names says of the history";
 
 /// Verifies a bundle or a one-file report; `name` is for messages and helps to tell the two formats apart. With `pin` the
 /// evidence must be signed with that key.
@@ -197,7 +223,7 @@ fn verify_bundle(file: &[u8], pin: Option<PublicKey>) -> Verification {
     }
     let Some(manifest) = manifest(&mut v, &contents) else { return v };
     v.run.clone_from(&manifest.run);
-    v.tool.clone_from(&manifest.tool);
+    v.made_by(&manifest.tool);
     v.redacted.clone_from(&manifest.redacted);
     v.claimed = Some(manifest.outcome.clone());
     hashes(&mut v, file, &found, &contents, &manifest);
@@ -209,8 +235,9 @@ fn verify_bundle(file: &[u8], pin: Option<PublicKey>) -> Verification {
         let text = contents.get(MANIFEST).map(Vec::as_slice).unwrap_or_default();
         v.signature(signed, text, pin, SIGNATURE);
     }
-    judge(&mut v, &contents, &manifest);
-    pages(&mut v, &contents, &manifest);
+    let report = contents.get(REPORT).map(|text| serde_json::from_slice(text).unwrap_or_default());
+    judge(&mut v, &contents, &manifest, report.as_ref());
+    pages(&mut v, &contents, &manifest, report.as_ref());
     v
 }
 
@@ -277,41 +304,51 @@ fn hashes(
 }
 
 /// Judges the histories again and compares them with manifest and report.
-fn judge(v: &mut Verification, contents: &Contents, manifest: &Manifest) {
-    if let Some(text) = contents.get(HISTORY) {
-        v.recheck(text, &manifest.judged, HISTORY);
-    }
+fn judge(v: &mut Verification, contents: &Contents, manifest: &Manifest, report: Option<&Value>) {
+    let (judged, anomaly) = (&manifest.judged, manifest.anomaly.as_deref());
+    let again = contents.get(HISTORY).and_then(|text| v.recheck(text, judged, anomaly, HISTORY));
     if let Some(text) = contents.get(SHRUNK) {
-        v.recheck_part(text, &manifest.judged, manifest.anomaly.as_deref(), SHRUNK);
+        v.recheck_part(text, judged, anomaly, SHRUNK);
     }
-    let Some(text) = contents.get(REPORT) else { return };
-    match serde_json::from_slice::<Report>(text) {
-        Err(e) => v.breach(REPORT, format!("it is not a report: {e}")),
-        Ok(report) => {
-            let outcome = Outcome::of(&report);
-            if outcome != manifest.outcome {
-                let what = format!("it says {outcome}, and the manifest {}", manifest.outcome);
-                v.breach(REPORT, what);
-            }
+    match report.map(Outcome::stated) {
+        Some(None) => v.breach(REPORT, "it is not a report"),
+        Some(Some(outcome)) if outcome != manifest.outcome => {
+            v.breach(REPORT, format!("it says {outcome}, and the manifest {}", manifest.outcome));
+        }
+        _ => {}
+    }
+    // A history that was changed is named already, and would contradict every text.
+    let Some((history, fresh)) = again.filter(|_| v.same_checker && v.is_intact()) else { return };
+    if report != Some(&json!(fresh)) {
+        v.breach(REPORT, NOT_ITS_OWN);
+    }
+    for (name, text) in texts::renderings(&fresh, &texts::origin(&manifest.run, &history)) {
+        if contents.get(&name).is_none_or(|stored| stored != text.as_bytes()) {
+            v.breach(name, NOT_ITS_OWN);
         }
     }
 }
 
 /// Verifies the page inside the bundle, and that both describe the same run.
-fn pages(v: &mut Verification, contents: &Contents, manifest: &Manifest) {
+fn pages(v: &mut Verification, contents: &Contents, manifest: &Manifest, report: Option<&Value>) {
     let Some(page) = contents.get(PAGE) else { return };
     let mut inner = Verification::default();
-    let own = verify_page(&mut inner, page, None, "report.html, ");
+    let page = verify_page(&mut inner, page, None, "report.html, ");
     v.breaches.append(&mut inner.breaches);
+    if let Some((page, report)) = page.as_ref().zip(report)
+        && !shows(&page.report, report)
+    {
+        v.breach(REPORT, "it differs from the report in the page");
+    }
     let history = contents.get(HISTORY).map(|text| sha256(&[text]));
-    let same = own.is_some_and(|m| {
+    let same = page.map(|page| page.manifest).is_some_and(|m| {
         m["data_sha256"] == *manifest.html_data_sha256
             && m["run"] == *manifest.run
             && m["tool"] == *manifest.tool
             && m["anomaly"].as_str() == manifest.anomaly.as_deref()
-            && m["redacted"] == serde_json::json!(manifest.redacted)
-            && m["judged"] == serde_json::json!(manifest.judged)
-            && m["outcome"] == serde_json::json!(manifest.outcome)
+            && m["redacted"] == json!(manifest.redacted)
+            && m["judged"] == json!(manifest.judged)
+            && m["outcome"] == json!(manifest.outcome)
             && history.is_none_or(|h| m["history_sha256"] == h)
     });
     if !same {

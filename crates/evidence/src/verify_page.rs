@@ -1,29 +1,44 @@
 //! Verification of a one-file report.
 
 use crate::data::{
-    SCHEMA, data_sha256, is_whole, operation_digest, operation_name, section_sha256,
+    SCHEMA, data_sha256, is_whole, operation_digest, operation_name, section_sha256, tickets,
 };
 use crate::hash::sha256;
 use crate::page::{cut, inside};
+use crate::prepared::judge_summary;
 use crate::proof::Proof;
+use crate::shortened::shortened;
 use crate::sign::{PublicKey, Signed};
-use crate::verify::Verification;
-use crate::{CheckArguments, Outcome};
+use crate::verify::{NOT_ITS_OWN, Verification};
+use crate::{CheckArguments, Outcome, texts};
+use perjury_checker::Report;
 use perjury_history::History;
 use perjury_view::operation::{Op, OperationView};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 /// The parts that a page must have; without one of them it would show less than it claims.
-const SECTIONS: [&str; 9] =
-    ["schema", "run", "detail", "timeline", "operations", "logs", "glossary", "ticket", "proof"];
+/// Parts that only some releases write are required by the page's own manifest.
+const SECTIONS: [&str; 8] =
+    ["schema", "run", "detail", "timeline", "operations", "logs", "glossary", "proof"];
 
-/// Verifies a page and returns its manifest. `prefix` comes before the names of parts in messages.
+/// What a bundle compares with its page.
+pub(crate) struct Claims {
+    pub(crate) manifest: Value,
+    pub(crate) report: Value,
+}
+
+/// Whether a part of a page shows this data. Earlier releases did not shorten large values.
+pub(crate) fn shows(part: &Value, data: &Value) -> bool {
+    part == data || *part == shortened(data.clone())
+}
+
+/// Verifies a page and returns what it claims. `prefix` comes before the names of parts in messages.
 pub(crate) fn verify_page(
     v: &mut Verification,
     file: &[u8],
     pin: Option<PublicKey>,
     prefix: &str,
-) -> Option<Value> {
+) -> Option<Claims> {
     let whole = format!("{prefix}the page");
     let Ok(page) = std::str::from_utf8(file) else {
         v.breach(whole, "it is not UTF-8 text");
@@ -64,14 +79,18 @@ pub(crate) fn verify_page(
     }
     sections(v, &data, &manifest, prefix);
     v.signature(signed, inside(&manifest).as_bytes(), pin, &format!("{prefix}the signature"));
+    let report = data.get("detail").map(|d| d["report"].clone()).unwrap_or_default();
+    if Outcome::stated(&report).is_none_or(|stated| Some(stated) != v.claimed) {
+        v.breach(format!("{prefix}part detail"), "its report is not what the manifest claims");
+    }
     judge(v, &data, &manifest, prefix);
-    Some(manifest)
+    Some(Claims { manifest, report })
 }
 
 fn about(v: &mut Verification, manifest: &Value) {
     let text = |name: &str| manifest[name].as_str().unwrap_or_default().to_owned();
     v.run = text("run");
-    v.tool = text("tool");
+    v.made_by(&text("tool"));
     let redacted = manifest["redacted"].as_array().into_iter().flatten();
     v.redacted = redacted.filter_map(|r| r.as_str().map(str::to_owned)).collect();
     v.claimed = serde_json::from_value::<Outcome>(manifest["outcome"].clone()).ok();
@@ -124,8 +143,9 @@ fn operations(v: &mut Verification, value: &Value, manifest: &Value, prefix: &st
 fn judge(v: &mut Verification, data: &Map<String, Value>, manifest: &Value, prefix: &str) {
     let member = format!("{prefix}part proof");
     let proof = data.get("proof").cloned().unwrap_or_default();
+    // A large history does not fit into a page.
     if proof.is_null() {
-        return v.breach(member, "the page contains no history, so nothing can be checked again");
+        return;
     }
     let proof: Proof = match serde_json::from_value(proof) {
         Ok(proof) => proof,
@@ -139,20 +159,37 @@ fn judge(v: &mut Verification, data: &Map<String, Value>, manifest: &Value, pref
         Ok(judged) => judged,
         Err(e) => return v.breach(format!("{prefix}the manifest"), format!("judged: {e}")),
     };
-    if proof.history == "whole" {
-        if manifest["history_sha256"] != proof.sha256 {
-            v.breach(&member, "it is not the history that the manifest names");
-        }
-        if let Some(history) = v.recheck(&text, &judged, &member) {
-            shown(v, data, &history, prefix);
-        }
-    } else {
-        v.recheck_part(&text, &judged, manifest["anomaly"].as_str(), &member);
+    let anomaly = manifest["anomaly"].as_str();
+    if proof.history != "whole" {
+        return v.recheck_part(&text, &judged, anomaly, &member);
     }
-    let report = data.get("detail").map(|d| d["report"].clone()).unwrap_or_default();
-    let says = serde_json::from_value::<perjury_checker::Report>(report);
-    if says.ok().map(|r| Outcome::of(&r)) != v.claimed {
-        v.breach(format!("{prefix}part detail"), "its report is not what the manifest claims");
+    if manifest["history_sha256"] != proof.sha256 {
+        v.breach(&member, "it is not the history that the manifest names");
+    }
+    let Some((history, report)) = v.recheck(&text, &judged, anomaly, &member) else { return };
+    shown(v, data, &history, prefix);
+    if v.same_checker && v.is_intact() {
+        told(v, data, (&history, &report), prefix);
+    }
+}
+
+/// All that the page says about its history must be what the new check says.
+fn told(
+    v: &mut Verification,
+    data: &Map<String, Value>,
+    (history, report): (&History, &Report),
+    prefix: &str,
+) {
+    let part = |name: &str| data.get(name).unwrap_or(&Value::Null);
+    let (run, detail) = (part("run"), part("detail"));
+    for (name, agrees) in [
+        ("detail", shows(&detail["report"], &json!(report)) && detail["summary"] == *run),
+        ("run", shows(run, &judge_summary(run, report))),
+        ("ticket", *part("ticket") == tickets(report, &texts::origin(&v.run, history))),
+    ] {
+        if !agrees {
+            v.breach(format!("{prefix}part {name}"), NOT_ITS_OWN);
+        }
     }
 }
 
@@ -167,7 +204,7 @@ fn shown(v: &mut Verification, data: &Map<String, Value>, history: &History, pre
             let view = OperationView::of(history, Op::of(history, row), crate::data::RECORDS_MAX);
             serde_json::to_value(view).ok()
         });
-        if recorded.as_ref() != Some(item) {
+        if recorded.is_none_or(|recorded| !shows(item, &recorded)) {
             let name = format!("{prefix}{}", operation_name(item));
             if !v.breaches.iter().any(|b| b.member == name) {
                 v.breach(name, "it differs from the page's history");

@@ -8,7 +8,7 @@ use perjury_evidence::{
     EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, page_is_built,
     report_page,
 };
-use perjury_store::RunId;
+use perjury_store::{RunId, Store};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -47,10 +47,25 @@ pub(crate) struct EvidenceArgs {
 impl EvidenceArgs {
     /// What is to be proved, and how.
     pub(super) fn read(&self) -> Result<(Source, EvidenceOptions, Option<SecretKey>)> {
-        let source = find(&self.run, &self.store)?;
+        let source = match self.stored()? {
+            Some((root, id)) => Source::run(&stores::there(&root)?, &id),
+            None => Source::history(Path::new(&self.run)),
+        };
+        let source = source.map_err(mended)?;
         let wanted = EvidenceOptions { anomaly: self.anomaly.clone(), redaction: self.redact };
         let key = self.sign.as_deref().map(key).transpose()?;
         Ok((source, wanted, key))
+    }
+
+    /// The store that holds the run; for a history file the one of `--store`, if it exists.
+    pub(super) fn store(&self) -> Result<Option<Store>> {
+        let root = self.stored()?.map_or_else(|| self.store.clone(), |(root, _)| root);
+        root.is_dir().then(|| stores::there(&root)).transpose()
+    }
+
+    /// The store and the run that the argument means; `None` for a history file.
+    fn stored(&self) -> Result<Option<(PathBuf, RunId)>> {
+        (!Path::new(&self.run).is_file()).then(|| find(&self.run, &self.store)).transpose()
     }
 }
 
@@ -61,13 +76,10 @@ fn key(path: &Path) -> Result<SecretKey> {
     SecretKey::read(&text, &path.display().to_string()).map_err(mended)
 }
 
-/// The run or history that the argument means.
-fn find(run: &str, store: &Path) -> Result<Source> {
+/// The store and the run that a directory or a name means.
+fn find(run: &str, store: &Path) -> Result<(PathBuf, RunId)> {
     let path = Path::new(run);
-    if path.is_file() {
-        return Source::history(path).map_err(mended);
-    }
-    let (root, id) = if path.is_dir() {
+    Ok(if path.is_dir() {
         let real = fs::canonicalize(path).with_context(|| format!("cannot resolve {run}"))?;
         let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
         let (time, name) = (part(Some(&real)), part(real.parent()));
@@ -87,8 +99,7 @@ fn find(run: &str, store: &Path) -> Result<Source> {
             return Err(nothing());
         }
         (store.to_owned(), id)
-    };
-    Source::run(&stores::there(&root)?, &id).map_err(mended)
+    })
 }
 
 /// Errors that the user can fix exit with 254, internal ones with 255.
@@ -118,7 +129,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         (made.bytes, made.file_name)
     };
     let out = args.out.clone().unwrap_or_else(|| name.into());
-    write(&out, &bytes).map_err(|e| usage(format!("cannot write {}: {e}", out.display())))?;
+    write(&out, &bytes)?;
     output::write(&out.display().to_string())?;
     if !quiet {
         eprintln!("{} bytes; perjury verify {} checks it", bytes.len(), out.display());
@@ -127,7 +138,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 }
 
 /// Writes the file atomically.
-fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<()> {
     let name = path.file_name().and_then(|n| n.to_str()).unwrap_or("evidence");
     let temporary = path.with_file_name(format!(".{name}.{}.tmp", std::process::id()));
     let written = fs::File::create_new(&temporary)
@@ -137,5 +148,5 @@ fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         // It may not exist; what matters is the first error.
         let _ = fs::remove_file(&temporary);
     }
-    written
+    written.map_err(|e| usage(format!("cannot write {}: {e}", path.display())))
 }

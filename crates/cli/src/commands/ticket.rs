@@ -1,12 +1,14 @@
 //! `perjury ticket`: the report of a run in a bug tracker.
 
-use crate::commands::evidence::{EvidenceArgs, mended};
+use crate::commands::evidence::{EvidenceArgs, mended, write};
 use crate::exit::{self, usage};
 use crate::output;
 use anyhow::{Context, Result, bail};
-use perjury_evidence::bundle;
-use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker};
+use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker, signature};
+use perjury_evidence::{Bundle, bundle};
+use perjury_store::Triages;
 use serde_json::Value;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use ureq::Agent;
@@ -37,15 +39,35 @@ pub(crate) struct Args {
     /// Print the requests without the token, and send nothing.
     #[arg(long)]
     dry_run: bool,
+    /// File a ticket even if the finding already has one.
+    #[arg(long)]
+    again: bool,
+    /// Also write the evidence to this file. Where it cannot be attached, it is always written [default: RUN-ANOMALY.zip].
+    #[arg(short = 'o', long = "out")]
+    out: Option<PathBuf>,
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let target = Target::new(args.tracker, &args.url, &args.project);
     let target = target.map_err(|e| usage(e.to_string()))?;
     let (source, wanted, key) = args.what.read()?;
+    let driver = source.driver().to_owned();
     let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
-    let ticket = Ticket::new(args.tracker, &made);
-    let create = target.create(&ticket);
+    let triages = args.what.store()?.map(|store| Triages::of(&store));
+    let signature = signature(&made);
+    let finding = triages.as_ref().zip(signature.as_deref());
+    if let Some((triages, signature)) = finding.filter(|_| !args.again)
+        && let Some(url) = triages.ticket(&driver, signature)?
+    {
+        output::write(&url)?;
+        if !quiet {
+            eprintln!(
+                "nothing was filed: the finding {signature} already has this ticket; --again files another"
+            );
+        }
+        return Ok(ExitCode::from(exit::VALID));
+    }
+    let create = target.create(&Ticket::new(args.tracker, &made));
     if args.dry_run {
         print!("{}", shown(&create, args.tracker));
         let example = perjury_evidence::ticket::Created { id: "ISSUE".into(), url: String::new() };
@@ -55,24 +77,42 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return Ok(ExitCode::from(exit::VALID));
     }
     let sender = Sender::new(args.tracker)?;
+    let file = args.out.clone().unwrap_or_else(|| made.file_name.clone().into());
+    // Before the ticket, so that none names evidence that does not exist.
+    if args.out.is_some() || !args.tracker.takes_files() {
+        write(&file, &made.bytes)?;
+    }
     let created = target.created(&sender.send(create)?)?;
     output::write(&created.url)?;
-    match target.attach(&created, &made) {
-        Some(attach) => {
-            sender.send(attach).with_context(|| {
-                format!(
-                    "the issue {} was created, but the evidence could not be attached",
-                    created.url
-                )
-            })?;
-        }
+    // Before the upload, so that a second call files no duplicate even if that fails.
+    let marked = finding.map(|(triages, name)| triages.mark_reported(&driver, name, &created.url));
+    match target.attach(&created, &made).map(|attach| sender.send(attach)) {
+        Some(Ok(_)) => {}
+        Some(Err(error)) => return Err(error.context(unattached(&created.url, &file, &made))),
         None if quiet => {}
         None => eprintln!(
-            "{}'s API takes no attachments: create the bundle with `perjury evidence` and attach {} yourself",
-            args.tracker, made.file_name
+            "GitHub's API takes no files, so the evidence is in {}: drag it into a comment on the issue",
+            file.display()
         ),
     }
+    marked.transpose().with_context(|| {
+        format!("the issue {} was created, but its finding is not marked as reported", created.url)
+    })?;
+    if triages.is_none() && signature.is_some() && !quiet {
+        eprintln!(
+            "no store remembers this ticket, so a second call would file another; give --store with an existing directory to prevent that"
+        );
+    }
     Ok(ExitCode::from(exit::VALID))
+}
+
+/// Writes the evidence that the tracker refused, and says where it is.
+fn unattached(issue: &str, file: &Path, made: &Bundle) -> String {
+    let now = match write(file, &made.bytes) {
+        Ok(()) => format!("attach {} yourself", file.display()),
+        Err(error) => error.to_string(),
+    };
+    format!("the issue {issue} was created, but the evidence could not be attached ({now})")
 }
 
 /// A request as text, with a placeholder for the token.

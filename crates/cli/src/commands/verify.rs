@@ -48,6 +48,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
         Output::Text => text(&found),
         Output::Json => {
             let mut value = serde_json::to_value(&found)?;
+            value["intact"] = found.is_intact().into();
             value["verified"] = found.is_verified().into();
             format!("{value:#}\n")
         }
@@ -56,7 +57,18 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => return Err(error.into()),
         _ => {}
     }
-    Ok(ExitCode::from(if found.is_verified() { exit::VALID } else { exit::INVALID }))
+    Ok(ExitCode::from(conclusion(&found).1))
+}
+
+/// The result in capitals, and its exit code.
+fn conclusion(found: &Verification) -> (&'static str, u8) {
+    if found.is_verified() {
+        ("VERIFIED", exit::VALID)
+    } else if found.is_intact() {
+        ("INTACT, VERDICT NOT CONFIRMED", exit::UNKNOWN)
+    } else {
+        ("NOT VERIFIED", exit::INVALID)
+    }
 }
 
 /// The key itself, or the one in a file of that name.
@@ -67,13 +79,16 @@ fn public_key(text: &str) -> Result<PublicKey> {
 
 fn text(found: &Verification) -> String {
     let mut lines = Vec::new();
-    let word = if found.is_verified() { "VERIFIED" } else { "NOT VERIFIED" };
+    let (word, _) = conclusion(found);
     let run = if found.run.is_empty() { "the evidence" } else { found.run.as_str() };
     lines.push(format!("{word} · {} · {} hashes checked", printable(run), found.checked));
     for breach in &found.breaches {
         lines.push(format!("  {}: {}", printable(&breach.member), printable(&breach.what)));
     }
     let again = match (found.rechecked, &found.found) {
+        (Rechecked::Nothing, _) if found.is_intact() && found.differences.is_empty() => {
+            "The history was too large for this page, so it was not checked again. Ask for the bundle (.zip).".to_owned()
+        }
         (Rechecked::Nothing, _) | (_, None) => "The history could not be checked again.".to_owned(),
         (Rechecked::Whole, Some(outcome)) => {
             format!("The whole history was checked again: {}.", printable(&outcome.to_string()))
@@ -83,6 +98,16 @@ fn text(found: &Verification) -> String {
         }
     };
     lines.push(again);
+    if !found.same_checker && !found.tool.is_empty() {
+        let tool = printable(&found.tool);
+        let more =
+            if found.differences.is_empty() { "." } else { ". This one judges differently:" };
+        lines.push(format!("Made with another version of the checker, {tool}, so its sentences were not compared{more}"));
+        let differences = found.differences.iter();
+        lines.extend(
+            differences.map(|d| format!("  {}: {}", printable(&d.member), printable(&d.what))),
+        );
+    }
     lines.push(match &found.signed_by {
         Some(key) => format!("Signed with {key}."),
         None => {

@@ -105,6 +105,8 @@ struct Mock {
     asked: Arc<Mutex<Vec<Asked>>>,
     /// Answers with this status and nothing useful.
     refuse: Option<StatusCode>,
+    /// Creates issues, and refuses their attachments.
+    is_full: bool,
 }
 
 /// Answers as the trackers do: GitHub and Gitea with number and address, Jira with a key.
@@ -126,6 +128,7 @@ async fn tracker(
         "/repos/team/broker/issues" | "/api/v1/repos/team/broker/issues" => {
             json!({"id": 9001, "number": 42, "html_url": html, "state": "open"})
         }
+        _ if mock.is_full => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         "/api/v1/repos/team/broker/issues/42/assets" => {
             json!({"id": 3, "name": "x.zip", "size": 1})
         }
@@ -136,28 +139,38 @@ async fn tracker(
     (StatusCode::CREATED, Json(answer)).into_response()
 }
 
-/// Runs `perjury ticket` against a tracker on loopback; returns its output and its requests.
+/// Runs `perjury ticket` about a history that lost a write, in a directory of its own.
 fn ticket(
     kind: &str,
     project: &str,
     refuse: Option<StatusCode>,
     more: &[&str],
 ) -> (Output, Vec<Asked>) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    let (dir, history) = (tempfile::tempdir().unwrap(), lost_write());
     let mock = Mock { refuse, ..Mock::default() };
+    ticket_in(dir.path(), mock, (kind, project), &[&[arg(&history)], more].concat())
+}
+
+/// Runs `perjury ticket` against a tracker on loopback; returns its output and its requests.
+fn ticket_in(
+    dir: &Path,
+    mock: Mock,
+    (kind, project): (&str, &str),
+    args: &[&str],
+) -> (Output, Vec<Asked>) {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let app = axum::Router::new().fallback(tracker).with_state(mock.clone());
     runtime.spawn(async move { axum::serve(listener, app).await });
-    let history = lost_write();
     let mut command = binary();
-    command.args(["ticket", arg(&history), "--tracker", kind, "--url", &url, "--project", project]);
-    command.args(more);
+    command.args(["ticket", "--tracker", kind, "--url", &url, "--project", project]);
+    command.args(args).current_dir(dir);
     for variable in ["PERJURY_GITHUB_TOKEN", "PERJURY_GITEA_TOKEN", "PERJURY_JIRA_TOKEN"] {
         command.env(variable, TOKEN);
     }
     command.env_remove("PERJURY_JIRA_USER");
-    if kind == "jira" && refuse.is_none() {
+    if kind == "jira" && mock.refuse.is_none() {
         command.env("PERJURY_JIRA_USER", "probe@example.org");
     }
     let output = ended(&mut command);
@@ -173,7 +186,9 @@ fn header<'a>(asked: &'a Asked, name: &str) -> &'a str {
 
 #[test]
 fn github_gets_an_issue_that_names_the_evidence() {
-    let (output, asked) = ticket("github", "team/broker", None, &[]);
+    let (dir, history) = (tempfile::tempdir().unwrap(), lost_write());
+    let (output, asked) =
+        ticket_in(dir.path(), Mock::default(), ("github", "team/broker"), &[arg(&history)]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     assert_eq!(stdout(&output).trim(), "https://tracker.example/team/broker/issues/42");
     let [issue] = asked.as_slice() else { panic!("{asked:?}") };
@@ -184,11 +199,48 @@ fn github_gets_an_issue_that_names_the_evidence() {
     let body: Value = serde_json::from_slice(&issue.body).unwrap();
     assert!(body["title"].as_str().unwrap().starts_with("1 acknowledged record lost"), "{body}");
     let text = body["body"].as_str().unwrap();
-    assert!(text.starts_with("**Expected:** "), "{text}");
-    for part in ["**Happened:** ", "| time |", "Attached: `", "SHA-256", "`perjury verify "] {
+    assert!(text.starts_with("> 1 of ") && !text.contains("Attached"), "{text}");
+    let file = "passed-over.jsonl-lost-write.zip";
+    for part in ["**Expected:** ", "**Happened:** ", "| time |", file, "SHA-256"] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
-    assert!(stderr(&output).contains("attach ") && stderr(&output).contains(" yourself"));
+    assert!(stderr(&output).contains(file), "{}", stderr(&output));
+    assert_eq!(perjury(&["verify", arg(&dir.path().join(file))]).status.code(), Some(0));
+}
+
+#[test]
+fn a_finding_gets_one_ticket_unless_another_is_asked_for() {
+    // The second run is valid, and lost a record all the same.
+    for (config, is_listed) in [("--config=acks=all", true), ("--config=acks=1", false)] {
+        let dir = tempfile::tempdir().unwrap();
+        let store = dir.path().join("runs");
+        perjury(&["check", arg(&lost_write()), config, "--keep", "a", "--store", arg(&store)]);
+        let url = "https://tracker.example/team/broker/issues/42";
+        for (more, requests) in [(None, 2), (None, 0), (Some("--again"), 2)] {
+            let args = Vec::from_iter(["runs/latest"].into_iter().chain(more));
+            let (output, asked) =
+                ticket_in(dir.path(), Mock::default(), ("gitea", "team/broker"), &args);
+            assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+            assert_eq!((stdout(&output).trim(), asked.len()), (url, requests), "{config}");
+            assert_eq!(stderr(&output).contains("--again"), requests == 0, "{}", stderr(&output));
+        }
+        let listed = stdout(&perjury(&["findings", "--store", arg(&store)]));
+        assert_eq!(listed.contains("# reported") && listed.contains(url), is_listed, "{listed}");
+    }
+}
+
+#[test]
+fn evidence_that_the_tracker_refuses_is_written_and_its_ticket_remembered() {
+    let (dir, history) = (tempfile::tempdir().unwrap(), lost_write());
+    let file = |mock| {
+        ticket_in(dir.path(), mock, ("gitea", "team/broker"), &[arg(&history), "--store", "."])
+    };
+    let (output, _) = file(Mock { is_full: true, ..Mock::default() });
+    let (said, name) = (stderr(&output), "passed-over.jsonl-lost-write.zip");
+    assert_eq!(output.status.code(), Some(254), "{said}");
+    assert!(said.contains("issues/42") && said.contains(name), "{said}");
+    assert!(dir.path().join(name).is_file());
+    assert!(file(Mock::default()).1.is_empty());
 }
 
 #[test]
@@ -214,7 +266,7 @@ fn jira_gets_issue_and_evidence() {
     let fields = serde_json::from_slice::<Value>(&issue.body).unwrap()["fields"].clone();
     assert_eq!(fields["project"]["key"], "KAFKA");
     assert_eq!(fields["issuetype"]["name"], "Bug");
-    assert!(fields["description"].as_str().unwrap().starts_with("*Expected:* "), "{fields}");
+    assert!(fields["description"].as_str().unwrap().contains("\n*Expected:* "), "{fields}");
     assert_eq!(file.path, "/rest/api/2/issue/KAFKA-42/attachments");
     assert_eq!(header(file, "x-atlassian-token"), "no-check");
     attached(file, "file");

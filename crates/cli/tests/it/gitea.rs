@@ -170,7 +170,10 @@ fn a_ticket_in_a_real_gitea_is_rendered_and_carries_evidence_that_verifies() {
     assert!(issue["title"].as_str().unwrap().starts_with("1 acknowledged record lost"), "{issue}");
     let [asset] = issue["assets"].as_array().unwrap().as_slice() else { panic!("{issue}") };
     let name = asset["name"].as_str().unwrap();
-    assert!(issue["body"].as_str().unwrap().contains(&format!("Attached: `{name}`")), "{issue}");
+    assert!(
+        issue["body"].as_str().unwrap().contains(&format!("**Evidence:** `{name}`")),
+        "{issue}"
+    );
     let bundle = gitea.dir.path().join(name);
     let link = asset["browser_download_url"].as_str().unwrap();
     std::fs::write(&bundle, gitea.fetched(&all, link)).unwrap();

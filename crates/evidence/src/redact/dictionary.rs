@@ -1,10 +1,10 @@
 //! Maps originals to pseudonyms.
 
 use crate::redact::Redaction;
-use perjury_history::{Event, History, Mop, Payload, Process, Scalar};
+use perjury_history::{Event, F, History, Mop, Payload, Process, Scalar};
 use regex::Regex;
 use serde_json::Value;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::LazyLock;
 
 /// Names of settings whose texts are hosts or addresses, possibly several separated by commas.
@@ -38,9 +38,14 @@ const SOURCE_ENDINGS: [&str; 12] =
     ["c", "cc", "cpp", "go", "h", "java", "js", "kt", "py", "rs", "scala", "ts"];
 
 /// Which records a transaction made of which: `[key, value, key, value]` for each.
-const DERIVED: &str = "derived";
+pub(super) const DERIVED: &str = "derived";
 /// The key with which a record was sent.
-const RECORD_KEY: &str = "record_key";
+pub(super) const RECORD_KEY: &str = "record_key";
+
+/// The only Kafka operation besides sends and polls that holds records: `{key: [[offset, value], …]}`.
+pub(super) fn is_peek(f: &F) -> bool {
+    f.as_str().trim_start_matches(':') == "peek"
+}
 
 /// Originals and their pseudonyms.
 #[derive(Debug, Clone, Default)]
@@ -84,7 +89,25 @@ impl Dictionary {
         let is_general = model != "kafka";
         let mut dictionary = Dictionary { redaction, is_general, ..Dictionary::default() };
         history.events().for_each(|mut event| dictionary.event(&mut event));
+        dictionary.align();
         dictionary
+    }
+
+    /// Gives one pseudonym to a text that names both a topic and a partition of another topic, such as `orders-1`.
+    fn align(&mut self) {
+        // A name sorts before the longer ones that begin with it.
+        let names: BTreeSet<String> = self.topics.keys().chain(self.keys.keys()).cloned().collect();
+        for name in names {
+            let Some(((topic, partition), key)) = split_key(&name).zip(self.keys.get_mut(&name))
+            else {
+                continue;
+            };
+            let Some(topic) = self.topics.get(topic) else { continue };
+            *key = format!("{topic}-{partition}");
+            if let Some(as_topic) = self.topics.get_mut(&name) {
+                as_topic.clone_from(key);
+            }
+        }
     }
 
     /// Replaces keys and values with pseudonyms, creating new ones as needed. Also learns from what the event says about the
@@ -94,7 +117,13 @@ impl Dictionary {
             Payload::Mops(mops) => mops.iter_mut().for_each(|mop| self.mop(mop)),
             Payload::Keys(keys) => keys.iter_mut().for_each(|key| self.key(key)),
             Payload::Json(value) if event.process.is_none_or(Process::is_client) => {
-                if self.is_general { self.operation(value) } else { self.figures(value) }
+                if self.is_general {
+                    self.operation(value);
+                } else if is_peek(&event.f) && value.is_object() {
+                    self.peeked(value);
+                } else {
+                    self.figures(value);
+                }
             }
             Payload::Json(value) => self.cluster(value),
             Payload::None => {}
@@ -130,6 +159,21 @@ impl Dictionary {
                     }
                 }
             }
+        }
+    }
+
+    fn peeked(&mut self, seen: &mut Value) {
+        let Value::Object(by_key) = seen else { return };
+        for (name, mut records) in std::mem::take(by_key) {
+            let pairs = records.as_array_mut().into_iter().flatten();
+            pairs.filter_map(|pair| pair.get_mut(1)).for_each(|value| self.operation(value));
+            // As the name of a field, a key that is a number is text.
+            let is_number = name.parse::<i64>().is_ok();
+            let mut key = Scalar::from(name);
+            if !is_number {
+                self.key(&mut key);
+            }
+            by_key.insert(key.to_string(), records);
         }
     }
 
@@ -186,16 +230,30 @@ impl Dictionary {
             return;
         }
         match value {
-            Scalar::Int(n) => {
-                let next = i64::try_from(self.integers.len()).unwrap_or(i64::MAX).saturating_add(1);
-                *n = *self.integers.entry(*n).or_insert(next);
-            }
+            Scalar::Int(n) => *n = self.integer(*n),
             Scalar::Str(text) => {
-                let next = self.texts.len() + 1;
-                let pseudonym = self.texts.entry(text.to_string());
-                *value = Scalar::from(&**pseudonym.or_insert_with(|| format!("value-{next}")));
+                if !self.texts.contains_key(&**text) {
+                    let pseudonym = self.text(text);
+                    self.texts.insert(text.to_string(), pseudonym);
+                }
+                *value = Scalar::from(&*self.texts[&**text]);
             }
         }
+    }
+
+    fn integer(&mut self, n: i64) -> i64 {
+        let next = i64::try_from(self.integers.len()).unwrap_or(i64::MAX).saturating_add(1);
+        *self.integers.entry(n).or_insert(next)
+    }
+
+    /// A new pseudonym for a text. It keeps what the checker recognises: that the text is a number which the history may also hold
+    /// as one, or that a reader renamed it to `7#2` because a second producer sent it too.
+    fn text(&mut self, text: &str) -> String {
+        if let Some(n) = text.parse::<i64>().ok().filter(|n| n.to_string() == text) {
+            return self.integer(n).to_string();
+        }
+        let is_renamed = text.rsplit_once('#').is_some_and(|(_, n)| n.parse::<u32>().is_ok());
+        format!("value-{}{}", self.texts.len() + 1, if is_renamed { "#2" } else { "" })
     }
 
     /// The value of an operation that is not Kafka's: micro-operations `[f, k, v]`, or plain values.
@@ -229,6 +287,11 @@ impl Dictionary {
             Value::Array(items) => items.iter().for_each(|v| self.figures(v)),
             Value::Object(fields) => {
                 for (name, value) in fields {
+                    if let Some(topic) =
+                        value.as_str().filter(|_| name == "topic" && self.redaction.keys)
+                    {
+                        self.topic(topic);
+                    }
                     self.topic_partition(name);
                     self.figures(value);
                 }

@@ -1,8 +1,8 @@
 //! Removes secrets and redacted words from histories, text and JSON.
 
-use crate::redact::dictionary::Dictionary;
-use aho_corasick::{AhoCorasick, MatchKind};
-use perjury_history::{Event, Header, OpError, Payload, Process};
+use crate::redact::dictionary::{DERIVED, Dictionary, RECORD_KEY, is_peek};
+use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
+use perjury_history::{Event, Header, Mop, OpError, Payload, Process};
 use perjury_secrets::Secrets;
 use regex::Regex;
 use serde_json::{Map, Value};
@@ -35,6 +35,8 @@ impl Cleaner {
         let pseudonyms = words.iter().map(|(_, p)| (*p).to_owned()).collect();
         let originals = words.iter().map(|(o, _)| *o);
         let matcher = AhoCorasick::builder()
+            // The other kinds take many times the size of large values.
+            .kind(Some(AhoCorasickKind::NoncontiguousNFA))
             .match_kind(MatchKind::LeftmostLongest)
             .build(originals)
             .ok()
@@ -90,26 +92,63 @@ impl Cleaner {
     pub(crate) fn event(&mut self, mut event: Event) -> Event {
         self.dictionary.event(&mut event);
         let is_client = event.process.is_none_or(Process::is_client);
-        if let Payload::Json(value) = &mut event.value
-            && !(self.dictionary.is_general && is_client)
-        {
-            self.json(value);
+        // What has its pseudonyms already must not be taken for running text: a pseudonym may equal another original.
+        match &mut event.value {
+            Payload::Json(_) if is_client && self.dictionary.is_general => {}
+            Payload::Json(Value::Object(_)) if is_client && is_peek(&event.f) => {}
+            Payload::Json(value) => self.json(value),
+            Payload::Mops(mops) => mops.iter_mut().for_each(|mop| self.complaints(mop)),
+            Payload::Keys(_) | Payload::None => {}
         }
         if let Some(OpError { code, message }) = &mut event.error {
             *code = self.text(code);
             *message = self.text(message);
         }
+        let replaced =
+            [DERIVED, RECORD_KEY].map(|name| (name, event.ext.get_mut(name).map(Value::take)));
         let mut ext = Value::Object(event.ext);
         self.json(&mut ext);
         event.ext = if let Value::Object(ext) = ext { ext } else { Map::new() };
+        event.ext.extend(replaced.into_iter().filter_map(|(name, v)| Some((name.to_owned(), v?))));
         event
     }
 
-    /// The header with pseudonyms and without secrets.
+    /// Cleans what a poll says about corrupt records, which may name the topic that they were sent to.
+    fn complaints(&self, mop: &mut Mop) {
+        let Mop::Poll(Some(groups)) = mop else { return };
+        let records = groups.iter_mut().flat_map(|(_, records)| records);
+        for what in records.filter_map(|record| record.meta.as_mut()?.corrupt.as_mut()) {
+            *what = self.text(what);
+        }
+    }
+
+    /// The header with pseudonyms and without secrets. Its format and the configuration stay, even if a record's value is `1.0` or
+    /// `all`: they hold nothing of the user's but the names of their sources.
     pub(crate) fn header(&self, header: &Header) -> Header {
-        let Ok(mut value) = serde_json::to_value(header) else { return header.clone() };
-        self.json(&mut value);
-        serde_json::from_value(value).unwrap_or_else(|_| header.clone())
+        let text = |text: &String| self.text(text);
+        let json = |value: &Value| {
+            let mut value = value.clone();
+            self.json(&mut value);
+            value
+        };
+        let fields = |fields: &Map<String, Value>| match json(&Value::Object(fields.clone())) {
+            Value::Object(fields) => fields,
+            _ => Map::new(),
+        };
+        let mut config = header.config.clone();
+        config.sources.values_mut().for_each(|source| *source = self.text(source));
+        Header {
+            name: header.name.as_ref().map(text),
+            workload: header.workload.as_ref().map(text),
+            nemesis: header.nemesis.iter().map(text).collect(),
+            check_options: header.check_options.iter().map(text).collect(),
+            plan: json(&header.plan),
+            cluster: json(&header.cluster),
+            versions: fields(&header.versions),
+            other: fields(&header.other),
+            config,
+            ..header.clone()
+        }
     }
 
     /// Settings, events of the cluster, answers of the server: without secrets and with pseudonyms.

@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use crate::support;
-use perjury_checker::{Options, check};
+use perjury_checker::{Options, Report, check};
 use perjury_evidence::{
     EvidenceOptions, OpenedBundle, Outcome, PAGE_BYTES_MAX, Rechecked, Redaction, SecretKey,
     Source, Verification, bundle, report_page, verify,
@@ -125,17 +125,35 @@ fn redaction_takes_every_original_out_and_keeps_the_verdict() {
 }
 
 #[test]
+fn what_a_stored_report_quotes_is_not_in_redacted_evidence() {
+    let (dir, store, id) = support::run_directory();
+    let quote = "Value 987654321 was lost.";
+    let report = serde_json::json!({
+        "schema": "perjury.report/1", "verdict": "invalid", "headline": quote,
+        "answer": {"tone": "bad", "records": quote}, "findings": [{"why": quote}],
+    });
+    std::fs::write(dir.path().join(id.to_string()).join("report.json"), report.to_string())
+        .unwrap();
+    let wanted = EvidenceOptions { redaction: all(), anomaly: None };
+    let (page, _) = report_page(Source::run(&store, &id).unwrap(), &wanted, None).unwrap();
+    assert!(!page.contains(quote));
+}
+
+#[test]
 fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
     for path in support::invalid() {
         let name = path.display().to_string();
         let text = std::fs::read(&path).unwrap();
         let history = jsonl::read(text.as_slice(), &name, &ReadOptions::default()).unwrap();
-        let expected = Outcome::of(&check(&history, &Options::default()));
+        let report = check(&history, &Options::default());
+        let expected = Outcome::of(&report);
+        let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
         for redaction in [Redaction::default(), all()] {
             let source = Source::history(&path).unwrap();
             let made = bundle(source, &EvidenceOptions { redaction, anomaly: None }, None)
                 .unwrap_or_else(|e| panic!("{name}: {e}"));
             assert_eq!(made.manifest.outcome, expected, "{name}");
+            assert_eq!(fates(&made.report), fates(&report), "{name}");
             let found = verify(&made.bytes, "x.zip", None).unwrap();
             assert!(found.is_verified(), "{name}: {:#?}", found.breaches);
             assert_eq!(found.found.as_ref(), Some(&expected), "{name}");
@@ -181,7 +199,7 @@ fn a_case_is_chosen_by_name_and_number() {
             EvidenceOptions { anomaly: Some(anomaly.into()), ..EvidenceOptions::default() };
         bundle(source, &wanted, None).map(|b| b.manifest.anomaly)
     };
-    assert_eq!(chosen("unseen").unwrap().as_deref(), Some("unseen"));
+    assert_eq!(chosen("lost-write").unwrap().as_deref(), Some("lost-write"));
     assert_eq!(chosen("lost-write:1").unwrap().as_deref(), Some("lost-write"));
     for bad in ["lost-write:2", "lost-write:0", "lost-write:x", "G0", ""] {
         let error = chosen(bad).unwrap_err().to_string();

@@ -1,12 +1,11 @@
 //! Any changed byte is detected, and the changed part is named.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use crate::support;
+use crate::support::{self, spans};
 use perjury_evidence::{
     EvidenceOptions, OpenedBundle, PublicKey, SecretKey, bundle, report_page, verify,
 };
 use proptest::prelude::*;
-use std::ops::Range;
 use std::sync::LazyLock;
 
 static KEY: LazyLock<SecretKey> = LazyLock::new(|| SecretKey::generate().unwrap());
@@ -20,23 +19,6 @@ static PAGE: LazyLock<String> = LazyLock::new(|| {
     let (_dir, source) = support::run_source();
     report_page(source, &EvidenceOptions::default(), None).unwrap().0
 });
-
-/// The members of a zip file with the range of their local header and content, read from the directory at its end.
-fn spans(file: &[u8]) -> Vec<(String, Range<usize>)> {
-    let u16 = |at: usize| usize::from(u16::from_le_bytes([file[at], file[at + 1]]));
-    let u32 = |at: usize| u16(at) + (u16(at + 2) << 16);
-    let end = file.len() - 22;
-    let (count, mut at) = (u16(end + 10), u32(end + 16));
-    let mut spans = Vec::new();
-    for _ in 0..count {
-        let name = String::from_utf8(file[at + 46..at + 46 + u16(at + 28)].to_vec()).unwrap();
-        let start = u32(at + 42);
-        let stop = start + 30 + name.len() + u32(at + 20);
-        at += 46 + name.len();
-        spans.push((name, start..stop));
-    }
-    spans
-}
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]

@@ -5,6 +5,7 @@ use perjury_evidence::Source;
 use perjury_store::{RunId, Store};
 use serde_json::Value;
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
@@ -101,4 +102,21 @@ pub(crate) fn run_source() -> (TempDir, Source) {
     let (dir, store, id) = run_directory();
     let source = Source::run(&store, &id).unwrap();
     (dir, source)
+}
+
+/// The members of a zip file with the range of their local header and content, read from the directory at its end.
+pub(crate) fn spans(file: &[u8]) -> Vec<(String, Range<usize>)> {
+    let u16 = |at: usize| usize::from(u16::from_le_bytes([file[at], file[at + 1]]));
+    let u32 = |at: usize| u16(at) + (u16(at + 2) << 16);
+    let end = file.len() - 22;
+    let (count, mut at) = (u16(end + 10), u32(end + 16));
+    let mut spans = Vec::new();
+    for _ in 0..count {
+        let name = String::from_utf8(file[at + 46..at + 46 + u16(at + 28)].to_vec()).unwrap();
+        let start = u32(at + 42);
+        let stop = start + 30 + name.len() + u32(at + 20);
+        at += 46 + name.len();
+        spans.push((name, start..stop));
+    }
+    spans
 }
