@@ -42,6 +42,7 @@ pub(crate) fn count(n: u64) -> String {
 /// `1 record`, `3 records`. If `many` says where the number goes with `{n}`, both are whole clauses.
 pub(crate) fn counted(n: u64, one: &str, many: &str) -> String {
     if many.contains("{n}") {
+        let many = if n == 2 { many.replace("{n} times", "twice") } else { many.to_owned() };
         return if n == 1 { one.to_owned() } else { many.replace("{n}", &count(n)) };
     }
     format!("{} {}", count(n), if n == 1 { one } else { many })

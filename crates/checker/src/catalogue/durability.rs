@@ -108,7 +108,10 @@ pub(crate) const TRUNCATED_LOG: Entry = Entry {
 
 pub(crate) const RESURRECTED_WRITE: Entry = Entry {
     name: "resurrected-write",
-    counted: ("record out of nowhere", "records out of nowhere"),
+    counted: (
+        "record appeared at an offset that a poll had shown empty",
+        "records appeared at offsets that polls had shown empty",
+    ),
     title: "a record appeared where there was none",
     origin: Origin::Perjury,
     clause: Clause::StableLog,

@@ -3,8 +3,8 @@
 //! A record is one acknowledged send. The first of these that applies is its fate:
 //! 1. *present* if the final read returned it;
 //! 2. *lost* if reads prove that (see `facts::losses` and `facts::passed_over`);
-//! 3. *removed* if a client asked to delete it;
-//! 4. if the log was seen to start after it: *removed* if retention or compaction allows that, else *lost*;
+//! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*;
+//! 4. *removed* if a client asked to delete it;
 //! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
 //! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
 //!    *removed* if reads passed it and compaction allows that;
@@ -176,7 +176,9 @@ impl Log<'_> {
             self.enter(&mut page, record, fate, self.key.was_polled(record.slot));
             if fate == Fate::Present && self.seen.is_ambiguous(record.slot) {
                 let copies = self.copies(record.slot);
-                if copies.len() > 1 && !self.ctx.was_written_again(self.key, record.slot) {
+                let is_own = self.key.has_older(record.slot)
+                    || !self.ctx.was_written_again(self.key, record.slot);
+                if copies.len() > 1 && is_own {
                     page.enter_copies(&[record], &copies);
                 }
             }
@@ -229,9 +231,11 @@ impl Log<'_> {
             let was_read = record.offset.is_some_and(|at| self.seen.at(slot, at).is_some());
             self.enter(page, *record, fate, was_read);
         }
-        // Tombstones may be older than the history, and a send without a partition may have written a copy.
-        if !self.key.is_tombstone(slot) && !self.key.was_sent_unplaced(slot) {
-            let surplus = copies.len().saturating_sub(attempts).min(present.len());
+        // A send without a partition may have written a copy.
+        if !self.key.was_sent_unplaced(slot) {
+            let own = self.key.own_places(slot).into_iter().map(|place| self.key.offset_at(place));
+            let own = own.filter(|offset| copies.binary_search(offset).is_ok()).count();
+            let surplus = own.saturating_sub(attempts).min(present.len());
             page.enter_copies(&present[..surplus], &copies);
         }
     }
@@ -272,8 +276,9 @@ impl Log<'_> {
 
     /// Whether an operation that began after the row `since` found or wrote another value at this offset.
     fn is_replaced(&self, slot: Slot, offset: i64, since: usize) -> bool {
-        let others = self.key.values_at(self.key.index_from(offset));
-        others.into_iter().filter(|other| *other != slot).any(|other| {
+        // The newest come last, and usually the first of them decides.
+        let others = self.key.rivals_at(self.key.index_from(offset)).iter().rev();
+        others.map(|other| Slot(*other)).filter(|other| *other != slot).any(|other| {
             let sent = self.key.sent_at(other).filter(|_| !self.key.was_sent_again(other));
             sent.max(self.seen.at(other, offset).map(|seen| seen.invoked)) > Some(since)
         })
@@ -299,17 +304,18 @@ impl Log<'_> {
         if !self.proved.is_empty() && self.proved.contains(&(id, slot)) {
             return Some(Fate::Lost);
         }
-        let is_deleted = match offset.filter(|_| is_shared) {
-            Some(offset) => ctx.removals().is_cut(id, offset.saturating_add(1), usize::MAX),
-            None => ctx.removals().is_deleted(ctx, id, slot, None),
+        let is_deleted = |by: Option<usize>| match offset.filter(|_| is_shared) {
+            Some(at) => ctx.removals().is_cut(id, at.saturating_add(1), by.unwrap_or(usize::MAX)),
+            None => ctx.removals().is_deleted(ctx, id, slot, by),
         };
-        if is_deleted {
-            return Some(Fate::Removed);
-        }
-        let offset = offset?;
-        let beyond = &self.starts[self.starts.partition_point(|start| start.offset <= offset)..];
-        let start = beyond.get(beyond.partition_point(|start| start.row < writer))?;
-        Some(if ctx.beginnings().explain(ctx, id, slot, Some(start.row)) {
+        let start = offset.and_then(|offset| {
+            let beyond =
+                &self.starts[self.starts.partition_point(|start| start.offset <= offset)..];
+            beyond.get(beyond.partition_point(|start| start.row < writer))
+        });
+        let Some(start) = start else { return is_deleted(None).then_some(Fate::Removed) };
+        let by = Some(start.row);
+        Some(if is_deleted(by) || ctx.beginnings().explain(ctx, id, slot, by) {
             Fate::Removed
         } else if start.shown == Shown::Reported {
             Fate::Lost
@@ -321,34 +327,62 @@ impl Log<'_> {
 
     /// The fate of a record that the final read did not return.
     fn by_final_read(&self, record: Record, read: &FinalRead) -> Fate {
-        let (ctx, name) = (self.ctx, &self.name);
-        let was_sought = match record.offset {
-            Some(offset) => self.seen.came_by(offset),
-            None => {
-                let ends = read.reached.get(name).zip(read.targets.get(name));
-                ends.is_some_and(|(reached, target)| reached >= target)
-                    && self.seen.began_at_start()
-                    && !ctx.promises.hides_uncommitted
-            }
-        };
-        if !was_sought || record.writer > read.begin {
+        if record.writer > read.begin || !self.was_sought(record, read) {
             return Fate::Undetermined;
         }
-        // Retention may have overtaken the final read, unless the log still started before the record afterwards.
-        let start = read.beginnings.get(name);
-        let is_kept = start.is_some_and(|start| *start <= record.offset.unwrap_or(0));
+        self.compacted(record.slot).unwrap_or_else(|| {
+            let is_lost = self.is_overwritten(record) || !self.may_be_overtaken(record, read);
+            if is_lost { Fate::Lost } else { Fate::Undetermined }
+        })
+    }
+
+    /// Whether the final read went through the part of the log where the record would be.
+    fn was_sought(&self, record: Record, read: &FinalRead) -> bool {
+        let (promises, name) = (self.ctx.promises, &self.name);
+        let reached = read.reached.get(name).filter(|_| self.seen.began_at_start());
+        let Some(offset) = record.offset else {
+            // Whether a durable record is missing without a trace is for the rules to prove: it would be a violation.
+            return reached.zip(read.targets.get(name)).is_some_and(|(at, target)| at >= target)
+                && !promises.hides_uncommitted
+                && !promises.durable(self.ctx.acks(record.writer));
+        };
+        // A read that ends before a record that others received may have stopped early, whatever position it reports.
+        let is_believed = || {
+            self.seen.span().is_some_and(|(_, highest)| offset <= highest)
+                || !self.key.was_polled(record.slot)
+                || promises.is_compacted(name)
+        };
+        self.seen.came_by(offset) || (reached.is_some_and(|at| offset < *at) && is_believed())
+    }
+
+    /// Whether the start of the log may have overtaken the final read, which then missed the record or was reset past it.
+    fn may_be_overtaken(&self, record: Record, read: &FinalRead) -> bool {
+        let ctx = self.ctx;
         let may_have_expired =
             || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end));
-        self.compacted(record.slot).unwrap_or_else(|| {
-            if is_kept || !may_have_expired() { Fate::Lost } else { Fate::Undetermined }
+        let Some(&start) = read.beginnings.get(&self.name) else { return may_have_expired() };
+        match record.offset {
+            _ if start == 0 => false,
+            Some(offset) if start <= offset => {
+                let is_steady = |(lowest, _): (i64, i64)| (start..=offset).contains(&lowest);
+                ctx.may_be_moved() && !self.seen.span().is_some_and(is_steady)
+            }
+            _ => may_have_expired(),
+        }
+    }
+
+    /// Whether another record took this one's offset after it was last seen there.
+    fn is_overwritten(&self, Record { slot, offset, writer, .. }: Record) -> bool {
+        offset.filter(|_| self.seen.is_ambiguous(slot)).is_some_and(|offset| {
+            let since = self.seen.at(slot, offset).map_or(0, |seen| seen.row).max(writer);
+            self.is_replaced(slot, offset, since)
         })
     }
 
     /// The fate of a record that was not there at the last look, in a history without a final read.
     fn by_last_look(&self, record: Record) -> Fate {
         let Some(offset) = record.offset else { return Fate::Undetermined };
-        let since = self.seen.at(record.slot, offset).map_or(0, |seen| seen.row).max(record.writer);
-        if self.seen.is_ambiguous(record.slot) && self.is_replaced(record.slot, offset, since) {
+        if self.is_overwritten(record) {
             return Fate::Lost;
         }
         let furthest = || bound(self.key).map(|(place, _)| self.key.offset_at(place));

@@ -100,6 +100,12 @@ impl Sightings {
         self.spans.values().any(|(low, high)| (*low..=*high).contains(&offset))
     }
 
+    /// The lowest and the highest offset that the final read returned.
+    pub(crate) fn span(&self) -> Option<(i64, i64)> {
+        let spans = self.spans.values().copied().filter(|(low, high)| low <= high);
+        spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
+    }
+
     /// Whether the final read began at the beginning of the log.
     pub(crate) fn began_at_start(&self) -> bool {
         self.has_rewound || self.came_by(0)

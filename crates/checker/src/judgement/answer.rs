@@ -114,7 +114,7 @@ impl Allowance {
 pub(crate) struct Allowances {
     lost: Allowance,
     duplicated: Allowance,
-    /// Settings that allow neither, but must change before producers can be idempotent.
+    /// Further settings that must change before idempotence promises anything.
     in_the_way: BTreeSet<Weakness>,
 }
 
@@ -132,9 +132,13 @@ impl Allowances {
             for record in &key.duplicated {
                 let (promises, acks) = in_force(ctx, key.id, record);
                 let retries = !promises.is_idempotent() && promises.config.retries != Some(0);
-                own.in_the_way.extend(acks.filter(|_| retries));
-                let retries = retries.then_some(Weakness::NoIdempotence);
-                own.duplicated.add(1, retries.into_iter().chain(Weakness::of_logs(&promises)));
+                let of_logs = Weakness::of_logs(&promises);
+                if retries {
+                    own.duplicated.add(1, [Weakness::NoIdempotence]);
+                    own.in_the_way.extend(acks.into_iter().chain(of_logs));
+                } else {
+                    own.duplicated.add(1, of_logs);
+                }
             }
         }
         ctx.peers.gather(own).into_iter().fold(Allowances::default(), |mut all, shard| {
@@ -294,18 +298,18 @@ fn availability(report: &Report, around: &FaultTimeline) -> Option<String> {
         |ms: u64| words::duration(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
     match worst.filter(|(ms, _)| *ms > 0 && Some(*ms) >= overall) {
         Some((ms, fault)) => {
-            let to = fault.key.as_ref().map_or_else(String::new, |key| format!(" to {key}"));
+            let which = fault
+                .key
+                .as_ref()
+                .map_or_else(|| "All writes".into(), |key| format!("Writes to {key}"));
             Some(format!(
-                "Writes{to} were unavailable for up to {}, when {}.",
+                "{which} were unavailable for up to {}, when {}.",
                 long(ms),
                 fault.phrase()
             ))
         }
-        None => overall.filter(|ms| *ms > 0).map(|ms| {
-            format!(
-                "The longest time that producers waited without any acknowledgement was {}.",
-                long(ms)
-            )
-        }),
+        None => overall
+            .filter(|ms| *ms > 0)
+            .map(|ms| format!("The longest wait without any acknowledged write was {}.", long(ms))),
     }
 }

@@ -118,11 +118,13 @@ pub(crate) fn counted(report: &Report, entry: &Entry, anomaly: &Anomaly) -> Stri
 
 /// This many cases of an anomaly.
 pub(crate) fn counted_cases(report: &Report, entry: &Entry, cases: u64) -> String {
-    let is_part = |ledger: &Ledger| entry.name == "lost-write" && ledger.fates.lost != cases;
-    let (one, many) = match &report.ledger {
-        // Only the ledger says how many records are lost.
-        Some(ledger) if is_part(ledger) => {
+    // Only the ledger says how many records are lost or duplicated.
+    let (one, many) = match (entry.name, report.ledger.as_ref().map(|ledger| ledger.fates)) {
+        ("lost-write", Some(fates)) if fates.lost != cases => {
             ("written record that nobody received", "written records that nobody received")
+        }
+        ("duplicate", Some(fates)) if fates.duplicated != cases => {
+            ("record seen at several offsets", "records seen at several offsets")
         }
         _ => entry.counted,
     };
@@ -226,7 +228,8 @@ fn damaged(told: Told, partition: &PartitionLedger) -> Option<Place> {
 
 /// A count and what qualifies it: "a poll left out records, 3 times, on orders-2".
 pub(crate) fn qualified(counted: &str, more: &str) -> String {
-    let comma = if counted.ends_with(" times") && more.starts_with(' ') { "," } else { "" };
+    let is_clause = counted.ends_with(" times") || counted.ends_with(", twice");
+    let comma = if is_clause && more.starts_with(' ') { "," } else { "" };
     format!("{counted}{comma}{more}")
 }
 
@@ -370,7 +373,7 @@ impl SummaryWriter<'_> {
 /// What became of the records, where none is lost or duplicated.
 fn intact(fates: &Fates) -> String {
     let all = words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
-    let others = [(fates.removed, "removed legally"), (fates.undetermined, "not read back")];
+    let others = [(fates.removed, "removed legally"), (fates.undetermined, "undetermined")];
     let others = others.into_iter().filter(|(n, _)| *n > 0);
     let others: Vec<String> = others.map(|(n, how)| format!("{} {how}", words::count(n))).collect();
     match (fates.undetermined, others.join(", ")) {

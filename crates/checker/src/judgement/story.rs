@@ -1,5 +1,6 @@
 //! The story: the verdict in three to eight sentences, with each finding told once.
 
+use super::answer::OF_LOSS;
 use super::explain::{
     SummaryWriter, configuration, counted, counted_cases, counted_together, follows, legal_if,
     place, qualified, violations,
@@ -153,6 +154,9 @@ impl SummaryWriter<'_> {
         }
         let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));
         let legal = ranked.filter(|(_, a)| a.judgement != Judgement::Violation && !a.harmless);
+        // The last sentence tells the losses, as the ledger has them.
+        let has_loss = report.ledger.as_ref().is_some_and(|ledger| ledger.fates.lost > 0);
+        let legal = legal.filter(|(e, _)| !(has_loss && OF_LOSS.contains(&e.name)));
         let legal = counted_together(report, &legal.collect::<Vec<_>>());
         let aside = match legal.len() {
             0 => String::new(),

@@ -51,20 +51,9 @@ fn last_repeated(ctx: &Context<'_>, key: &KeyIndex) -> Option<u32> {
     acknowledged.filter(is_renamed).filter_map(|slot| key.index(slot)).max()
 }
 
-/// The places of the records with this value that the history may have written. A tombstone before its first other record may be older.
-fn own_places(key: &KeyIndex, slot: Slot) -> Vec<u32> {
-    let is_sent = |other: Slot| other != slot && key.writer(other).is_some();
-    let from = if key.is_tombstone(slot) { key.picked().position(is_sent) } else { Some(0) };
-    let mut places = key.places(slot);
-    places.retain(|place| {
-        from.is_some_and(|from| from <= *place as usize) && !key.is_older(key.offset_at(*place))
-    });
-    places
-}
-
 /// How many records with this value the history may have written.
 fn copies(key: &KeyIndex, slot: Slot) -> usize {
-    own_places(key, slot).len()
+    key.own_places(slot).len()
 }
 
 /// For each value that was written several times and may still have too many copies, the rows that invoked its sends.
@@ -148,7 +137,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     let key = ctx.index.key(id);
     // List older records only if there is no duplicate without them.
-    let places = if copies(key, slot) < 2 { key.places(slot) } else { own_places(key, slot) };
+    let places = if copies(key, slot) < 2 { key.places(slot) } else { key.own_places(slot) };
     places.into_iter().map(|place| (id, key.offset_at(place))).collect()
 }
 

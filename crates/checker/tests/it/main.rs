@@ -8,6 +8,7 @@ mod explain;
 mod fuzz;
 mod general;
 mod groups;
+mod ledger;
 mod mutants;
 mod properties;
 mod quirks;

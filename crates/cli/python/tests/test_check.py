@@ -37,7 +37,7 @@ def test_events_have_the_report_of_their_file(history):
 
 def test_a_row_of_pandas_is_an_event():
     rows = [{"error": float("nan"), **json.loads(line)} for line in LOST.read_text().splitlines()]
-    assert list(perjury.check(rows).anomalies) == ["lost-write", "unseen"]
+    assert list(perjury.check(rows).anomalies) == ["lost-write"]
 
 
 def test_several_paths_are_one_history(tmp_path):

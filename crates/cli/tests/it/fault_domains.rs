@@ -39,8 +39,8 @@ fn what_a_forged_acknowledgement_promised_is_never_seen() {
         let ran = run(store, &[&with("forge-response", &forged)[..], tried].concat());
         all_is_taken_back(store);
         ran.ended_with(1)?;
-        let unseen = ran.report["anomalies"]["unseen"]["count"].as_u64();
-        assert!(unseen.is_some_and(|count| count > 0), "{}\n{:#}", ran.said, ran.report);
+        let gone = ran.report["ledger"]["lost"].as_u64();
+        assert!(gone.is_some_and(|count| count > 0), "{}\n{:#}", ran.said, ran.report);
         assert_eq!(ran.report["coverage"]["final_read"], "completed");
         // Lost from the end of its log, or passed by what was sent after the acknowledgement.
         let lost = ["lost-tail", "lost-write"];

@@ -266,6 +266,18 @@ impl KeyIndex {
         Some(offset) < self.older
     }
 
+    /// The places of the records with this value that the history may have written. A tombstone before its first other record may be older.
+    pub(crate) fn own_places(&self, slot: Slot) -> Vec<u32> {
+        let is_sent = |other: Slot| other != slot && self.writer(other).is_some();
+        let from = if self.is_tombstone(slot) { self.picked().position(is_sent) } else { Some(0) };
+        let mut places = self.places(slot);
+        places.retain(|place| {
+            from.is_some_and(|from| from <= *place as usize)
+                && !self.is_older(self.offset_at(*place))
+        });
+        places
+    }
+
     /// Whether a record that is older than the history has this value.
     pub(crate) fn has_older(&self, slot: Slot) -> bool {
         self.older.is_some()
@@ -285,11 +297,17 @@ impl KeyIndex {
         self.conflicts.iter().map(|(index, slots)| (*index, slots.as_slice()))
     }
 
+    /// The values at a place that has several, ascending by slot; else nothing.
+    pub(crate) fn rivals_at(&self, index: u32) -> &[u32] {
+        let at = self.conflicts.binary_search_by_key(&index, |(i, _)| *i);
+        at.map_or(&[], |at| &self.conflicts[at].1)
+    }
+
     /// All values at a place, ascending by slot.
     pub(crate) fn values_at(&self, index: u32) -> Vec<Slot> {
-        match self.conflicts.binary_search_by_key(&index, |(i, _)| *i) {
-            Ok(at) => self.conflicts[at].1.iter().map(|s| Slot(*s)).collect(),
-            Err(_) => vec![self.picked_at(index)],
+        match self.rivals_at(index) {
+            [] => vec![self.picked_at(index)],
+            rivals => rivals.iter().map(|s| Slot(*s)).collect(),
         }
     }
 
