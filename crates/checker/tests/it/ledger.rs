@@ -18,7 +18,10 @@ impl Run {
     fn with(settings: Value) -> Run {
         let mut config = json!({"acks": "all", "idempotence": true, "sub_via": ["assign"], "replication_factor": 3,
             "min_insync_replicas": 2, "unclean_leader_election": false});
-        config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+        config
+            .as_object_mut()
+            .expect("an object")
+            .extend(settings.as_object().expect("an object").clone());
         Run { config, rows: Vec::new() }
     }
 
@@ -29,7 +32,7 @@ impl Run {
     fn op(mut self, process: u32, f: &str, (asked, answer): (Value, Value), more: &Value) -> Run {
         for (kind, value) in [("invoke", asked), ("ok", answer)] {
             let mut row = json!({"process": process, "type": kind, "f": f, "value": value});
-            row.as_object_mut().unwrap().extend(
+            row.as_object_mut().expect("an object").extend(
                 more.as_object().into_iter().flatten().map(|(k, v)| (k.clone(), v.clone())),
             );
             self.rows.push(row);
@@ -55,7 +58,7 @@ impl Run {
 
     /// A new consumer reads these records of a partition from its beginning.
     fn read_of(self, key: &str, records: Value) -> Run {
-        let process = u32::try_from(self.rows.len()).unwrap() + 1;
+        let process = u32::try_from(self.rows.len()).expect("few rows") + 1;
         self.op(
             process,
             "assign",
@@ -88,20 +91,20 @@ impl Run {
     }
 
     fn finally(self, records: &[(i64, i64)]) -> Run {
-        let end = records.last().unwrap().0 + 1;
+        let end = records.last().expect("a record").0 + 1;
         self.finally_to(records, (end, end))
     }
 
     fn history(&self) -> History {
         let header = Header {
-            config: serde_json::from_value(self.config.clone()).unwrap(),
+            config: serde_json::from_value(self.config.clone()).expect("a configuration"),
             ..Header::default()
         };
         let mut builder = HistoryBuilder::new(header);
         for (index, row) in self.rows.iter().enumerate() {
             let mut row = row.clone();
             (row["index"], row["time"]) = (json!(index), json!(index * 10_000_000));
-            builder.push(&serde_json::from_value::<Event>(row).unwrap());
+            builder.push(&serde_json::from_value::<Event>(row).expect("an event"));
         }
         builder.finish()
     }
@@ -118,7 +121,7 @@ fn states(report: &Report) -> [u64; 4] {
 }
 
 fn fates(report: &Report) -> Fates {
-    report.ledger.as_ref().unwrap().fates
+    report.ledger.as_ref().expect("a ledger").fates
 }
 
 /// Values 2 and 3 are acknowledged, `read` of the records are polled, and then other records take their offsets.
