@@ -35,9 +35,15 @@ pub struct ClientProbe {
     limit: Duration,
 }
 
-/// Keeps what a client complained of last. That all brokers are down only follows from the complaints before.
+/// Keeps what a client complained of last. That all brokers are down only follows from the complaints before, and
+/// so does whatever comes after a refused login.
 #[derive(Clone, Default)]
-struct Complaints(Arc<Mutex<Option<String>>>);
+struct Complaints(Arc<Mutex<Option<Complaint>>>);
+
+enum Complaint {
+    Login(String),
+    Other(String),
+}
 
 impl ClientContext for Complaints {
     fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {
@@ -46,8 +52,13 @@ impl ClientContext for Complaints {
 
     fn error(&self, error: KafkaError, reason: &str) {
         tracing::debug!(target: "librdkafka", %error, "{reason}");
-        if error.rdkafka_error_code() != Some(RDKafkaErrorCode::AllBrokersDown) {
-            *self.0.lock() = Some(reason.to_owned());
+        let mut last = self.0.lock();
+        match (error.rdkafka_error_code(), &*last) {
+            (Some(RDKafkaErrorCode::AllBrokersDown), _) | (_, Some(Complaint::Login(_))) => {}
+            (Some(RDKafkaErrorCode::Authentication), _) => {
+                *last = Some(Complaint::Login(reason.to_owned()));
+            }
+            _ => *last = Some(Complaint::Other(reason.to_owned())),
         }
     }
 }
@@ -81,7 +92,16 @@ impl ClientProbe {
         client.client().fetch_metadata(None, self.limit).map(|m| converted(&m)).map_err(|error| {
             client.poll(LAST_WORDS);
             let complaint = complaints.0.lock().take();
-            refused(address, &complaint.unwrap_or_else(|| error.to_string()))
+            match (complaint, self.settings.properties.get("sasl.username")) {
+                (Some(Complaint::Login(detail)), Some(user)) => {
+                    let (address, user) = (address.to_owned(), user.clone());
+                    ProbeError::Authentication { address, user, detail }
+                }
+                (Some(Complaint::Login(detail) | Complaint::Other(detail)), _) => {
+                    refused(address, &detail)
+                }
+                (None, _) => refused(address, &error),
+            }
         })
     }
 }

@@ -289,7 +289,7 @@ fn mistakes(broker: &Broker) -> Vec<(&'static str, Vec<String>, &'static str)> {
     let plain = ["security.protocol=sasl_plaintext", "sasl.mechanisms=PLAIN"];
     let wrong = ["sasl.username=bob", "sasl.password=env:WRONG"];
     let mut all = vec![
-        ("OPEN", of(&[plain, wrong].concat()), "sasl.password"),
+        ("OPEN", of(&[plain, wrong].concat()), "Authentication failed for user bob"),
         ("OPEN", Vec::new(), "security.protocol"),
         ("TLS", Vec::new(), "security.protocol"),
     ];
@@ -303,7 +303,7 @@ fn mistakes(broker: &Broker) -> Vec<(&'static str, Vec<String>, &'static str)> {
     all.extend([
         ("TLS", tls, "ssl.ca.location"),
         ("MUTUAL", of(&["security.protocol=ssl", &ca]), "ssl.keystore.location"),
-        ("LOGIN", of(&[&scram[..], &alice].concat()), "sasl.password"),
+        ("LOGIN", of(&[&scram[..], &alice].concat()), "Authentication failed for user alice"),
     ]);
     all
 }

@@ -78,12 +78,16 @@ impl ExternalDriver {
                         let described = json!({ "bootstrap": bootstrap });
                         return Ok(Self { name: "attach", nodes, own, described, context });
                     }
+                    // The other brokers would say the same, and repeated attempts may lock the account.
+                    Err(error @ ProbeError::Authentication { .. }) => {
+                        return Err(DriverError::Settings(explain(&error)));
+                    }
                     Err(error) => failures.push(explain(&error)),
                 }
             }
             if !answered || Instant::now() >= deadline {
                 let stated = failures.join("; ");
-                let text = format!("no broker is known at {bootstrap}: {stated}");
+                let text = format!("cannot use the cluster at {bootstrap}: {stated}");
                 return Err(DriverError::Settings(text));
             }
             tokio::time::sleep(LOOK_EVERY).await;
@@ -218,6 +222,9 @@ fn explain(error: &ProbeError) -> String {
         ProbeError::Closed { .. } | ProbeError::Malformed { .. } => {
             "if it requires TLS or SASL, set -X security.protocol=…; otherwise check that it is a Kafka listener"
         }
+        ProbeError::Authentication { .. } => {
+            "check sasl.username, sasl.password and sasl.mechanism"
+        }
         ProbeError::Client { detail, .. } => match of_client(detail) {
             Some(hint) => hint,
             None => return error.to_string(),
@@ -233,7 +240,6 @@ fn of_client(complaint: &str) -> Option<&'static str> {
         ("certificate verify failed", "does ssl.ca.location contain the CA that signed it?"),
         ("certificate required", CLIENT_CERTIFICATE),
         ("bad certificate", CLIENT_CERTIFICATE),
-        ("uthentication failed", "check sasl.username, sasl.password and sasl.mechanism"),
         ("SASL mechanism", "see sasl.mechanism"),
         ("Disconnected", "does security.protocol match this listener?"),
     ];

@@ -143,6 +143,16 @@ pub enum ProbeError {
         /// What the client complained of.
         detail: String,
     },
+    /// The broker did not accept the client's credentials.
+    #[error("Authentication failed for user {user} at {address}: {detail}")]
+    Authentication {
+        /// The broker asked.
+        address: String,
+        /// The user, as the client's properties give it.
+        user: String,
+        /// What the client complained of.
+        detail: String,
+    },
     /// The broker and this probe have no version of a request in common.
     #[error("{address} serves versions {served} of API {api}, this probe speaks {spoken}")]
     Version {
