@@ -426,8 +426,16 @@ impl CampaignStore {
     /// # Errors
     /// [`CampaignStoreError::NoSuchCampaign`].
     pub fn toml(&self, id: &str) -> Result<String, CampaignStoreError> {
-        fs::read_to_string(self.path(id)?.join("plan.toml"))
+        fs::read_to_string(self.plan_file(id)?)
             .map_err(|_| CampaignStoreError::NoSuchCampaign { id: id.to_owned() })
+    }
+
+    /// Where the submitted plan file is kept.
+    ///
+    /// # Errors
+    /// [`CampaignStoreError::NoSuchCampaign`] for an impossible identifier.
+    pub fn plan_file(&self, id: &str) -> Result<PathBuf, CampaignStoreError> {
+        Ok(self.path(id)?.join("plan.toml"))
     }
 
     /// The resolved plan of one of its runs.

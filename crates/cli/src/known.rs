@@ -5,7 +5,7 @@
 //! kafka      elected-out-of-sync   # reported, seen in 3 of 12 runs, https://bugs.example/7
 //! ```
 
-use crate::exit::{self, usage};
+use crate::exit::usage;
 use anyhow::Result;
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_run::CHECKS;
@@ -14,7 +14,6 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 /// The placeholder for a cluster that a history does not name.
 pub(crate) const NO_CLUSTER: &str = "-";
@@ -68,11 +67,11 @@ impl KnownArgs {
 }
 
 impl Known {
-    /// The exit code of a report. If all its violations are known, it is the code that it would have without them.
-    pub(crate) fn code(&self, report: &Report, cluster: Option<&str>) -> ExitCode {
+    /// The verdict of a report. If all its violations are known, it is the one that it would have without them.
+    pub(crate) fn of_report(&self, report: &Report, cluster: Option<&str>) -> Verdict {
         let broken = report.findings.iter().filter(|f| f.judgement == Judgement::Violation);
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
-        exit::of(self.judged(report.verdict, cluster, &signatures, &report.reasons))
+        self.judged(report.verdict, cluster, &signatures, &report.reasons)
     }
 
     /// The verdict of a stored run, ignoring known findings.

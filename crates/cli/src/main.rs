@@ -8,6 +8,8 @@
 mod commands;
 mod consent;
 mod exit;
+mod fail_on;
+mod help;
 mod known;
 mod memory;
 mod output;
@@ -15,10 +17,11 @@ mod progress;
 mod signals;
 mod spark;
 mod stores;
+mod style;
+mod summary;
 
-use clap::{Parser, Subcommand};
+use clap::{FromArgMatches, Parser, Subcommand};
 use nix::sys::signal::{Signal, raise};
-use std::io::IsTerminal;
 use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
@@ -54,6 +57,10 @@ enum Command {
     Run(Box<commands::run::Args>),
     /// Check a history: a file, a run directory, or - for standard input.
     Check(commands::check::Args),
+    /// List the runs of a store, newest first, with what each has lost.
+    Runs(commands::runs::Args),
+    /// Open the report of a run in a browser.
+    Open(commands::open::Args),
     /// Find out why a cluster would not start, and which faults can be injected; or compare two configurations.
     Doctor(Box<commands::doctor::Args>),
     /// List the workloads: what the clients do, what they need, what they can find.
@@ -90,6 +97,10 @@ enum Command {
     Generate(commands::generate::Args),
     /// Start a node of the embedded cluster, or list its bugs.
     Testbed(commands::testbed::Args),
+    /// Print the script that completes commands and options in a shell.
+    Completions(commands::manuals::Completions),
+    /// Print a manual page, or write all of them to a directory.
+    Man(commands::manuals::Man),
     /// Kill the processes of a cluster when the perjury process that started them dies.
     #[command(hide = true)]
     Guard,
@@ -99,7 +110,8 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let args = match Args::try_parse() {
+    let parsed = help::command().try_get_matches().and_then(|found| Args::from_arg_matches(&found));
+    let args = match parsed {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
@@ -115,6 +127,10 @@ fn main() -> ExitCode {
         Command::Run(run) => commands::run::run(&run, args.quiet),
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
         Command::Check(check) => commands::check::run(&check, args.quiet),
+        Command::Runs(runs) => commands::runs::run(&runs, args.quiet),
+        Command::Open(open) => commands::open::run(&open, args.quiet),
+        Command::Completions(completions) => commands::manuals::completions(&completions),
+        Command::Man(man) => commands::manuals::man(&man),
         Command::Shrink(shrink) => commands::shrink::run(&shrink, args.quiet),
         Command::Convert(convert) => commands::convert::run(&convert, args.quiet),
         Command::Demo(demo) => commands::demo::run(&demo, args.quiet),
@@ -163,10 +179,9 @@ fn start_logs(args: &Args) {
         _ => "debug",
     };
     let filter = EnvFilter::try_from_env("PERJURY_LOG").unwrap_or_else(|_| EnvFilter::new(default));
-    let colour = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_ansi(colour)
-        .with_writer(std::io::stderr)
+        .with_ansi(output::stderr_has_colour())
+        .with_writer(|| progress::AboveBar)
         .init();
 }

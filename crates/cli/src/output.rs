@@ -1,10 +1,14 @@
 //! How reports are printed.
 
+use crate::progress::AboveBar;
+use crate::{style, summary};
+use anstream::adapter::strip_str;
+use anstream::{AutoStream, ColorChoice};
 use anyhow::{Context, Result};
 use perjury_checker::render::Origin;
 use perjury_checker::{Report, render};
-use perjury_history::Header;
 use perjury_history::jsonl::{self, ReadOptions};
+use perjury_history::{Header, History};
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
@@ -13,7 +17,7 @@ use std::path::Path;
 /// The output formats of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Output {
-    /// Plain text.
+    /// A summary that fits a terminal.
     Text,
     /// A JSON object with the schema `perjury.report/1`, `path` and `timings`.
     Json,
@@ -29,15 +33,17 @@ pub(crate) enum Output {
     Github,
 }
 
-/// Prints a report to stdout. The header of its history is read from the path unless it is given.
+/// Prints a report to stdout. The header of its history is read from the path unless it is given. The summary ends on the
+/// commands in `next`.
 pub(crate) fn print(
     output: Output,
     report: &Report,
     (path, header): (&Path, Option<&Header>),
+    next: &[summary::Next],
     timings: Value,
 ) -> Result<()> {
     let text = match output {
-        Output::Text => render::text(report),
+        Output::Text => return write_styled(&summary::of(report, next)),
         Output::Markdown => render::markdown_from(report, &origin(path, header)),
         Output::Jira => render::jira(report, &origin(path, header)),
         Output::Junit => render::junit_from(report, &origin(path, header)),
@@ -56,10 +62,26 @@ pub(crate) fn print(
     write(&text)
 }
 
-/// Writes a text to stdout. A closed pipe and a lost terminal are no errors: nobody is there to read.
+/// Prints the long form of a report, which goes before its summary.
+pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
+    let rule = "─".repeat(style::COLUMNS);
+    let (all, why) = (render::text(report), render::explain(report, history));
+    write(&format!("{all}{rule}\n{why}{rule}"))
+}
+
+/// Writes a text to stdout.
 pub(crate) fn write(text: &str) -> Result<()> {
+    write_to(std::io::stdout().lock(), text)
+}
+
+/// Writes a text with colours to stdout. They are left out unless it is a terminal that wants them.
+pub(crate) fn write_styled(text: &str) -> Result<()> {
+    write_to(anstream::stdout().lock(), text)
+}
+
+/// A closed pipe and a lost terminal are no errors: nobody is there to read.
+fn write_to(mut stdout: impl Write, text: &str) -> Result<()> {
     const EIO: i32 = 5;
-    let mut stdout = std::io::stdout().lock();
     let is_gone = |error: &std::io::Error| {
         error.kind() == std::io::ErrorKind::BrokenPipe || error.raw_os_error() == Some(EIO)
     };
@@ -99,5 +121,15 @@ fn summarise(markdown: &str) -> Result<()> {
 /// Prints progress to stderr. Its reader may be gone, such as a service that was killed. The run still has to stop its
 /// cluster and check what it recorded, so a failure here is ignored.
 pub(crate) fn to_stderr(text: &str) {
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = AboveBar.write_all(format!("{text}\n").as_bytes());
+}
+
+/// The same for a text with colours.
+pub(crate) fn to_stderr_styled(text: &str) {
+    if stderr_has_colour() { to_stderr(text) } else { to_stderr(&strip_str(text).to_string()) }
+}
+
+/// Whether stderr is a terminal that wants colours.
+pub(crate) fn stderr_has_colour() -> bool {
+    AutoStream::choice(&std::io::stderr()) != ColorChoice::Never
 }

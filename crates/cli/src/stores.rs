@@ -2,7 +2,7 @@
 
 use crate::exit::usage;
 use anyhow::Result;
-use perjury_store::Store;
+use perjury_store::{RunDir, RunId, Store};
 use std::path::Path;
 
 /// The store for something that writes into it; its folder is made if need be.
@@ -26,4 +26,22 @@ pub(crate) fn there(path: &Path) -> Result<Store> {
     Err(usage(format!(
         "there is no store {shown}: name the directory that holds the runs with --store, or create it with `perjury run --store {shown}`"
     )))
+}
+
+/// The run whose directory this is, with its store.
+pub(crate) fn run_at(path: &Path) -> Option<(Store, RunDir)> {
+    let dir = path.canonicalize().ok()?;
+    let named = dir.parent()?;
+    let id = RunId::new(named.file_name()?.to_str()?, dir.file_name()?.to_str()?).ok()?;
+    let store = Store::open(named.parent()?).ok()?;
+    let run = store.run_dir(&id).ok()?;
+    run.history_path().is_file().then_some((store, run))
+}
+
+/// A path as a word of a command that is typed in the current directory.
+pub(crate) fn typed(path: &Path) -> String {
+    let here = std::env::current_dir().unwrap_or_default();
+    let below = path.strip_prefix(here).ok().filter(|rest| !rest.as_os_str().is_empty());
+    let text = below.unwrap_or(path).display().to_string();
+    perjury_run::quoted(&if text.starts_with('-') { format!("./{text}") } else { text })
 }

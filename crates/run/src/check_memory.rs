@@ -1,6 +1,6 @@
 //! Checks the history of a long run in memory if it fits, and from disk otherwise.
 
-use crate::execute::Console;
+use crate::console::Console;
 use bytesize::ByteSize;
 use perjury_cluster::doctor;
 

@@ -171,7 +171,8 @@ impl Settings {
 }
 
 /// A word as a POSIX shell takes it literally.
-fn quoted(word: &str) -> String {
+#[must_use]
+pub fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_.:,/=@%+-".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         return word.to_owned();

@@ -1,6 +1,7 @@
 //! Creates the driver for a plan's cluster.
 
-use crate::execute::{Console, RunError};
+use crate::console::Console;
+use crate::execute::RunError;
 use crate::plan::ClusterPlan;
 use perjury_cluster::drivers::LocalDriver;
 use perjury_cluster::drivers::attach::ExternalDriver;

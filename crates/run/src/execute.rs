@@ -3,9 +3,11 @@
 use crate::check_memory;
 use crate::clusters::Clusters;
 use crate::command_line::command_line;
+use crate::console::{Console, Phase, showing};
 use crate::drivers;
 use crate::failover;
 use crate::forming;
+use crate::hidden_bugs::hidden_bugs;
 use crate::in_force::InForce;
 use crate::judge::{CheckConfig, with_reason};
 use crate::live_verdict::{self, First};
@@ -13,9 +15,8 @@ use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 use crate::plan::{RunPlan, Scenario};
 use crate::stop::Stop;
 use crate::topics;
-use crate::values::Span;
 use chrono::{SecondsFormat, Utc};
-use perjury_checker::Report;
+use perjury_checker::{Report, Verdict};
 use perjury_cluster::doctor::Severity;
 use perjury_cluster::probe::NewTopic;
 use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
@@ -36,12 +37,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
-
-/// Receives the progress of a run. Lines are for display and have no fixed form.
-pub trait Console: Sync {
-    /// Prints one line.
-    fn print(&self, text: &str);
-}
 
 /// Why a run produced no report.
 #[derive(Debug, thiserror::Error)]
@@ -157,7 +152,7 @@ async fn execute(
     dir.write_plan(plan)?;
     console.print(&format!("run     {}", dir.path().display()));
     console.print(&format!("seed    {}", plan.worker.seed));
-    if let Some(note) = crate::preflight::never_injected(plan) {
+    for note in crate::preflight::warnings(plan) {
         console.print(&format!("note    {note}"));
     }
     let context = RunContext::new(dir.path().into(), origin)
@@ -201,7 +196,7 @@ async fn execute(
         outcome = record(plan, &cluster, &recorder, &first, stop, console) => outcome.err(),
         () = live_verdict::follow(&history, &recorder, &first, console) => None,
     };
-    console.print("ending the run");
+    console.progress(&Phase::named("ending the run"));
     let bootstrap = cluster.driver().bootstrap_servers();
     cluster.shutdown().await;
     if let Some(cut) = &cut {
@@ -223,7 +218,7 @@ async fn finish(
     recorded_ms: u128,
     console: &dyn Console,
 ) -> Result<Finished, RunError> {
-    console.print("checking the history");
+    console.progress(&Phase::named("checking the history"));
     let checking = Instant::now();
     let (place, judge) = (dir.clone(), check_config.clone());
     let judged = tokio::task::spawn_blocking(move || {
@@ -234,6 +229,9 @@ async fn finish(
     let mut report = judged.await??;
     if let Some(cut) = &cut {
         report = with_reason(report, cut.code(), &cut.to_string());
+    }
+    if report.verdict != Verdict::Invalid {
+        report.notes.splice(..0, hidden_bugs(plan));
     }
     let calibration = check_config.calibration.as_ref();
     report.calibration = calibration.and_then(|said| said(&plan.worker, &report.coverage));
@@ -389,10 +387,10 @@ async fn phases(
     console: &dyn Console,
 ) -> Result<(), Interruption> {
     let driver = cluster.driver();
-    console.print(&match &plan.cluster.bootstrap {
+    console.progress(&Phase::named(&match &plan.cluster.bootstrap {
         Some(addresses) => format!("attaching to {addresses}"),
-        None => format!("forming {} nodes of {}", driver.nodes().len(), driver.name()),
-    });
+        None => format!("starting {}", driver.name()),
+    }));
     let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
     let formation = tokio::select! {
         formed = forming::form(cluster, limit, console) => formed.map_err(Interruption::Formation)?,
@@ -440,7 +438,8 @@ async fn work(
         match plan.scenario {
             None => main_phase(cluster, shared, current, &early, console).await,
             Some(Scenario::RaftFailover) => {
-                failover::run(cluster, shared, current, &early, console).await
+                let steps = failover::run(cluster, shared, current, &early, console);
+                showing(steps, console, || Phase::of_clients("testing", shared)).await
             }
         }
     };
@@ -454,7 +453,6 @@ async fn work(
         }
     }
     let is_cut = stop.early.is_cancelled();
-    console.print("faults are healed; writing to and reading back every partition");
     let last = async {
         let reads = workloads::final_phase(shared.clone(), stop.now.child_token());
         tokio::pin!(reads);
@@ -468,7 +466,8 @@ async fn work(
         };
         read.map_err(Interruption::Session)
     };
-    Ok((with_progress(last, shared, console, "final").await?, is_cut))
+    let phase = || Phase::of_clients("reading back", shared);
+    Ok((showing(last, console, phase).await?, is_cut))
 }
 
 /// Clients work, and once they have got going the nemesis follows its schedule.
@@ -503,8 +502,12 @@ async fn main_phase(
         );
         main.map_err(Interruption::Session).and(faults.map_err(Interruption::Recorder))
     };
-    with_progress(both, shared, console, "main").await?;
-    Ok(())
+    let length = Duration::from_millis(shared.plan.time_limit_ms);
+    let phase = || Phase {
+        clock: Some((shared.time.elapsed(), length)),
+        ..Phase::of_clients("testing", shared)
+    };
+    showing(both, console, phase).await
 }
 
 fn new_topic(topic: &TopicSettings) -> NewTopic {
@@ -518,33 +521,5 @@ fn new_topic(topic: &TopicSettings) -> NewTopic {
         partitions: topic.partitions,
         replication_factor: i16::try_from(topic.replication_factor).unwrap_or(i16::MAX),
         configs,
-    }
-}
-
-/// Runs a phase and prints its counters: every two seconds at first, and every five minutes after hours.
-async fn with_progress<T>(
-    phase: impl Future<Output = T>,
-    shared: &Shared,
-    console: &dyn Console,
-    name: &str,
-) -> T {
-    tokio::pin!(phase);
-    let began = Instant::now();
-    loop {
-        let pause = (began.elapsed() / 60).clamp(Duration::from_secs(2), Duration::from_secs(300));
-        tokio::select! {
-            outcome = &mut phase => {
-                console.print(&format!("{name:<7} done: {}", shared.progress.line()));
-                return outcome;
-            }
-            () = tokio::time::sleep(pause) => {
-                let seconds = shared.recorder.now().unsigned_abs() / 1_000_000_000;
-                let time = match seconds {
-                    0..1000 => format!("{seconds:>3} s"),
-                    long => Span::of_millis(long * 1000).to_string(),
-                };
-                console.print(&format!("{name:<7} {time}: {}", shared.progress.line()));
-            }
-        }
     }
 }

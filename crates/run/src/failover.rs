@@ -4,7 +4,8 @@
 //! Its measurements depend only on the history, so a later `perjury check` agrees: the note `goals` records the targets,
 //! and the checker compares the figures with them.
 
-use crate::execute::{Console, Interruption};
+use crate::console::Console;
+use crate::execute::Interruption;
 use perjury_cluster::{Cluster, NodeId};
 use perjury_history::note::{ClusterNote, Observation, RunNote};
 use perjury_worker::client::StartAt;
@@ -59,7 +60,7 @@ pub(crate) async fn run(
     console.print(&format!("{} acknowledged, {read} read back", sent.len()));
     let before = send(&mut session, &mut stream, SECOND / 2, SEND_LIMIT, stop).await?;
     let leader = leader_of(cluster, shared);
-    let shown = leader.map_or("nobody".to_owned(), |node| format!("node {node}"));
+    let shown = leader.map_or("nobody".to_owned(), |node| format!("broker {node}"));
     console.print(&format!(
         "{} of {SECOND} messages acknowledged; the leader, {shown}, is killed",
         before.len()
@@ -125,7 +126,7 @@ async fn separate_roles(
     for fault in 0..MOVES_MAX {
         let Some(raft) = cluster.driver().raft_leader().await else { return Ok(fault) };
         let leader = known_leader(cluster, shared, stop).await;
-        console.print(&format!("node {raft} leads the Raft group"));
+        console.print(&format!("broker {raft} leads the Raft group"));
         let seen = Observation::RaftLeader { partition_leader: leader.map(|node| node.0) };
         let note = ClusterNote { at: None, node: Some(raft.0), seen };
         shared.recorder.record(Draft::note(note))?;
@@ -139,7 +140,7 @@ async fn separate_roles(
         nemesis::run(cluster, &pause, current, stop).await?;
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    console.print("the same node keeps both roles");
+    console.print("the same broker keeps both roles");
     Ok(MOVES_MAX)
 }
 

@@ -1,14 +1,17 @@
 //! Forms a cluster and reports the progress of each node.
 
-use crate::execute::Console;
+use crate::console::Console;
 use perjury_cluster::{Cluster, Formation, FormationError, Observation};
 use perjury_history::note::NodeProgress;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// How often progress is printed; a first report comes at once.
+/// How often progress is printed at most.
 const PRINT_EVERY: Duration = Duration::from_millis(1_900);
+/// A cluster that may take longer than this gets its first report at once. The others have mostly formed before theirs.
+const QUICK: Duration = Duration::from_secs(30);
 
-/// Forms a cluster, and reports every 2 s what each node is waiting for.
+/// Forms a cluster, and reports what each node is waiting for when that changes.
 ///
 /// # Errors
 /// As [`Cluster::form`].
@@ -20,7 +23,8 @@ pub async fn form(
     let mut events = cluster.events();
     let forming = cluster.form(limit);
     tokio::pin!(forming);
-    let mut printed: Option<Instant> = None;
+    let mut printed = (limit <= QUICK).then(Instant::now);
+    let mut said = BTreeMap::new();
     loop {
         tokio::select! {
             biased;
@@ -32,7 +36,10 @@ pub async fn form(
                 if printed.is_none_or(|at| at.elapsed() >= PRINT_EVERY) {
                     printed = Some(Instant::now());
                     for node in &nodes {
-                        console.print(&format!("{ms:>7} ms  {}", line(node)));
+                        let now = line(node);
+                        if said.insert(node.node, now.clone()).as_ref() != Some(&now) {
+                            console.print(&format!("{ms:>7} ms  {now}"));
+                        }
                     }
                 }
             }
@@ -43,7 +50,7 @@ pub async fn form(
 /// The progress of a node, in one line.
 #[must_use]
 pub fn line(node: &NodeProgress) -> String {
-    let mut parts = vec![format!("node {}", node.node)];
+    let mut parts = vec![format!("broker {}", node.node)];
     // The nodes of a cluster that Perjury did not start have no known process.
     parts.extend(node.process.map(|process| format!("pid {}", process.pid)));
     parts.push(if node.accepts { "Kafka port accepts" } else { "Kafka port closed" }.to_owned());

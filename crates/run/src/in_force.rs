@@ -4,7 +4,7 @@
 //! may change them during the run, and change them back. The contract follows the settings in force, so they are recorded in the
 //! history.
 
-use crate::execute::Console;
+use crate::console::Console;
 use perjury_cluster::MetadataProbe;
 use perjury_history::note::{Observation, Setting};
 use perjury_worker::client_probe::{ClientProbe, SettingsOf, SettingsProbe};

@@ -1,10 +1,11 @@
-//! The live check of a run: reports each violation once it is definite, and ends the run if requested.
+//! The live check of a run: reports the first definite violation of each kind, and ends the run if requested.
 
-use crate::execute::Console;
+use crate::console::Console;
 use crate::follow::Follower;
 use perjury_checker::LiveViolation;
 use perjury_history::note::RunNote;
 use perjury_worker::recorder::{Draft, Recorder};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +13,6 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the history is looked at.
 const EVERY: Duration = Duration::from_millis(250);
-/// How many violations are printed one by one.
-const PRINTED_MAX: usize = 5;
 
 /// The first definite violation of a run.
 #[derive(Debug, Clone, Default)]
@@ -43,7 +42,7 @@ pub(crate) async fn follow(
     console: &dyn Console,
 ) {
     let mut follower = Follower::new(path);
-    let mut printed = 0;
+    let (mut seen, mut printed) = (0, BTreeSet::new());
     loop {
         tokio::time::sleep(EVERY).await;
         let looked = tokio::task::spawn_blocking(move || {
@@ -66,13 +65,10 @@ pub(crate) async fn follow(
             }
             first.seen.cancel();
         }
-        for violation in violations.iter().skip(printed).take(PRINTED_MAX.saturating_sub(printed)) {
+        for violation in violations.iter().skip(seen).filter(|v| printed.insert(v.anomaly)) {
             console.print(&format!("found   {}: {}", violation.anomaly, violation.sentence));
         }
-        if printed < PRINTED_MAX && violations.len() > PRINTED_MAX {
-            console.print("found   more; the report lists them");
-        }
-        printed = printed.max(violations.len().min(PRINTED_MAX + 1));
+        seen = violations.len();
     }
 }
 

@@ -1,6 +1,7 @@
 //! Preflight checks of a plan's faults: those that cannot be injected are refused, and those that do not fit into the time
 //! limit are reported.
 
+use crate::hidden_bugs::hidden_bugs;
 use crate::plan::RunPlan;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use perjury_cluster::doctor::{Finding, Severity};
@@ -75,10 +76,15 @@ pub(crate) fn few_descriptors(plan: &RunPlan) -> Option<String> {
     ))
 }
 
+/// What a user should know before waiting for a run of this plan: why it may show less than it seems to ask for.
+#[must_use]
+pub fn warnings(plan: &RunPlan) -> Vec<String> {
+    never_injected(plan).into_iter().chain(hidden_bugs(plan)).collect()
+}
+
 /// A message that lists the requested kinds of faults that do not fit into the time limit, and suggests one that would do. A
 /// run that lacks one of them is never valid, so users should know in advance.
-#[must_use]
-pub fn never_injected(plan: &RunPlan) -> Option<String> {
+fn never_injected(plan: &RunPlan) -> Option<String> {
     let missing = |worker: &WorkerPlan| -> Vec<FaultKind> {
         let injected = |kind: &FaultKind| worker.schedule.iter().any(|fault| fault.f == *kind);
         worker.nemesis.iter().copied().filter(|kind| !injected(kind)).collect()

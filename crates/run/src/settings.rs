@@ -106,7 +106,7 @@ pub struct Settings {
     ///
     /// Such as kill, pause, partition, one-way, isolate-leader, loss, drop-response, disk-full, clock-skew. none
     /// injects nothing; noop injects faults that do nothing. An unknown name prints the list of all names.
-    #[arg(long, value_delimiter = ',', help_heading = FAULTS)]
+    #[arg(long, visible_alias = "faults", value_name = "FAULTS", value_delimiter = ',', help_heading = FAULTS)]
     pub nemesis: Option<Vec<String>>,
     /// Roles to aim faults at, in turn, comma-separated [default: leader,all,leader,follower].
     ///
@@ -154,7 +154,7 @@ pub struct Settings {
     /// How long the clients work [default: 30s].
     ///
     /// The time starts when every client has received an answer. A bare number is seconds.
-    #[arg(long, value_name = "DURATION", help_heading = CLIENTS)]
+    #[arg(long, visible_alias = "duration", value_name = "DURATION", help_heading = CLIENTS)]
     pub time_limit: Option<Span>,
     /// Stop at the first violation that no later event can undo. What was acknowledged is still read back.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = FAULTS)]
@@ -214,7 +214,7 @@ pub struct Settings {
     #[arg(long, visible_alias = "unclean", num_args = 0..=1, default_missing_value = "true", help_heading = TOPIC)]
     pub unclean_leader_election: Option<bool>,
     /// acks of the producers: 0, 1 or all [default: all].
-    #[arg(long, help_heading = CLIENTS)]
+    #[arg(long, allow_negative_numbers = true, help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub acks: Option<Acks>,
     /// enable.idempotence of the producers [default: true with acks=all].

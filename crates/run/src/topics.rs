@@ -1,7 +1,7 @@
 //! The topics that a run leaves in an existing cluster.
 
+use crate::console::Console;
 use crate::drivers;
-use crate::execute::Console;
 use crate::plan::RunPlan;
 use perjury_checker::Verdict;
 use perjury_store::{RunDir, RunId, Store, StoreError, write_json};

@@ -68,7 +68,7 @@ mod replica;
 mod settings;
 mod wire;
 
-pub use bugs::{Bug, Needs, UnknownBug};
+pub use bugs::{Bug, ClientNeed, Needs, UnknownBug};
 pub use config::{HostPort, NodeConfig, Peer, Timings};
 pub use error::NodeError;
 pub use node::run_node;

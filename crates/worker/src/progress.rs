@@ -72,19 +72,6 @@ impl Progress {
         let table = &self.offsets[place.ilog2() as usize];
         &table.get_or_init(|| (0..size).map(none).collect())[place - size]
     }
-
-    /// A one-line summary.
-    pub fn line(&self) -> String {
-        let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        format!(
-            "{} acknowledged, {} failed, {} unknown, {} records polled, {} faults",
-            get(&self.sends_ok),
-            get(&self.sends_failed),
-            get(&self.sends_unknown),
-            get(&self.polled),
-            get(&self.faults)
-        )
-    }
 }
 
 #[cfg(test)]

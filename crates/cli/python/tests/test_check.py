@@ -58,6 +58,14 @@ def test_options_are_those_of_the_command_line():
     assert report.anomalies["lost-write"]["judgement"] == "allowed"
 
 
+def test_fail_on_is_stricter_than_the_contract():
+    history, config = HISTORIES / "lost-write/passed-over.jsonl", {"acks": 1}
+    assert perjury.check(history, config=config, fail_on="duplicates")
+    report = perjury.check(history, config=config, fail_on=["loss", "duplicates"])
+    assert (report.verdict, bool(report), report.ledger["lost"]) == ("valid", False, 1)
+    assert "1 record lost" in repr(report)
+
+
 def test_a_notebook_shows_no_markup_of_the_history():
     events = LOST.read_text().replace('"b"', '"<b>"').splitlines()
     shown = perjury.check(map(json.loads, events))._repr_html_()

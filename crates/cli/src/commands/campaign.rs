@@ -1,27 +1,37 @@
 //! `perjury campaign`: many runs from one plan file.
 
+use super::runs;
 use crate::consent;
-use crate::exit::{self, usage};
+use crate::exit::usage;
+use crate::fail_on::FailOn;
 use crate::known::{Known, KnownArgs};
 use crate::output;
+use crate::progress::Meter;
 use crate::signals::stop_on_signal;
 use crate::stores;
+use crate::style::{self, COLUMNS, PLAIN};
 use anyhow::Result;
 use chrono::Utc;
 use clap::Subcommand;
 use perjury_campaign::{
-    Campaign, CampaignRun, CampaignStore, CampaignStoreError, Change, PlanError, ProcessExecutor,
-    Queue, RequestedState, Until, plan_schema, resolve_plan,
+    Campaign, CampaignRun, CampaignState, CampaignStore, CampaignStoreError, Overview, PlanError,
+    ProcessExecutor, Queue, RequestedState, Resolved, RunState, Until, plan_schema, resolve_plan,
 };
 use perjury_checker::Verdict;
-use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, never_injected};
-use perjury_store::Store;
+use perjury_checker::ledger::Fates;
+use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, warnings};
+use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
+
+/// How often the progress of a campaign is looked at.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Arguments of `perjury campaign`.
 #[derive(clap::Args)]
@@ -46,13 +56,15 @@ enum Command {
         #[arg(long)]
         dry_run: bool,
         /// Queue the campaign and exit. A `perjury serve` on the same store executes it.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "fail_on")]
         detach: bool,
         /// Do not ask before using the programs, files, variables and addresses that the plan names.
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]
         known: KnownArgs,
+        #[command(flatten)]
+        fail_on: FailOn,
     },
     /// List the campaigns, newest first.
     List,
@@ -60,18 +72,21 @@ enum Command {
     Show {
         /// Identifier of the campaign.
         id: String,
+        /// Format [default: text on a terminal, else json].
+        #[arg(short, long)]
+        output: Option<Form>,
     },
     /// Start no further runs until the campaign is resumed. A run in progress finishes.
     Pause {
         /// Identifier of the campaign.
         id: String,
     },
-    /// Resume a paused campaign.
+    /// Resume a paused campaign. A cancelled one cannot be resumed.
     Resume {
         /// Identifier of the campaign.
         id: String,
     },
-    /// Cancel a campaign. A run in progress is stopped early and checked.
+    /// Cancel a campaign for good. A run in progress is stopped early and checked.
     Cancel {
         /// Identifier of the campaign.
         id: String,
@@ -85,6 +100,12 @@ enum Command {
     Schema,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Form {
+    Text,
+    Json,
+}
+
 pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
     let open = |store: Result<Store>| -> Result<CampaignStore> {
         Ok(CampaignStore::open(Arc::new(store?))?)
@@ -94,14 +115,11 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
         Command::Schema => print(&plan_schema())?,
         Command::Plans { name } => return plans(name.as_deref()),
         Command::List => list(&campaigns()?, quiet)?,
-        Command::Show { id } => {
-            let campaign = campaigns()?.load(&id).map_err(unknown)?;
-            print(&described(&campaign))?;
-        }
+        Command::Show { id, output } => show(&campaigns()?, &id, output)?,
         Command::Pause { id } => steer(&campaigns()?, &id, RequestedState::Pause)?,
-        Command::Resume { id } => steer(&campaigns()?, &id, RequestedState::Run)?,
+        Command::Resume { id } => resume(&campaigns()?, &id, quiet)?,
         Command::Cancel { id } => steer(&campaigns()?, &id, RequestedState::Cancel)?,
-        Command::Run { plan, name, dry_run, detach, yes, known } => {
+        Command::Run { plan, name, dry_run, detach, yes, known, fail_on } => {
             let known = known.read()?;
             let campaigns = open(stores::made(&args.store))?;
             let toml = text(&plan)?;
@@ -113,12 +131,10 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
                 campaigns.store(),
             )
             .map_err(to_usage_error)?;
+            if dry_run || !quiet {
+                warn(&runs);
+            }
             if dry_run {
-                for run in &runs {
-                    if let Some(note) = never_injected(&run.plan) {
-                        output::to_stderr(&format!("note    {}: {note}", run.summary));
-                    }
-                }
                 print(&json!({"name": plan.name, "runs": runs}))?;
                 return Ok(ExitCode::SUCCESS);
             }
@@ -141,11 +157,22 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
                 super::leftovers::undo(&args.store, &super::run::Stderr { quiet });
                 let executor =
                     executor(&args.store, Arc::new(MachineClusters::new(clusters)), agreed)?;
-                return wait(&campaigns, &campaign.id, executor, &known, quiet);
+                wait(&campaigns, &campaign.id, executor, quiet)?;
+                return conclude(&campaigns, &campaign.id, (&known, &fail_on), quiet);
             }
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Tells what runs will not show, each warning once.
+fn warn(runs: &[Resolved]) {
+    let mut told = BTreeSet::new();
+    for run in runs {
+        for note in warnings(&run.plan).into_iter().filter(|note| told.insert(note.clone())) {
+            output::to_stderr(&format!("note    {}: {note}", run.summary));
+        }
+    }
 }
 
 fn list(campaigns: &CampaignStore, quiet: bool) -> Result<()> {
@@ -173,11 +200,44 @@ fn print(value: &Value) -> Result<()> {
     output::write(&serde_json::to_string_pretty(value)?)
 }
 
-fn described(campaign: &Campaign) -> Value {
-    let mut value = json!(campaign);
-    value["counts"] = json!(campaign.counts());
-    value["estimate"] = json!(campaign.estimate());
-    value
+fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
+    let campaign = campaigns.load(id).map_err(unknown)?;
+    if form.map_or(!std::io::stdout().is_terminal(), |form| form == Form::Json) {
+        let mut value = json!(campaign);
+        value["counts"] = json!(campaign.counts());
+        value["estimate"] = json!(campaign.estimate());
+        return print(&value);
+    }
+    let row = |run: &CampaignRun| {
+        let [verdict, records, finding] = match stored(campaigns.store(), run) {
+            Some(stored) => runs::outcome(&stored.summary),
+            None => [json!(run.state).as_str().unwrap_or_default(), "", ""]
+                .map(|text| (text.to_owned(), PLAIN)),
+        };
+        [(run.summary.clone(), PLAIN), verdict, records, finding]
+    };
+    let table = style::table(
+        ["RUN", "VERDICT", "RECORDS", "FINDING"],
+        campaign.runs.iter().map(row).collect(),
+    );
+    output::write_styled(&format!("{table}\n\n{}", conclusion(campaigns, &campaign)?))
+}
+
+/// The state of a campaign and what its runs add up to.
+fn conclusion(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
+    let overview =
+        Overview::read(campaign, campaigns, &Index::open(Arc::clone(campaigns.store()))?)?;
+    let left = overview
+        .remaining_ms
+        .map(|ms| format!(", about {} left", style::span(Duration::from_millis(ms))));
+    let text = textwrap::fill(&style::printable(&overview.conclusion), style::wrapped(COLUMNS));
+    let (state, colour) = (campaign.state.as_str(), style::of(overview.tone).bold());
+    Ok(format!("{}: {state}{}\n{colour}{text}{colour:#}", campaign.id, left.unwrap_or_default()))
+}
+
+/// What a run of a campaign left in the store.
+fn stored(store: &Store, run: &CampaignRun) -> Option<Run> {
+    store.load(&run.run.as_ref()?.parse().ok()?).ok()
 }
 
 fn plans(name: Option<&str>) -> Result<ExitCode> {
@@ -230,56 +290,78 @@ fn steer(campaigns: &CampaignStore, id: &str, wanted: RequestedState) -> Result<
     output::write(&format!("{}\t{}", campaign.id, campaign.state.as_str()))
 }
 
+/// Resumes a campaign, and says so if that makes no run start.
+fn resume(campaigns: &CampaignStore, id: &str, quiet: bool) -> Result<()> {
+    let campaign = campaigns.load(id).map_err(unknown)?;
+    let store = stores::typed(campaigns.store().root());
+    if campaign.state.is_over() || campaigns.requested_state(id) == RequestedState::Cancel {
+        let why = match campaign.state {
+            CampaignState::Done | CampaignState::Interrupted => "all its runs were made",
+            _ => "it was cancelled, which is final",
+        };
+        let plan = stores::typed(&campaigns.plan_file(id)?);
+        return Err(usage(format!(
+            "{id} cannot be resumed: {why}. To start it anew:\n  perjury campaign run {plan} --name {} --store {store}",
+            campaign.name
+        )));
+    }
+    steer(campaigns, id, RequestedState::Run)?;
+    if !quiet && campaigns.lock()?.is_some() {
+        output::to_stderr(&format!(
+            "its runs wait until `perjury serve --store {store}` executes them"
+        ));
+    }
+    Ok(())
+}
+
 /// Waits for a campaign. Where no service executes the campaigns of this store, this process does.
-fn wait(
-    campaigns: &CampaignStore,
-    id: &str,
-    executor: ProcessExecutor,
-    known: &Known,
-    quiet: bool,
-) -> Result<ExitCode> {
+fn wait(campaigns: &CampaignStore, id: &str, executor: ProcessExecutor, quiet: bool) -> Result<()> {
     let queue = Queue::new(campaigns.clone(), Arc::new(executor), CheckConfig::default());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let worked = runtime.block_on(async {
+    runtime.block_on(async {
         let stop = CancellationToken::new();
         stop_on_signal(stop.clone());
-        let (mut changes, seen) = (queue.changes(), campaigns.clone());
-        let reporter = tokio::spawn(async move {
-            while let Ok(change) = changes.recv().await {
-                if let (Change::Campaign(id), false) = (&change, quiet) {
-                    print_progress(&seen, id);
+        let working = async {
+            loop {
+                queue.work(&stop, &Until::Over(id.to_owned())).await?;
+                let over = campaigns.load(id).map_or(true, |c| c.state.is_over());
+                if over || stop.is_cancelled() || is_paused(campaigns, id) {
+                    return Ok(());
                 }
             }
-        });
-        let worked = loop {
-            let worked = queue.work(&stop, &Until::Over(id.to_owned())).await;
-            let over = campaigns.load(id).map_or(true, |c| c.state.is_over());
-            if worked.is_err() || over || stop.is_cancelled() || is_paused(campaigns, id) {
-                break worked;
-            }
         };
-        reporter.abort();
-        worked
-    });
-    worked?;
-    Ok(exit::of(worst(campaigns.store(), &campaigns.load(id)?, known)))
+        tokio::select! {
+            worked = working => worked,
+            () = show_progress(campaigns, id), if !quiet => Ok(()),
+        }
+    })
 }
 
 fn is_paused(campaigns: &CampaignStore, id: &str) -> bool {
     campaigns.requested_state(id) == RequestedState::Pause
 }
 
-fn print_progress(campaigns: &CampaignStore, id: &str) {
-    let Ok(campaign) = campaigns.load(id) else { return };
-    let n = campaign.counts();
-    eprintln!(
-        "{id}: {} of {} made, {} invalid, {} valid, {} unknown",
-        n.done + n.interrupted,
-        n.total,
-        n.invalid,
-        n.valid,
-        n.unknown
-    );
+/// Shows how far a campaign has come, by the times that its runs are expected to take. Never returns.
+async fn show_progress(campaigns: &CampaignStore, id: &str) {
+    let (meter, mut current) = (Meter::new(false), (None, Instant::now()));
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let Ok(campaign) = campaigns.load(id) else { continue };
+        let Some(run) = campaign.runs.iter().find(|run| run.state == RunState::Running) else {
+            continue;
+        };
+        if current.0 != run.run {
+            current = (run.run.clone(), Instant::now());
+        }
+        let time = |runs: &[CampaignRun]| {
+            Duration::from_millis(runs.iter().map(|run| run.expected_ms).sum())
+        };
+        let of_run = current.1.elapsed().min(Duration::from_millis(run.expected_ms));
+        let clock = (time(&campaign.runs[..run.index]) + of_run, time(&campaign.runs));
+        let n = campaign.counts();
+        let verdicts = format!("{} invalid, {} valid, {} unknown", n.invalid, n.valid, n.unknown);
+        meter.show(&format!("run {} of {}", run.index + 1, n.total), Some(clock), &verdicts);
+    }
 }
 
 /// Runs are executed by this same program.
@@ -296,16 +378,30 @@ pub(super) fn executor(
     })
 }
 
-/// Invalid beats unknown beats valid; a run without a verdict is unknown, and one with only known findings is valid.
-fn worst(store: &Store, campaign: &Campaign, known: &Known) -> Verdict {
-    let verdict = |run: &CampaignRun| {
-        let run = store.load(&run.run.as_ref()?.parse().ok()?).ok()?;
-        known.verdict(&run.summary)
-    };
-    let verdicts: Vec<Option<Verdict>> = campaign.runs.iter().map(verdict).collect();
-    if verdicts.contains(&Some(Verdict::Invalid)) {
-        return Verdict::Invalid;
+/// Tells how a campaign has ended, and returns its exit code. Invalid beats unknown beats valid; a run without a verdict is
+/// unknown, and one with only known findings is valid.
+fn conclude(
+    campaigns: &CampaignStore,
+    id: &str,
+    (known, fail_on): (&Known, &FailOn),
+    quiet: bool,
+) -> Result<ExitCode> {
+    let campaign = campaigns.load(id)?;
+    if !quiet {
+        // The exit code does not depend on the index.
+        match conclusion(campaigns, &campaign) {
+            Ok(text) => output::to_stderr_styled(&text),
+            Err(error) => tracing::warn!(%error, "cannot sum up the campaign"),
+        }
     }
-    let all_valid = verdicts.iter().all(|verdict| *verdict == Some(Verdict::Valid));
-    if all_valid { Verdict::Valid } else { Verdict::Unknown }
+    let (mut worst, mut fates) = (Verdict::Valid, None::<Fates>);
+    for run in campaign.runs.iter().map(|run| stored(campaigns.store(), run)) {
+        let verdict = run.as_ref().and_then(|run| known.verdict(&run.summary));
+        worst = worst.and(verdict.unwrap_or(Verdict::Unknown));
+        let ledger = run.and_then(|run| Some(run.report?.get_mut("ledger")?.take()));
+        if let Some(of_run) = ledger.and_then(|ledger| serde_json::from_value(ledger).ok()) {
+            *fates.get_or_insert_default() += of_run;
+        }
+    }
+    Ok(fail_on.code_of(worst, fates))
 }

@@ -1,9 +1,11 @@
 //! `perjury check`: checks a recorded history.
 
 use crate::exit::usage;
+use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::memory::MemoryArgs;
 use crate::output::{self, Output};
+use crate::summary::Next;
 use crate::{progress, spark, stores};
 use anyhow::Result;
 use chrono::Utc;
@@ -12,7 +14,6 @@ use perjury_checker::{Options, Report, check_shard};
 use perjury_history::formats::{self, Format};
 use perjury_history::{Header, History, jsonl};
 use perjury_run::{CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen};
-use perjury_store::{RunDir, RunId, Store};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroUsize;
@@ -43,10 +44,12 @@ pub(crate) struct Args {
     budget: Vec<String>,
     #[command(flatten)]
     known: KnownArgs,
+    #[command(flatten)]
+    fail_on: FailOn,
     /// Format of the report.
     #[arg(short, long, default_value = "text")]
     output: Output,
-    /// Explain the violation instead: what was promised, what happened event by event, and the usual causes.
+    /// Print the long form before the summary: what was promised, what happened event by event, and the usual causes.
     #[arg(long, conflicts_with = "output")]
     explain: bool,
     /// Also write the report into the run directory, for the web pages.
@@ -216,15 +219,30 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         save(&paths[0], &history, &report)?;
     }
     if args.explain {
-        output::write(&perjury_checker::render::explain(&report, &history))?;
-    } else {
-        report.number_from(history.first());
-        output::print(args.output, &report, (&path, Some(&history.header)), timings)?;
+        output::explain(&report, &history)?;
     }
-    let code = known.code(&report, history.header.cluster["driver"].as_str());
+    report.number_from(history.first());
+    let next = next(args, &paths[0], &check_config);
+    output::print(args.output, &report, (&path, Some(&history.header)), &next, timings)?;
+    let verdict = known.of_report(&report, history.header.cluster["driver"].as_str());
+    let code = args.fail_on.code(verdict, &report);
     // The process exits now, which is quicker than freeing every record, especially on disk.
     std::mem::forget(history);
     Ok(code)
+}
+
+/// Where to read more about the history at this path.
+fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
+    // With other options, the report that a run has is not this one.
+    let is_same = args.save || args.keep.is_some() || check_config.arguments.is_empty();
+    let run = stores::run_at(path).filter(|(_, run)| is_same && run.report_path().is_file());
+    match run {
+        Some((_, run)) => Next::of_run(run.path(), args.explain),
+        None if args.explain => Vec::new(),
+        None => {
+            vec![Next("Details", "add --explain, or --keep NAME for a report in a browser".into())]
+        }
+    }
 }
 
 /// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
@@ -291,18 +309,9 @@ fn native(file: &File) -> std::io::Result<Option<File>> {
     Ok((formats::detect(&first, "the history") == Some(Format::Jsonl)).then_some(again))
 }
 
-/// The run whose directory this is.
-fn run_at(path: &Path) -> Option<RunDir> {
-    let dir = path.canonicalize().ok()?;
-    let named = dir.parent()?;
-    let id = RunId::new(named.file_name()?.to_str()?, dir.file_name()?.to_str()?).ok()?;
-    let run = Store::open(named.parent()?).ok()?.run_dir(&id).ok()?;
-    run.history_path().is_file().then_some(run)
-}
-
 /// Writes the report, and what the pages keep of a long history, into the run directory.
 fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
-    let run = run_at(path).ok_or_else(|| {
+    let (_, run) = stores::run_at(path).ok_or_else(|| {
         usage(format!(
             "--save: {} is not a run directory; give STORE/NAME/TIME with a history.jsonl inside",
             path.display()

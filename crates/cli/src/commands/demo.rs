@@ -41,7 +41,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             usage(format!("cannot listen on {}: {e}; choose another port with --bind", args.bind))
         })?;
     }
-    say("1 of 2: a correct cluster of three nodes; its leaders are killed while clients write");
+    say("1 of 2: a correct cluster of three brokers; its leaders are killed while clients write");
     let correct = make(args, quiet, "demo-correct", &[])?;
     say("\n2 of 2: the same seed on a cluster that acknowledges before it replicates");
     let bug = "ack-before-replication";
@@ -83,6 +83,7 @@ fn make(args: &Args, quiet: bool, name: &str, bugs: &[&str]) -> Result<Verdict> 
         into: None,
         check_config: CheckConfig::default(),
         output: Output::Text,
+        explain: false,
         until_stdin_closes: false,
     };
     Ok(job.make(quiet)?.verdict)

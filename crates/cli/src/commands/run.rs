@@ -1,19 +1,22 @@
 //! `perjury run`: starts a cluster, injects faults while clients write and read, and checks the history.
 
-use super::check::CheckConfigArgs;
+use super::check::{self, CheckConfigArgs};
 use super::leftovers;
 use crate::consent;
 use crate::exit::usage;
+use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::output::{self, Output};
+use crate::progress::Meter;
 use crate::signals::Signals;
 use crate::stores;
+use crate::summary::Next;
 use anyhow::Result;
 use perjury_campaign::calibrate::{Calibrations, power};
 use perjury_checker::Report;
 use perjury_run::{
-    Access, Author, CheckConfig, Clusters, Console, NAMED_RUNS, NamedRun, RunError, RunPlan,
-    Settings, Stop, never_injected,
+    Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, RunError,
+    RunPlan, Settings, Stop, warnings,
 };
 use perjury_store::{RunId, Store};
 use std::collections::BTreeSet;
@@ -49,6 +52,8 @@ pub(crate) struct Args {
     check_config: CheckConfigArgs,
     #[command(flatten)]
     known: KnownArgs,
+    #[command(flatten)]
+    fail_on: FailOn,
     /// The directory that was made for this run, NAME/TIME in the store.
     #[arg(long, hide = true, requires = "plan")]
     into: Option<RunId>,
@@ -61,6 +66,9 @@ pub(crate) struct Args {
     /// Format of the report.
     #[arg(short, long, default_value = "text")]
     output: Output,
+    /// Print the long form before the summary: what was promised, what happened event by event, and the usual causes.
+    #[arg(long, conflicts_with = "output")]
+    explain: bool,
 }
 
 /// Prints progress to stderr.
@@ -89,14 +97,16 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         into: args.into.as_ref(),
         check_config,
         output: args.output,
+        explain: args.explain,
         until_stdin_closes: args.until_stdin_closes,
     };
-    job.make(quiet).map(|report| known.code(&report, Some(&driver)))
+    let report = job.make(quiet)?;
+    Ok(args.fail_on.code(known.of_report(&report, Some(&driver)), &report))
 }
 
-/// Prints a resolved plan, and on stderr what it has no time for.
+/// Prints a resolved plan, and on stderr what it will not show.
 pub(super) fn show(plan: &RunPlan) -> Result<ExitCode> {
-    if let Some(note) = never_injected(plan) {
+    for note in warnings(plan) {
         output::to_stderr(&format!("note    {note}"));
     }
     output::write(&serde_json::to_string_pretty(plan)?)?;
@@ -174,6 +184,7 @@ pub(super) struct Job<'a> {
     pub(super) into: Option<&'a RunId>,
     pub(super) check_config: CheckConfig,
     pub(super) output: Output,
+    pub(super) explain: bool,
     pub(super) until_stdin_closes: bool,
 }
 
@@ -181,10 +192,10 @@ impl Job<'_> {
     /// Executes the run, prints the report and returns it.
     pub(super) fn make(self, quiet: bool) -> Result<Report> {
         let store = stores::made(self.store)?;
-        let console = Stderr { quiet };
+        let console = Meter::new(quiet);
         leftovers::undo(self.store, &console);
         let this = std::env::current_exe()?;
-        let check_config = calibrated(self.check_config, &store);
+        let check_config = calibrated(self.check_config.clone(), &store);
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
         let finished = runtime.block_on(async {
             let stop = Stop::default();
@@ -209,26 +220,35 @@ impl Job<'_> {
             );
             std::io::Result::Ok(run.await)
         });
+        drop(console);
         match finished? {
-            Ok(finished) => {
-                let path = finished.dir.history_path();
-                output::print(self.output, &finished.report, (&path, None), finished.timings)?;
-                if let Some(why) = &finished.unsaved {
-                    crate::output::to_stderr(&format!(
-                        "perjury: the report above was not saved: {why}"
-                    ));
-                }
-                console.print(&format!("\nrun     {}", finished.dir.path().display()));
-                let plan = finished.dir.plan_path();
-                console.print(&format!("again   perjury run --plan {}", plan.display()));
-                console.print(&format!("pages   perjury serve --store {}", self.store.display()));
-                Ok(finished.report)
-            }
+            Ok(finished) => self.report(finished, quiet),
             Err(error @ (RunError::Plan(_) | RunError::Preflight(_))) => {
                 Err(usage(error.to_string()))
             }
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Prints the report, with nothing after it that is less important.
+    fn report(&self, finished: Finished, quiet: bool) -> Result<Report> {
+        let Finished { dir, report, unsaved, timings } = finished;
+        let console = Stderr { quiet };
+        console.print(&format!("again   perjury run --plan {}", stores::typed(&dir.plan_path())));
+        console.print(&match self.output {
+            Output::Text => String::new(),
+            _ => format!("report  perjury open {}", stores::typed(dir.path())),
+        });
+        if self.explain {
+            let (history, _) = check::read(&[dir.path().to_owned()], None)?;
+            output::explain(&report, &history)?;
+        }
+        let next = Next::of_run(dir.path(), self.explain);
+        output::print(self.output, &report, (&dir.history_path(), None), &next, timings)?;
+        if let Some(why) = unsaved {
+            output::to_stderr(&format!("perjury: the report above was not saved: {why}"));
+        }
+        Ok(report)
     }
 }
 

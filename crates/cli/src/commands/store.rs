@@ -60,6 +60,9 @@ pub(crate) struct Replay {
     /// Print the plan and do nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Print the long form of the report before the summary.
+    #[arg(long)]
+    explain: bool,
 }
 
 fn open(store: &Path) -> Result<Index> {
@@ -107,6 +110,7 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
         into: None,
         check_config: CheckConfig::default(),
         output: Output::Text,
+        explain: args.explain,
         until_stdin_closes: false,
     };
     job.make(quiet).map(|report| exit::of(report.verdict))

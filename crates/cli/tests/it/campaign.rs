@@ -70,6 +70,29 @@ fn bad_plans_and_unknown_campaigns_are_refused_with_words() {
 }
 
 #[test]
+fn resuming_says_when_it_starts_nothing_and_show_prints_for_people_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = plan(dir.path(), "name = \"a\"\nseeds = [4, 5]\n");
+    let id = stdout(&campaign(dir.path(), &["run", "--detach", file.to_str().unwrap()]));
+    let id = id.trim();
+    campaign(dir.path(), &["pause", id]);
+    let resumed = campaign(dir.path(), &["resume", id]);
+    assert_eq!(resumed.status.code(), Some(0));
+    assert!(stderr(&resumed).contains("perjury serve"), "{}", stderr(&resumed));
+    campaign(dir.path(), &["cancel", id]);
+    let refused = campaign(dir.path(), &["resume", id]);
+    let said = stderr(&refused);
+    assert_eq!(refused.status.code(), Some(254), "{said}");
+    assert!(said.contains("cancelled"), "{said}");
+    let anew: Vec<&str> = said.lines().last().unwrap().split_whitespace().skip(1).collect();
+    assert_eq!(perjury(&[&anew[..], &["--dry-run"]].concat()).status.code(), Some(0), "{said}");
+    assert_eq!(show(dir.path(), id)["state"], "cancelled");
+    let text = stdout(&campaign(dir.path(), &["show", id, "--output", "text"]));
+    let rows = text.lines().filter(|line| line.contains("seed") && line.ends_with("cancelled"));
+    assert_eq!(rows.count(), 2, "{text}");
+}
+
+#[test]
 fn a_token_is_shown_once_and_can_be_revoked() {
     let dir = tempfile::tempdir().unwrap();
     let token = |args: &[&str]| {

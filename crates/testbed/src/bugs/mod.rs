@@ -6,12 +6,12 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use strum::{EnumMessage, EnumProperty, IntoStaticStr, VariantArray};
+use strum::{EnumMessage, EnumProperty, EnumString, IntoStaticStr, VariantArray};
 
 pub(crate) use switches::Switches;
 
 /// A defect that can be switched on in a node. `message` says what it does, `detailed_message` which real bug it imitates;
-/// each of its `workloads` shows it, under each of its `faults` if it needs one.
+/// each of its `workloads` shows it, under each of its `faults` if it needs one, if all that `clients` lists holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[derive(strum::Display, EnumMessage, EnumProperty, IntoStaticStr, VariantArray)]
@@ -28,7 +28,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "Kafka 0.8 beta as Jepsen found it: the in-sync set shrank to the leader and acknowledged writes vanished with it"
     )]
-    #[strum(props(workloads = "queue", faults = "kill"))]
+    #[strum(props(workloads = "queue", faults = "kill", clients = "acks-all"))]
     AckBeforeReplication,
     /// The duplicate and sequence check of idempotent producers is skipped, so a retried batch is
     /// appended again at another offset.
@@ -40,7 +40,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "brokers that accept idempotent producers without keeping their sequence numbers (KIP-98 describes the duplicates)"
     )]
-    #[strum(props(workloads = "queue"))]
+    #[strum(props(workloads = "queue", clients = "idempotence"))]
     DuplicateOnRetry,
     /// Consumers are served up to the log end instead of the high watermark. After a leader dies,
     /// records that were read vanish or are replaced by others at the same offsets.
@@ -110,7 +110,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "brokers that keep producer state in the leader's memory only, against KIP-98"
     )]
-    #[strum(props(workloads = "queue", faults = "kill"))]
+    #[strum(props(workloads = "queue", faults = "kill", clients = "idempotence"))]
     SequenceTableLost,
     /// Sequence numbers wrap far too early, at 128: the batch that crosses the end of the ring is taken
     /// for an old one and acknowledged at that one's offset, and is never written.
@@ -122,7 +122,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "sequence arithmetic that does not wrap after 2147483647, as KIP-98 requires"
     )]
-    #[strum(props(workloads = "queue"))]
+    #[strum(props(workloads = "queue", clients = "idempotence"))]
     SequenceWrap,
     /// A leader answers reads without a lease, and a node that was deposed leads on for readers until 2 s
     /// after it heard of that. As brokers before leader epochs were told to clients (KIP-320), it names
@@ -147,7 +147,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "Redpanda 21.10.1 as Jepsen found it: aborted reads; librdkafka's mock cluster does the same"
     )]
-    #[strum(props(workloads = "txn"))]
+    #[strum(props(workloads = "txn", clients = "read-committed"))]
     AbortedVisible,
     /// The last stable offset is the high watermark: `read_committed` consumers get records of
     /// transactions that are still open and may be aborted.
@@ -157,7 +157,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "KAFKA-9807: a race lets read_committed consumers read above the last stable offset"
     )]
-    #[strum(props(workloads = "txn"))]
+    #[strum(props(workloads = "txn", clients = "read-committed"))]
     LsoTooFar,
     /// Every third transaction with more than one partition that commits is aborted on the last of
     /// them.
@@ -214,7 +214,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "consumers that miss a rebalance and keep what they own, the case that generations exist for"
     )]
-    #[strum(props(workloads = "group"))]
+    #[strum(props(workloads = "group", clients = "classic-groups"))]
     DoubleAssignment,
     /// In a group's second generation and later OffsetFetch answers one more than was committed, so the
     /// new owner of a partition never sees the record there.
@@ -363,7 +363,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "servers that process the requests of one connection concurrently, where Kafka's protocol keeps their order"
     )]
-    #[strum(props(workloads = "queue"))]
+    #[strum(props(workloads = "queue", clients = "pipelining"))]
     RequestsOvertake,
     /// A batch is taken although the one before it is missing. Every seventh produce request of a node is answered with a
     /// time-out and not written. What clients had sent behind it is, and they conclude that all before it was, too.
@@ -375,7 +375,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "brokers that detect duplicates by their sequence numbers, but not gaps, against KIP-98"
     )]
-    #[strum(props(workloads = "queue"))]
+    #[strum(props(workloads = "queue", clients = "idempotence pipelining"))]
     SequenceGap,
     /// Of a batch with more than four records the last one is not written.
     ///
@@ -384,7 +384,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "servers that unpack batches and write them record by record, and stop one record too early"
     )]
-    #[strum(props(workloads = "queue"))]
+    #[strum(props(workloads = "queue", clients = "pipelining"))]
     BatchCut,
 }
 
@@ -412,12 +412,15 @@ impl Bug {
         self.get_detailed_message().unwrap_or_default()
     }
 
-    /// Which workload shows it, and under which fault.
+    /// Which workload shows it, under which fault, and with which settings of the clients.
     #[must_use]
     pub fn needs(self) -> Needs {
-        let listed =
-            |name: &str| self.get_str(name).into_iter().flat_map(|all| all.split(' ')).collect();
-        Needs { workloads: listed("workloads"), faults: listed("faults") }
+        let listed = |name: &str| self.get_str(name).into_iter().flat_map(|all| all.split(' '));
+        Needs {
+            workloads: listed("workloads").collect(),
+            faults: listed("faults").collect(),
+            clients: listed("clients").filter_map(|name| name.parse().ok()).collect(),
+        }
     }
 }
 
@@ -428,15 +431,47 @@ pub struct Needs {
     pub workloads: Vec<&'static str>,
     /// Faults that show it, each by itself; empty if none is needed.
     pub faults: Vec<&'static str>,
+    /// What must all be true of the clients.
+    pub clients: Vec<ClientNeed>,
+}
+
+/// A setting of the clients without which a bug stays hidden.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum ClientNeed {
+    /// Producers wait for all in-sync replicas.
+    AcksAll,
+    /// Producers number their batches.
+    Idempotence,
+    /// Producers send batches, with several requests in flight.
+    Pipelining,
+    /// Consumers read committed records only.
+    ReadCommitted,
+    /// Groups rebalance by the classic protocol, not by that of KIP-848.
+    ClassicGroups,
+}
+
+impl fmt::Display for ClientNeed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            ClientNeed::AcksAll => "acks=all",
+            ClientNeed::Idempotence => "enable.idempotence=true",
+            ClientNeed::Pipelining => "producers that pipeline",
+            ClientNeed::ReadCommitted => "isolation.level=read_committed",
+            ClientNeed::ClassicGroups => "group.protocol=classic",
+        })
+    }
 }
 
 impl fmt::Display for Needs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.workloads.join(" or "))?;
         if self.faults.is_empty() {
-            return f.write_str(", no fault");
+            f.write_str(", no fault")?;
+        } else {
+            write!(f, " with {}", self.faults.join(" or "))?;
         }
-        write!(f, " with {}", self.faults.join(" or "))
+        self.clients.iter().try_for_each(|need| write!(f, ", {need}"))
     }
 }
 
@@ -483,6 +518,12 @@ mod tests {
             assert!(summaries.insert(bug.summary()), "{bug} has a summary of its own");
             assert!(!bug.imitates().is_empty());
             assert!(!bug.needs().workloads.is_empty());
+            let declared = bug.get_str("clients").map_or(0, |all| all.split(' ').count());
+            assert_eq!(
+                bug.needs().clients.len(),
+                declared,
+                "{bug} names a need that does not exist"
+            );
         }
     }
 }

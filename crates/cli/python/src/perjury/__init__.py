@@ -28,10 +28,15 @@ class InputError(CheckError, ValueError):
 
 @dataclass(frozen=True, repr=False)
 class Report:
-    """The result of a check. It is true, as in ``assert report``, only if the history is valid; *unknown* is false."""
+    """The result of a check. It is true, as in ``assert report``, only if the history is valid; *unknown* is false.
+
+    It is also false after damage that the option ``fail_on`` names.
+    """
 
     #: The whole report, as ``perjury check --output json`` prints it.
     data: dict[str, Any]
+    #: The damage that ``fail_on`` does not tolerate, in words; ``None`` if there is none.
+    failure: str | None = None
 
     @property
     def verdict(self) -> Literal["valid", "invalid", "unknown"]:
@@ -49,6 +54,11 @@ class Report:
         return self.data["headline"]
 
     @property
+    def ledger(self) -> dict[str, Any] | None:
+        """How many acknowledged records are present, lost, removed, undetermined and duplicated; only for histories of Kafka."""
+        return self.data.get("ledger")
+
+    @property
     def anomalies(self) -> dict[str, dict[str, Any]]:
         """The anomalies by name, each with its count, examples, and whether the configuration allows it."""
         return self.data["anomalies"]
@@ -63,10 +73,10 @@ class Report:
         return json.dumps(self.data, ensure_ascii=False, indent=2)
 
     def __bool__(self) -> bool:
-        return self.valid
+        return self.valid and self.failure is None
 
     def __repr__(self) -> str:
-        return f"<{self.headline}>"
+        return f"<{self.failure}: {self.headline}>" if self.failure else f"<{self.headline}>"
 
     def __str__(self) -> str:
         return "\n- ".join([self.headline, *(sentence["text"] for sentence in self.data["story"])])
@@ -91,7 +101,7 @@ def check(
     themselves, each a dict with ``process``, ``type``, ``f`` and ``value``.
 
     ``options`` are those of ``perjury check``, with underscores: ``only=["lost-write"]``, ``config={"acks": 1}``,
-    ``consistency_model="snapshot-isolation"``, ``memory="2GiB"``.
+    ``consistency_model="snapshot-isolation"``, ``memory="2GiB"``, ``fail_on=["loss", "duplicates"]``.
 
     Raises `InputError` if the history cannot be read or an option is wrong, and `CheckError` if there is no verdict for
     another reason, such as too little memory.
@@ -107,7 +117,8 @@ def check(
 def _report(code: int, stdout: str, stderr: str) -> Report:
     """Turns the program's exit code and output into a report, or raises an error."""
     if code in (0, 1, 2):
-        return Report(json.loads(stdout))
+        failures = (line.removeprefix("failed").strip() for line in stderr.splitlines() if line.startswith("failed  "))
+        return Report(json.loads(stdout), next(failures, None))
     message = stderr.strip().removeprefix("perjury: ") or f"the program ended with {code}"
     raise (InputError if code == 254 else CheckError)(message)
 

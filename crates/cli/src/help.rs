@@ -1,0 +1,188 @@
+//! The layout of the help: examples first, then the options that most users need. `-h` ends there; `--help` goes on with the
+//! rare ones, by topic.
+
+use clap::builder::StyledStr;
+use clap::{Arg, Command, CommandFactory};
+use std::fmt::Write;
+
+const TEMPLATE: &str =
+    "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
+
+/// The help of one command.
+struct Page {
+    /// The words after `perjury`.
+    command: &'static [&'static str],
+    /// Command lines, each with what it does.
+    examples: &'static [(&'static str, &'static str)],
+    /// The options that `-h` shows, by their fields' names; all if there is none.
+    common: &'static [&'static str],
+}
+
+const PAGES: &[Page] = &[
+    Page {
+        command: &[],
+        examples: &[
+            ("demo", "a correct cluster, then one with a bug"),
+            ("run --cluster kafka", "test Apache Kafka for 30 s"),
+            ("open", "the latest report, in a browser"),
+            ("check history.edn", "check a history from elsewhere"),
+        ],
+        common: &[],
+    },
+    Page {
+        command: &["run"],
+        examples: &[
+            ("run", "test the embedded cluster"),
+            ("run --bug torn-end-txn -w txn", "see how a known bug is reported"),
+            ("run --cluster kafka --duration 2m", "test Apache Kafka"),
+            ("run --faults pause,partition", "inject other faults"),
+            ("run --acks 1 --fail-on loss", "fail even for loss that is allowed"),
+            ("run -b localhost:9092", "a running cluster, without faults"),
+        ],
+        common: &[
+            "cluster",
+            "bootstrap_server",
+            "properties",
+            "bugs",
+            "workload",
+            "nemesis",
+            "time_limit",
+            "acks",
+            "plan",
+            "fail_on",
+            "explain",
+        ],
+    },
+    Page {
+        command: &["check"],
+        examples: &[
+            ("check store/latest --explain", "a run again, event by event"),
+            ("check history.edn --keep NAME", "a history, kept as a run"),
+            ("check producer.log consumer.log", "logs of Kafka's verifiable clients"),
+            ("check history.jsonl -o junit", "for continuous integration"),
+        ],
+        common: &["config", "fail_on", "output", "explain", "keep"],
+    },
+    Page {
+        command: &["doctor"],
+        examples: &[
+            ("doctor --cluster kafka", "whether Apache Kafka starts here"),
+            ("doctor -b localhost:9092", "whether a running cluster answers"),
+            ("doctor --compare run-a run-b", "two configurations side by side"),
+        ],
+        common: &["cluster", "bootstrap_server", "properties", "no_start", "compare", "json"],
+    },
+    Page {
+        command: &["campaign"],
+        examples: &[
+            ("campaign plans", "list the example plans"),
+            ("campaign run first-look", "execute one of them"),
+            ("campaign show ID", "what its runs have found"),
+        ],
+        common: &[],
+    },
+    Page {
+        command: &["open"],
+        examples: &[
+            ("open", "the latest run"),
+            ("open testbed-queue", "the latest run of this name"),
+        ],
+        common: &[],
+    },
+    Page {
+        command: &["completions"],
+        examples: &[
+            ("completions bash >> ~/.bash_completion", "for Bash"),
+            ("completions zsh > ~/.zfunc/_perjury", "for Zsh"),
+        ],
+        common: &[],
+    },
+    Page {
+        command: &["man"],
+        examples: &[
+            ("man run | man -l -", "read the page of a command"),
+            ("man --dir ~/.local/share/man/man1", "install all pages"),
+        ],
+        common: &[],
+    },
+];
+
+/// The command line of `perjury`.
+pub(crate) fn command() -> Command {
+    with_pages(crate::Args::command().max_term_width(100), &[], for_terminal)
+}
+
+/// The same for manual pages, which hide no option and take examples only at their end.
+pub(crate) fn manual() -> Command {
+    with_pages(crate::Args::command(), &[], |command, page| {
+        let example = |(line, what): &(&str, &str)| format!("\n\n{what}:\n    perjury {line}");
+        command.after_long_help(format!(
+            "Examples{}",
+            page.examples.iter().map(example).collect::<String>()
+        ))
+    })
+}
+
+/// Applies each page to its command. `words` lead to this one.
+fn with_pages(command: Command, words: &[&str], apply: fn(Command, &Page) -> Command) -> Command {
+    let command = command.mut_subcommands(|sub| {
+        let name = sub.get_name().to_owned();
+        with_pages(sub, &[words, &[name.as_str()]].concat(), apply)
+    });
+    PAGES.iter().filter(|page| page.command == words).fold(command, apply)
+}
+
+fn for_terminal(command: Command, page: &Page) -> Command {
+    let examples = examples(page, &command);
+    let command = command.help_template(TEMPLATE).before_help(examples);
+    if page.common.is_empty() {
+        return command;
+    }
+    let sorted = |arg: Arg| {
+        // A switch that also takes true or false need not say so.
+        let is_switch = arg.get_num_args().is_some_and(|values| values.min_values() == 0);
+        let arg = arg.hide_possible_values(is_switch);
+        if arg.is_positional() || page.common.contains(&arg.get_id().as_str()) {
+            arg.help_heading(None)
+        } else if arg.get_help_heading().is_none() {
+            arg.help_heading("Other options").hide_short_help(true)
+        } else {
+            arg.hide_short_help(true)
+        }
+    };
+    command.mut_args(sorted).after_help("--help also lists the rare options.").after_long_help("")
+}
+
+fn examples(page: &Page, command: &Command) -> StyledStr {
+    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let width = page.examples.iter().map(|(line, _)| line.len()).max().unwrap_or_default();
+    let mut text = StyledStr::new();
+    let _ = write!(text, "{header}Examples:{header:#}");
+    for (line, what) in page.examples {
+        let _ = write!(text, "\n  {literal}perjury {line:width$}{literal:#}  {what}");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_example_is_a_command_and_every_common_option_exists() {
+        command().debug_assert();
+        let all = command();
+        for page in PAGES {
+            for (line, _) in page.examples {
+                let words = line.split(' ').take_while(|word| !["|", ">", ">>"].contains(word));
+                let parsed = command().try_get_matches_from(["perjury"].into_iter().chain(words));
+                assert!(parsed.is_ok(), "{line}: {}", parsed.unwrap_err());
+            }
+            let of_page =
+                page.command.iter().fold(&all, |at, name| at.find_subcommand(name).unwrap());
+            for name in page.common {
+                assert!(of_page.get_arguments().any(|arg| arg.get_id() == name), "{name}");
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Fits labelled texts into a number of rows.
+
+use crate::style::{COLUMNS, printable, wrapped};
+use anstyle::Style;
+use textwrap::core::display_width;
+
+/// The width of the labels' column.
+pub(super) const INDENT: usize = 11;
+/// How many rows an entry that comes first gets before the others get their second.
+const FIRST_ROWS: usize = 3;
+
+/// A text under a label. If rows are short it loses its end, so the most important part comes first.
+pub(super) struct Entry {
+    label: &'static str,
+    style: Style,
+    comes_first: bool,
+    rows: Vec<(String, Style)>,
+}
+
+impl Entry {
+    /// An entry without text. Without a label it has the whole width.
+    pub(super) fn new(label: &'static str, style: Style) -> Entry {
+        Entry { label, style, comes_first: false, rows: Vec::new() }
+    }
+
+    /// Adds a text that begins in a row of its own.
+    pub(super) fn with(mut self, text: &str, style: Style) -> Entry {
+        let text = printable(text);
+        let rows = textwrap::wrap(&text, wrapped(self.width()));
+        self.rows.extend(rows.into_iter().map(|row| (row.into_owned(), style)));
+        self
+    }
+
+    /// Gives it the first claim on rows.
+    pub(super) fn first(self) -> Entry {
+        Entry { comes_first: true, ..self }
+    }
+
+    fn width(&self) -> usize {
+        if self.label.is_empty() { COLUMNS } else { COLUMNS - INDENT }
+    }
+
+    fn lines(mut self, most: usize) -> Vec<String> {
+        let (width, is_cut) = (self.width(), self.rows.len() > most);
+        self.rows.truncate(most);
+        if let Some((last, _)) = self.rows.last_mut().filter(|_| is_cut) {
+            // Whole words go, since a part of a number would be another number.
+            while display_width(last) + 2 > width {
+                let end = last.rfind(' ').or(last.char_indices().last().map(|(at, _)| at));
+                last.truncate(end.unwrap_or_default());
+            }
+            last.push_str(" …");
+        }
+        let (indent, heading) = (COLUMNS - width, self.style.bold());
+        let line = |(at, (text, style)): (usize, &(String, Style))| {
+            let label = if at == 0 { self.label } else { "" };
+            format!("{heading}{label:indent$}{heading:#}{style}{text}{style:#}")
+        };
+        self.rows.iter().enumerate().map(line).collect()
+    }
+}
+
+/// The lines of each entry. Each gets at least one, and together no more than `rows` if that allows it.
+pub(super) fn fit(entries: Vec<Entry>, rows: usize) -> Vec<Vec<String>> {
+    // Every further row of every entry, by the round in which it is dealt.
+    let mut claims: Vec<(usize, usize)> = Vec::new();
+    for (at, entry) in entries.iter().enumerate() {
+        let round = |row: usize| if entry.comes_first && row < FIRST_ROWS { 0 } else { row };
+        claims.extend((1..entry.rows.len().min(rows)).map(|row| (round(row), at)));
+    }
+    claims.sort_unstable();
+    let mut given = vec![1; entries.len()];
+    for (_, at) in claims.into_iter().take(rows.saturating_sub(entries.len())) {
+        given[at] += 1;
+    }
+    entries.into_iter().zip(given).map(|(entry, rows)| entry.lines(rows)).collect()
+}

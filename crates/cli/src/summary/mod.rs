@@ -1,0 +1,214 @@
+//! The summary that a command ends on: the answer first, each finding once, and where to read more. It fits a small terminal
+//! whatever the report holds.
+
+mod layout;
+#[cfg(test)]
+mod tests;
+
+use crate::stores;
+use crate::style::{
+    self, AMBER, BOLD, COLUMNS, CYAN, GREEN, PLAIN, RED, capital, counted, printable,
+};
+use anstyle::Style;
+use indicatif::HumanCount;
+use layout::{Entry, INDENT};
+use perjury_checker::finding::Finding;
+use perjury_checker::ledger::{Fates, Tone};
+use perjury_checker::report::{Anomaly, Goal};
+use perjury_checker::{Judgement, Report, Verdict};
+use std::path::Path;
+
+/// Of a small terminal's 24 rows, the prompt takes one, and `--known` and `--fail-on` one each.
+const ROWS: usize = 21;
+/// How many findings, and how many reasons of an unknown verdict, get an entry of their own.
+const FINDINGS_MAX: usize = 3;
+const REASONS_MAX: usize = 2;
+
+/// A way to read more: a label and a command, which is never broken, so that it can be copied.
+pub(crate) struct Next(pub(crate) &'static str, pub(crate) String);
+
+impl Next {
+    /// The ways to read more about the run in this directory.
+    pub(crate) fn of_run(dir: &Path, is_explained: bool) -> Vec<Next> {
+        let dir = stores::typed(dir);
+        let details = Next("Details", format!("perjury check --explain {dir}"));
+        let report = Next("Report", format!("perjury open {dir}"));
+        // A very long path is worth its rows only once.
+        let has_details = !is_explained && details.rows() <= 2;
+        has_details.then_some(details).into_iter().chain([report]).collect()
+    }
+
+    fn rows(&self) -> usize {
+        (INDENT + textwrap::core::display_width(&self.1)).div_ceil(COLUMNS)
+    }
+}
+
+/// The summary of a report, with colours.
+pub(crate) fn of(report: &Report, next: &[Next]) -> String {
+    let mut entries =
+        vec![Entry::new("", PLAIN).with(&report.headline, colour(report).bold()).first()];
+    entries.extend(answer(report));
+    entries.extend(report.ledger.as_ref().map(|ledger| fates(&ledger.fates)));
+    entries.extend(findings(report));
+    entries.extend(reasons(report));
+    entries.extend(goals(&report.goals));
+    entries.extend(notes(report));
+    let below: usize = next.iter().map(Next::rows).sum();
+    let mut fitted = layout::fit(entries, ROWS.saturating_sub(below + 1));
+    if fitted.len() + next.len() > 1 {
+        fitted[0].push(String::new());
+    }
+    let next = next
+        .iter()
+        .map(|Next(label, command)| format!("{BOLD}{label:INDENT$}{BOLD:#}{}", printable(command)));
+    fitted.into_iter().flatten().chain(next).collect::<Vec<_>>().join("\n")
+}
+
+/// The verdict is asked first: a run can add reasons to a report after its check.
+fn colour(report: &Report) -> Style {
+    style::of(match (report.verdict, report.answer.as_ref().map(|answer| answer.tone)) {
+        (Verdict::Invalid, _) => Tone::Bad,
+        (_, Some(Tone::Warning)) => Tone::Warning,
+        (Verdict::Unknown, _) => Tone::Unknown,
+        (Verdict::Valid, _) => Tone::Good,
+    })
+}
+
+fn answer(report: &Report) -> Vec<Entry> {
+    let Some(answer) = &report.answer else { return Vec::new() };
+    let is_damaged = report.ledger.as_ref().is_some_and(|l| l.fates.lost + l.fates.duplicated > 0);
+    let style = if is_damaged { colour(report) } else { PLAIN };
+    let parts = [
+        ("Records", Some(&answer.records), style),
+        ("Writes", answer.availability.as_ref(), PLAIN),
+        ("Remedy", answer.remedy.as_ref(), PLAIN),
+    ];
+    let entry = |(label, text, style): (_, Option<&String>, _)| {
+        Some(Entry::new(label, style).with(text?, style).first())
+    };
+    parts.into_iter().filter_map(entry).collect()
+}
+
+/// "6,928 acknowledged: 6,895 present (12 duplicated), 33 lost".
+fn fates(fates: &Fates) -> Entry {
+    let some = |n: u64, before: &str, after: &str| {
+        if n == 0 { String::new() } else { format!("{before}{}{after}", HumanCount(n)) }
+    };
+    let text = format!(
+        "{} acknowledged: {} present{}, {} lost{}{}{}",
+        HumanCount(fates.acknowledged),
+        HumanCount(fates.present),
+        some(fates.duplicated, " (", " duplicated)"),
+        HumanCount(fates.lost),
+        some(fates.lost_after_read, " (", " already consumed)"),
+        some(fates.removed, ", ", " removed legally"),
+        some(fates.undetermined, ", ", " undetermined"),
+    );
+    Entry::new("Ledger", PLAIN).with(&text, PLAIN).first()
+}
+
+/// An anomaly that is worth telling, with the finding that it heads.
+type Told<'a> = (&'a str, &'a Anomaly, Option<&'a Finding>);
+
+fn findings(report: &Report) -> Vec<Entry> {
+    let headed = report.findings.iter().filter_map(|finding| {
+        Some((finding.anomaly.as_str(), report.anomalies.get(&finding.anomaly)?, Some(finding)))
+    });
+    let others = report.by_severity().into_iter().map(|(name, anomaly)| (name, anomaly, None));
+    let others = others.filter(|(name, ..)| !report.findings.iter().any(|f| f.is_about(name)));
+    let mut all: Vec<Told<'_>> = headed.chain(others).filter(|(_, a, _)| !is_harmless(a)).collect();
+    all.sort_by_key(judgement);
+    let rest = all.split_off(all.len().min(FINDINGS_MAX));
+    let mut entries: Vec<Entry> = all.iter().map(|told| finding(told, report)).collect();
+    if !rest.is_empty() {
+        let names: Vec<&str> = rest.iter().map(|(name, ..)| *name).collect();
+        let text = format!("{}: {}", counted(rest.len() as u64, "more finding"), names.join(", "));
+        entries.push(Entry::new("Also", PLAIN).with(&text, PLAIN));
+    }
+    entries
+}
+
+fn judgement((_, anomaly, finding): &Told<'_>) -> Judgement {
+    finding.map_or(anomaly.judgement, |finding| finding.judgement)
+}
+
+fn finding(told: &Told<'_>, report: &Report) -> Entry {
+    let (name, anomaly, finding) = *told;
+    let entry = match judgement(told) {
+        Judgement::Violation => Entry::new("Violation", RED),
+        Judgement::Allowed => Entry::new("Allowed", AMBER),
+        Judgement::Unspecified => Entry::new("Observed", AMBER),
+    };
+    let count = finding.map_or_else(|| cases(anomaly), |finding| finding.count);
+    let signature = finding.map_or(name, |finding| &finding.signature);
+    let mut entry = entry.with(
+        &format!("{} ({}, {signature})", capital(&anomaly.title), counted(count, "case")),
+        BOLD,
+    );
+    let proved = finding.filter(|finding| finding.cause.is_some());
+    match (proved, anomaly.examples.first()) {
+        (Some(finding), _) => entry = entry.with(&format!("Cause: {}", finding.why), PLAIN),
+        (None, Some(example)) => entry = entry.with(&example.sentence, PLAIN),
+        (None, None) => {}
+    }
+    let explained = finding.into_iter().flat_map(|finding| &finding.explains);
+    let consequences: Vec<String> = explained
+        .filter_map(|name| Some((name, report.anomalies.get(name).filter(|a| !is_harmless(a))?)))
+        .map(|(name, anomaly)| format!("{name} ({})", counted(cases(anomaly), "case")))
+        .collect();
+    if consequences.is_empty() {
+        return entry;
+    }
+    entry.with(&format!("Consequences: {}", consequences.join(", ")), PLAIN)
+}
+
+/// What a contract prohibits is told, however harmless it is.
+fn is_harmless(anomaly: &Anomaly) -> bool {
+    anomaly.harmless && anomaly.judgement != Judgement::Violation
+}
+
+/// If there are violations, legal cases are not counted.
+fn cases(anomaly: &Anomaly) -> u64 {
+    if anomaly.violations > 0 { anomaly.violations } else { anomaly.count }
+}
+
+/// What is missing for a verdict, except what the headline says already.
+fn reasons(report: &Report) -> Vec<Entry> {
+    let is_new = |message: &str| !report.headline.contains(message.trim_end_matches('.'));
+    let mut all: Vec<_> = report.reason_details.iter().filter(|r| is_new(&r.message)).collect();
+    let rest = all.split_off(all.len().min(REASONS_MAX));
+    let mut texts: Vec<String> = all.iter().map(|reason| reason.message.clone()).collect();
+    if !rest.is_empty() {
+        let codes: Vec<&str> = rest.iter().map(|reason| reason.code.as_str()).collect();
+        texts.push(format!("{}: {}", counted(rest.len() as u64, "more reason"), codes.join(", ")));
+    }
+    texts.iter().map(|text| Entry::new("Not known", CYAN).with(text, PLAIN)).collect()
+}
+
+/// The goals that were missed come first, and the figures without a goal last.
+fn goals(goals: &[Goal]) -> Option<Entry> {
+    let mut entry = Entry::new("Goals", PLAIN);
+    for (met, word, style) in
+        [(Some(false), "missed: ", AMBER), (Some(true), "met: ", GREEN), (None, "", PLAIN)]
+    {
+        for Goal { name, measured, aim, .. } in goals.iter().filter(|goal| goal.met == met) {
+            let aim = if aim.is_empty() { String::new() } else { format!(" (goal: {aim})") };
+            entry = entry.with(&format!("{word}{name} {measured}{aim}"), style);
+        }
+    }
+    (!goals.is_empty()).then_some(entry)
+}
+
+/// The report's remarks, and how much a valid verdict is worth.
+fn notes(report: &Report) -> Option<Entry> {
+    let bound = report.confidence.iter().map(|confidence| &confidence.statement);
+    let worth = bound.chain(report.calibration.iter().map(|calibration| &calibration.statement));
+    let worth = worth.filter(|text| colour(report) == GREEN && !text.is_empty());
+    let mut texts = report.notes.iter().chain(worth).peekable();
+    texts.peek()?;
+    Some(
+        texts
+            .fold(Entry::new("Note", PLAIN), |entry, text| entry.with(&capital(text), PLAIN))
+            .first(),
+    )
+}

@@ -1,0 +1,103 @@
+use super::*;
+use serde_json::{Value, json};
+
+fn report(verdict: &str, more: Value) -> Report {
+    let mut all = json!({"schema": "perjury.report/1", "verdict": verdict, "headline": "HEADLINE"});
+    all.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap());
+    serde_json::from_value(all).unwrap()
+}
+
+fn plain(report: &Report) -> String {
+    let next =
+        Next::of_run(Path::new("store/demo-ack-before-replication/20260131T020000.000Z"), false);
+    anstream::adapter::strip_str(&of(report, &next)).to_string()
+}
+
+fn anomaly(title: &str, judgement: &str) -> Value {
+    json!({"count": 1234, "judgement": judgement, "title": title})
+}
+
+fn finding(anomaly: &str, why: &str, explains: &[&str]) -> Value {
+    json!({"signature": "a-cause", "cause": "a-cause", "anomaly": anomaly, "judgement": "violation",
+           "count": 1234, "explains": explains, "why": why, "chain": []})
+}
+
+fn ledger(lost: u64) -> Value {
+    json!({"acknowledged": 19_150, "present": 19_150 - lost, "lost": lost, "removed": 0,
+           "undetermined": 0, "duplicated": 0, "lost_after_read": 0, "partitions": []})
+}
+
+#[test]
+fn the_longest_report_fits_and_keeps_a_row_of_everything() {
+    for long in
+        ["word ".repeat(500), "x".repeat(2_000), "記録".repeat(500), "a\n\u{1b}[2J".repeat(500)]
+    {
+        let names: Vec<String> = (0..40).map(|n| format!("anomaly-{n}")).collect();
+        let each = |one: &dyn Fn(&String) -> Value| names.iter().map(one).collect::<Vec<_>>();
+        let anomalies: Value =
+            names.iter().map(|n| (n.clone(), anomaly(&long, "violation"))).collect();
+        let report = report(
+            "invalid",
+            json!({
+                "headline": long, "ledger": ledger(7), "anomalies": anomalies, "notes": [long, long],
+                "answer": {"tone": "bad", "records": long, "availability": long, "remedy": long},
+                "findings": each(&|name| finding(name, &long, &[])),
+                "reason_details": each(&|name| json!({"code": name, "message": format!("{name} {long}")})),
+                "goals": each(&|name| json!({"name": name, "measured": long, "met": false})),
+            }),
+        );
+        let text = plain(&report);
+        let widths = || text.lines().map(|line| (line, textwrap::core::display_width(line)));
+        assert_eq!(
+            widths().map(|(_, w)| w.div_ceil(COLUMNS).max(1)).sum::<usize>(),
+            ROWS,
+            "{text}"
+        );
+        assert!(widths().all(|(line, w)| w <= COLUMNS || line.contains("perjury ")), "{text}");
+        assert!(!of(&report, &[]).contains("\u{1b}[2J"));
+        for part in ["Records", "Remedy", "7 lost", "37 more findings", "38 more reasons", "missed"]
+        {
+            assert!(text.contains(part), "{part} is not in {text}");
+        }
+        assert!(text.lines().last().unwrap().contains("perjury open store/demo"), "{text}");
+    }
+}
+
+#[test]
+fn a_finding_is_told_once_with_its_consequences_and_what_is_harmless_not_at_all() {
+    let mut skip = anomaly("Skipped", "allowed");
+    skip["harmless"] = json!(true);
+    let anomalies = json!({
+        "lost-write": anomaly("Lost", "violation"), "poll-skip": anomaly("Passed over", "violation"),
+        "int-send-skip": skip, "duplicate": anomaly("Twice", "allowed"),
+    });
+    let findings =
+        [finding("lost-write", "It was not replicated.", &["poll-skip", "int-send-skip"])];
+    let text = plain(&report("invalid", json!({"anomalies": anomalies, "findings": findings})));
+    let told: Vec<&str> =
+        text.lines().skip(2).take_while(|line| !line.contains("perjury")).collect();
+    let expected = [
+        "Violation  Lost (1,234 cases, a-cause)",
+        "           Cause: It was not replicated.",
+        "           Consequences: poll-skip (1,234 cases)",
+        "Allowed    Twice (1,234 cases, duplicate)",
+    ];
+    assert_eq!(told, expected);
+}
+
+#[test]
+fn loss_that_is_allowed_is_amber_and_only_a_valid_run_is_green() {
+    let headline = |verdict: &str, tone: &str, lost: u64| {
+        let answer = json!({"tone": tone, "records": "Records."});
+        of(&report(verdict, json!({"answer": answer, "ledger": ledger(lost)})), &[])
+    };
+    for (verdict, tone, lost, colour) in [
+        ("valid", "good", 0, GREEN),
+        ("valid", "warning", 3_512, AMBER),
+        ("unknown", "good", 0, CYAN),
+        ("invalid", "bad", 1, RED),
+    ] {
+        let text = headline(verdict, tone, lost);
+        assert!(text.contains(&format!("{}HEADLINE", colour.bold())), "{verdict} {tone}: {text:?}");
+    }
+}
