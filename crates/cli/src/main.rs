@@ -34,7 +34,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 ///
 /// Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad arguments or input, 255 Perjury itself failed.
 #[derive(Parser)]
-#[command(name = "perjury", version)]
+#[command(name = "perjury", version = env!("PERJURY_VERSION"))]
 struct Args {
     /// Log more to stderr; -vv also shows librdkafka's logs.
     #[arg(short, long, action = clap::ArgAction::Count, global = true, display_order = 1000)]
