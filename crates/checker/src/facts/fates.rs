@@ -4,7 +4,7 @@
 //! 1. *present* if the final read returned it;
 //! 2. *lost* if reads prove that (see `facts::losses` and `facts::passed_over`);
 //! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*;
-//! 4. *removed* if a client asked to delete it;
+//! 4. *removed* if a client asked to delete it or its topic;
 //! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
 //! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
 //!    *removed* if reads passed it and compaction allows that;
@@ -93,6 +93,8 @@ pub(crate) fn find(ctx: &Context<'_>) -> Vec<KeyFates> {
             proved: &proved,
             starts: ctx.beginnings().rising(id),
             furthest: OnceCell::new(),
+            is_topic_deleted: ctx.around.is_deleted(ctx.history.key(id))
+                && sightings[id.index()].span().is_none(),
         };
         log.account(&irregular[id.index()])
     })
@@ -164,6 +166,8 @@ struct Log<'a> {
     starts: Vec<Beginning>,
     /// The highest offset that anybody read.
     furthest: OnceCell<Option<i64>>,
+    /// Whether a client asked to delete the topic, and no final read shows that it is still there.
+    is_topic_deleted: bool,
 }
 
 impl Log<'_> {
@@ -313,7 +317,9 @@ impl Log<'_> {
                 &self.starts[self.starts.partition_point(|start| start.offset <= offset)..];
             beyond.get(beyond.partition_point(|start| start.row < writer))
         });
-        let Some(start) = start else { return is_deleted(None).then_some(Fate::Removed) };
+        let Some(start) = start else {
+            return (self.is_topic_deleted || is_deleted(None)).then_some(Fate::Removed);
+        };
         let by = Some(start.row);
         Some(if is_deleted(by) || ctx.beginnings().explain(ctx, id, slot, by) {
             Fate::Removed
@@ -346,10 +352,11 @@ impl Log<'_> {
                 && !promises.hides_uncommitted
                 && !promises.durable(self.ctx.acks(record.writer));
         };
-        // A read that ends before a record that others received may have stopped early, whatever position it reports.
+        // A recorder reports the target as reached when nothing more arrives. Past the last record that it received, that says nothing,
+        // unless compaction empties the end of the log.
         let is_believed = || {
             self.seen.span().is_some_and(|(_, highest)| offset <= highest)
-                || !self.key.was_polled(record.slot)
+                || reached < read.targets.get(name)
                 || promises.is_compacted(name)
         };
         self.seen.came_by(offset) || (reached.is_some_and(|at| offset < *at) && is_believed())

@@ -371,6 +371,11 @@ impl FaultTimeline {
         }
     }
 
+    /// Whether a client deleted the topic of this topic-partition, or may have.
+    pub(crate) fn is_deleted(&self, key: &Scalar) -> bool {
+        !self.deleted.is_empty() && self.deleted.contains_key(topic_of(key))
+    }
+
     /// Whether the topic of this topic-partition was deleted and recreated.
     pub(crate) fn is_recreated(&self, key: &str) -> bool {
         !self.recreated.is_empty()

@@ -199,6 +199,9 @@ fn what_the_final_read_did_not_reach_is_undetermined() {
     let report = Run::new().send(&all).finally_to(&all[..2], (2, 4)).report();
     assert_eq!(states(&report), [2, 0, 0, 2]);
     assert_eq!(report.confidence.unwrap().per_kill, None);
+    // Its position counts where it admits that it stopped short, and not where it may only have run out of records.
+    assert_eq!(states(&Run::new().send(&all).finally_to(&all[..2], (3, 4)).report()), [2, 1, 0, 1]);
+    assert_eq!(states(&Run::new().send(&all).finally_to(&all[..2], (4, 4)).report()), [2, 0, 0, 2]);
 }
 
 #[test]
@@ -224,6 +227,14 @@ fn retention_compaction_and_deletion_remove_records_and_nothing_else_does() {
         },
     );
     assert_eq!(states(&cut(keyed)), [1, 1, 1, 0]);
+
+    let topic = (json!({"topic": "t"}), json!({"topic": "t"}));
+    assert_eq!(
+        states(
+            &Run::new().send(&all).read(&all).op(0, "delete-topic", topic, &Value::Null).report()
+        ),
+        [0, 0, 3, 0]
+    );
 
     // A later request does not excuse what was gone before.
     let below_2 = (json!({"t-0": 2}), json!({"t-0": 2}));
