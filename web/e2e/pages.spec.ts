@@ -2,7 +2,7 @@
 
 import { expect, test } from "@playwright/test";
 import type { CampaignState } from "../src/api/types";
-import { campaign, CHOICES, DOCTOR, json, mock, refuse, RUNS, SESSION } from "./support/mock";
+import { campaign, CHOICES, DOCTOR, json, LISTED, mock, refuse, RUNS, SESSION } from "./support/mock";
 import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
 
 test("an empty store says what to do next", async ({ page }) => {
@@ -79,6 +79,7 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await mock(page);
   await page.goto("/campaigns");
   await expect(page.getByRole("link", { name: "leader-kills" })).toBeVisible();
+  await expect(page.getByRole("row", { name: /leader-kills/ })).toContainText(LISTED.conclusion);
   await expectAccessibleInBoth(page);
   await page.screenshot({ path: `${SHOTS}/campaigns.png`, fullPage: true });
   await page.getByRole("link", { name: "New campaign" }).click();
@@ -279,7 +280,7 @@ test("who has no token is asked for one, and may then do what it allows", async 
       return json(session())(route);
     },
     "/campaigns": (route) =>
-      role === null ? locked(route) : json({ items: [campaign("running")], total: 1, offset: 0, limit: 50 })(route),
+      role === null ? locked(route) : json({ items: [LISTED], total: 1, offset: 0, limit: 50 })(route),
   });
   await page.goto("/campaigns");
   await expect(page.getByRole("alert")).toContainText("A token is needed");

@@ -149,10 +149,17 @@ impl Overview {
     ) -> Result<Overview, IndexError> {
         let before = campaigns.before(campaign);
         index.refresh()?;
-        let runs = before.iter().chain([campaign]).flat_map(|c| &c.runs);
-        let ids: Vec<&str> = runs.filter_map(|r| r.run.as_deref()).collect();
-        let facts = index.of_ids(&ids)?.iter().map(|run| (run.id.clone(), run.into())).collect();
+        let facts = facts_of(before.iter().chain([campaign]), index)?;
         Ok(Overview::of(campaign, before.as_ref(), &facts, Utc::now()))
+    }
+
+    /// Only the conclusion and its tone, for a list of campaigns. It does not refresh the index.
+    ///
+    /// # Errors
+    /// As [`Overview::read`].
+    pub fn conclude(campaign: &Campaign, index: &Index) -> Result<(String, Tone), IndexError> {
+        let facts = facts_of([campaign].into_iter(), index)?;
+        Ok(conclusion::of(campaign, &facts, &ledgers(campaign, &facts)))
     }
 
     /// The overview of a campaign, compared with the one `before` it.
@@ -178,7 +185,7 @@ impl Overview {
         let names: BTreeSet<&str> = rows.iter().map(|(name, _)| *name).collect();
         let dropped = earlier.keys().filter(|name| !names.contains(*name));
         let dropped = dropped.map(|name| (*name).to_owned()).collect();
-        let ledger = campaign.runs.iter().filter_map(|run| ledger(run, facts)).collect();
+        let ledger = ledgers(campaign, facts);
         let (conclusion, tone) = conclusion::of(campaign, facts, &ledger);
         Overview {
             conclusion,
@@ -194,6 +201,18 @@ impl Overview {
             columns,
         }
     }
+}
+
+fn facts_of<'a>(
+    campaigns: impl Iterator<Item = &'a Campaign>,
+    index: &Index,
+) -> Result<Facts, IndexError> {
+    let ids: Vec<&str> = campaigns.flat_map(|c| &c.runs).filter_map(|r| r.run.as_deref()).collect();
+    Ok(index.of_ids(&ids)?.iter().map(|run| (run.id.clone(), run.into())).collect())
+}
+
+fn ledgers(campaign: &Campaign, facts: &Facts) -> LedgerSum {
+    campaign.runs.iter().filter_map(|run| ledger(run, facts)).collect()
 }
 
 /// The settings with their runs, in the order in which they are first run.

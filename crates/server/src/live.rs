@@ -198,7 +198,7 @@ impl Seen {
                     FaultPhase::Inject | FaultPhase::Heal => {}
                 }
                 let target = fault.target.unwrap_or_default();
-                self.add_event(format!("{} {phase}: {target} (nodes {nodes:?})", fault.f));
+                self.add_event(format!("{} {phase}: {target} (brokers {nodes:?})", fault.f));
             }
             Some(Note::Cluster(ClusterNote { node, seen, .. })) => self.seen(event, node, seen),
             _ => {}
@@ -208,7 +208,7 @@ impl Seen {
     fn seen(&mut self, event: &Event, node: Option<i32>, seen: Observation) {
         match (seen, node) {
             (Observation::Leader(change), _) => {
-                let leader = change.to.map_or("nobody".into(), |node| format!("node {node}"));
+                let leader = change.to.map_or("nobody".into(), |node| format!("broker {node}"));
                 self.add_event(format!("{} is led by {leader}", change.key()));
                 let before = self.leaders.insert(change.key(), change.to).flatten();
                 self.lanes.led(before, change.to, self.now_ms());

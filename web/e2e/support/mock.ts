@@ -12,6 +12,7 @@ import type {
   Finding,
   Glossary,
   LedgerSum,
+  ListedCampaign,
   PlanCheck,
   PlanChoices,
   Progress,
@@ -260,6 +261,8 @@ export const campaign = (state: CampaignState): CampaignDetail => ({
   estimate: null,
 });
 
+export const LISTED: ListedCampaign = { ...campaign("running"), conclusion: OVERVIEW.conclusion, tone: OVERVIEW.tone };
+
 const PROGRESS = Array.from({ length: 6 }, (_, i): Progress => ({
   run: "nightly/20261123T130000.000Z",
   phase: i < 1 ? "formation" : "faults",
@@ -425,7 +428,7 @@ export async function mock(page: Page, more: Record<string, (route: Route) => Pr
     "/campaigns": (route) =>
       route.request().method() === "POST"
         ? json({ id: "20261123-1" }, 201)(route)
-        : json({ items: [campaign("running")], total: 1, offset: 0, limit: 50 })(route),
+        : json({ items: [LISTED], total: 1, offset: 0, limit: 50 })(route),
     "/campaigns/20261123-1": json(campaign("running")),
     "/glossary": json(GLOSSARY),
     "/findings": json({ findings: [] }),

@@ -26,7 +26,13 @@ export function StateBadge({ state }: { state: string }) {
 
 const named = (part: string) => (part === "warning" ? "valid with loss or duplicates" : part);
 
-export function ProgressBar({ campaign }: { campaign: CampaignSummary | CampaignDetail }) {
+interface ProgressProps {
+  campaign: CampaignSummary | CampaignDetail;
+  /** Whether some valid runs lost or duplicated records, where it is not known which. */
+  harmed?: boolean;
+}
+
+export function ProgressBar({ campaign, harmed = false }: ProgressProps) {
   const all = parts(campaign);
   const total = all.reduce((sum, [, n]) => sum + n, 0);
   if (total === 0) return <span class="quiet">no runs</span>;
@@ -40,7 +46,13 @@ export function ProgressBar({ campaign }: { campaign: CampaignSummary | Campaign
           const x = at;
           at += (100 * n) / total;
           return (
-            <rect key={part} class={`part-${part}`} x={x} width={Math.max(0.6, (100 * n) / total - 0.5)} height="8" />
+            <rect
+              key={part}
+              class={`part-${harmed && part === "valid" ? "warning" : part}`}
+              x={x}
+              width={Math.max(0.6, (100 * n) / total - 0.5)}
+              height="8"
+            />
           );
         })}
       </svg>

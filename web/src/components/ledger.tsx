@@ -10,9 +10,9 @@ import { Figure } from "./figures";
 
 const FATES = [
   { fate: "present", name: "Present", means: "in the log at the end" },
-  { fate: "lost", name: "Lost", means: "gone from the log" },
+  { fate: "lost", name: "Lost", means: "the log no longer returns them" },
   { fate: "removed", name: "Removed", means: "by retention, compaction or deletion" },
-  { fate: "undetermined", name: "Undetermined", means: "no final read looked for them" },
+  { fate: "undetermined", name: "Undetermined", means: "no read shows whether they are there" },
   { fate: "duplicated", name: "Duplicated", means: "present more than once" },
 ] as const;
 
@@ -40,7 +40,7 @@ export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["
           <Figure
             label="Lost after being read"
             value={integer(seen)}
-            note={seen > 0 ? "consumers hold them, the log does not" : "no consumer had received any"}
+            note={seen > 0 ? "consumers had already received them" : "no consumer had received any"}
             alarm={seen > 0}
           />
         )}

@@ -1,7 +1,7 @@
 // How certain the verdict is: what was checked, what was abandoned, and by which program.
 
 import type { Report } from "../api/types";
-import { integer, plural } from "../lib/format";
+import { integer, plural, stopped } from "../lib/format";
 import { object } from "../lib/json";
 import { Prose, Shape } from "./basics";
 import { useRun } from "./run-context";
@@ -16,7 +16,7 @@ export function HowSure({ report }: { report: Report }) {
   return (
     <>
       <dl class="entry-facts">
-        {confidence?.statement && <Row name="Confidence">{confidence.statement}</Row>}
+        {confidence?.statement && <Row name="Confidence">{stopped(confidence.statement)}</Row>}
         <Row name="Coverage">{coverageLine(report)}</Row>
         <Row name="Analyses">
           {plural(analyses.length, "analysis", "analyses")}: {integer(by("valid").length)} found nothing prohibited,{" "}

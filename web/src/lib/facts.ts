@@ -1,7 +1,7 @@
 // The facts of a report's first screen: the promise, the fault, the extent, and how much proves the verdict.
 
 import type { Report } from "../api/types";
-import { integer, plural } from "./format";
+import { integer, plural, stopped } from "./format";
 import { currentCase, headlineParts, provedIn } from "./report";
 import { brokers } from "./words";
 
@@ -118,8 +118,7 @@ function proof(report: Report): Fact | null {
     };
   }
   if (report.verdict === "unknown") return { name, value: "none", note: "too little was observed" };
-  // A bound on loss says nothing next to records that were lost.
-  const isBounded = confidence?.per_write !== undefined || confidence?.per_kill !== undefined;
-  if (!isBounded || (report.ledger?.lost ?? 0) > 0) return null;
-  return { name: "Confidence", value: "", note: confidence.statement };
+  // An older report words a bound only where it has one. Next to lost records, there is nothing to bound.
+  const applies = report.ledger === undefined ? confidence?.per_write !== undefined : report.ledger.lost === 0;
+  return confidence && applies ? { name: "Confidence", value: "", note: stopped(confidence.statement) } : null;
 }

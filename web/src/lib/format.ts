@@ -77,6 +77,9 @@ export function stamp(iso: string | null): string {
   return Number.isNaN(at) ? iso : `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
+/** With a full stop at its end. */
+export const stopped = (text: string): string => text.replace(/(?<![.!?])$/, ".");
+
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Capitalises a message, unless its first word is a name. */

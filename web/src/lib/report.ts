@@ -1,7 +1,7 @@
 // What pages derive from a report besides its fields.
 
 import type { Anomaly, Example, Finding, Judgement, Json, Report, RunSummary } from "../api/types";
-import { capital, plural } from "./format";
+import { capital, plural, stopped } from "./format";
 import { harmOf, offsetsText } from "./ledger";
 
 /** An anomaly with its name. */
@@ -84,16 +84,17 @@ export function headlineParts(headline: string): string[] {
 }
 
 /**
- * What is said first of a run, in order. The answer leads, unless it reports no harm while the verdict is not valid:
+ * The first sentences about a run. The answer leads, unless it reports no harm while the verdict is not valid:
  * next to "Invalid", that would read like a pass.
  */
 export function leadOf(run: Report | RunSummary): string[] {
   const lead = headlineParts(run.headline ?? "").slice(0, 1);
   const records = run.answer?.records;
   if (!records) return lead;
-  if (run.verdict === "valid") return [records];
-  const why = lead.map((text) => text.replace(/(?<![.!?])$/, "."));
-  return harmOf(run.ledger) === null ? [...why, records] : [records, ...why];
+  const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
+  if (run.verdict === "valid") return answer;
+  const why = lead.map(stopped);
+  return harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
 }
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */

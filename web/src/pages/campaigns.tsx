@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { eventsUrl, service } from "../api/client";
-import type { CampaignSummary } from "../api/types";
+import type { ListedCampaign } from "../api/types";
 import { Link, Loading, Problem, Scroll, When } from "../components/basics";
 import { ProgressBar, StateBadge } from "../components/campaign-state";
 import { Frame } from "../components/frame";
@@ -86,7 +86,7 @@ function None() {
   );
 }
 
-function Table({ campaigns }: { campaigns: CampaignSummary[] }) {
+function Table({ campaigns }: { campaigns: ListedCampaign[] }) {
   return (
     <Scroll>
       <table class="campaigns">
@@ -110,9 +110,10 @@ function Table({ campaigns }: { campaigns: CampaignSummary[] }) {
                   {c.name}
                 </Link>{" "}
                 <span class="run-time">{c.id}</span>
+                <span class={`run-line answer tone-${c.tone}`}>{c.conclusion}</span>
               </th>
               <td>
-                <ProgressBar campaign={c} />
+                <ProgressBar campaign={c} harmed={c.tone === "warning"} />
               </td>
               <td class="nowrap">
                 {c.estimate === null ? (

@@ -11,6 +11,7 @@ use chrono::Utc;
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState,
 };
+use perjury_checker::ledger::Tone;
 use perjury_store::Estimate;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -56,10 +57,21 @@ impl CampaignSummary {
     }
 }
 
+/// A line of the list of campaigns.
+#[derive(Debug, Serialize, JsonSchema)]
+struct ListedCampaign {
+    #[serde(flatten)]
+    summary: CampaignSummary,
+    /// What its runs add up to so far, in one sentence.
+    conclusion: String,
+    /// How worried the reader of that sentence should be.
+    tone: Tone,
+}
+
 /// One page of the list of campaigns.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct CampaignList {
-    items: Vec<CampaignSummary>,
+    items: Vec<ListedCampaign>,
     /// How many campaigns there are.
     total: usize,
     offset: usize,
@@ -97,11 +109,20 @@ pub(crate) async fn list(
     State(state): State<AppState>,
     QueryParams(query): QueryParams<ListQuery>,
 ) -> Result<Json<CampaignList>, ApiError> {
-    let all = on_campaigns(&state, |campaigns| Ok(campaigns.list())).await?;
     let offset = query.offset.unwrap_or(0);
     let limit = query.limit.unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX);
-    let items = all.iter().skip(offset).take(limit).map(CampaignSummary::of).collect();
-    Ok(Json(CampaignList { items, total: all.len(), offset, limit }))
+    let index = Arc::clone(&state.index);
+    on_campaigns(&state, move |campaigns| {
+        let all = campaigns.list();
+        index.refresh()?;
+        let line = |campaign| -> Result<ListedCampaign, ApiError> {
+            let (conclusion, tone) = Overview::conclude(campaign, &index)?;
+            Ok(ListedCampaign { summary: CampaignSummary::of(campaign), conclusion, tone })
+        };
+        let items = all.iter().skip(offset).take(limit).map(line).collect::<Result<_, _>>()?;
+        Ok(Json(CampaignList { items, total: all.len(), offset, limit }))
+    })
+    .await
 }
 
 /// Submits a campaign to the queue.

@@ -52,6 +52,7 @@ async fn a_plan_is_validated_and_becomes_a_campaign() {
     }
     let list = served.ok("/api/v1/campaigns").await;
     assert_eq!((&list["total"], &list["items"][0]["counts"]["cancelled"]), (&json!(1), &json!(4)));
+    assert_eq!(list["items"][0]["conclusion"], "No run was conclusive; 4 runs were cancelled.");
 }
 
 /// Anybody who reaches the server may start runs, but no other programs.
