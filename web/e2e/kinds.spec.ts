@@ -488,5 +488,5 @@ test("a dark page is printed light, and its picture can be read as a file", asyn
   await page.goto(pathToFileURL(file).href);
   await expect(root).toHaveCSS("background-color", dark);
   // Otherwise the halo of a label covers its letters.
-  await expect(page.getByText("node 3", { exact: true })).toHaveCSS("paint-order", "stroke");
+  await expect(page.getByText("acknowledged", { exact: true })).toHaveCSS("paint-order", "stroke");
 });

@@ -128,7 +128,7 @@ test("three clicks lead from the list to the log line that proves the cause, one
   await page.goto("/?q=e2e-broken");
   await page.locator(".run").getByRole("link").first().click();
   const hero = page.locator(".hero");
-  await hero.getByText("with the nodes’ log lines").first().click();
+  await hero.getByText("with the brokers’ log lines").first().click();
   await expect(hero.locator(".space-time-line").first()).toBeVisible();
   await hero.getByRole("button", { name: "Copy for GitHub" }).click();
   const copied = () => page.evaluate(() => navigator.clipboard.readText());

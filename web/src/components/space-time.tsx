@@ -1,30 +1,31 @@
-// Why it happened, as a picture: clients and nodes down, time across, and the same in sentences.
+// Why it happened, as a picture: who did what in which order, and the same in sentences.
 
 import type { Finding } from "../api/types";
 import { clock } from "../lib/format";
-import { type Actor, BAR, type Diagram, layout, type Mark } from "../lib/proof/space-time";
+import { diagramOf } from "../lib/proof/chain";
+import { labelOf, layout, LINE, type PlacedEvent, type Point, type Words } from "../lib/proof/space-time";
 import { save, svgFile } from "../lib/save";
 import { printing } from "../lib/state";
 import { useWidth } from "../lib/use-width";
 import { OpLinks } from "./basics";
 
-const GUTTER = 76;
-const FOOT = 20;
 /** Paper is about as wide; a wider picture would be shrunk, and its words with it. */
-const NARROWEST = 720;
+const PAPER = 720;
 
 /** `links`: whether this is the page of its run, where operations can be opened. */
 export function SpaceTime({ finding, links = true }: { finding: Finding; links?: boolean }) {
   return (
     <figure class="space-time">
-      <figcaption class="space-time-why">
-        {finding.why}
-        {finding.judgement === "allowed" && " The configuration of this run allows it."}
-        {finding.judgement === "unspecified" && " Nothing is promised about it in this run."}
-      </figcaption>
+      {finding.cause !== undefined && (
+        <figcaption class="space-time-why">
+          {finding.why}
+          {finding.judgement === "allowed" && " The configuration of this run allows it."}
+          {finding.judgement === "unspecified" && " Nothing is promised about it in this run."}
+        </figcaption>
+      )}
       <Picture finding={finding} />
       <details class="data-table" open={printing.value}>
-        <summary>Step by step, with the nodes’ log lines</summary>
+        <summary>Step by step, with the brokers’ log lines</summary>
         <ol class="story">
           {finding.chain.map((link, i) => (
             <li key={i}>
@@ -47,104 +48,92 @@ function savePicture(button: HTMLElement, name: string) {
   if (svg) save(svgFile(svg, name));
 }
 
+const path = ([from, to]: [Point, Point]) => `M${from.x} ${from.y}L${to.x} ${to.y}`;
+
 function Picture({ finding }: { finding: Finding }) {
   const [box, room] = useWidth<HTMLDivElement>();
-  const width = printing.value ? NARROWEST : Math.max(NARROWEST, room);
-  const diagram = layout(finding, width - GUTTER);
-  // The last response that a client received shows the violation.
-  const shown = finding.chain.findLast((link) => link.process !== undefined);
+  const width = printing.value ? PAPER : room;
+  const diagram = diagramOf(finding);
+  const scene = layout(diagram, width);
+  const told = diagram.events.map((event) => `${diagram.lanes[event.lane]?.name}: ${labelOf(event)}.`);
   return (
-    <div ref={box} class="scroll" tabIndex={0} role="region" aria-label="Space-time diagram">
-      {room > 0 && (
+    <div ref={box} class="space-time-picture">
+      {width > 0 && (
         <svg
           class="proof-svg"
           width={width}
-          height={diagram.height + FOOT}
-          viewBox={`0 0 ${width} ${diagram.height + FOOT}`}
+          height={scene.height}
+          viewBox={`0 0 ${width} ${scene.height}`}
           role="img"
-          aria-label={`${finding.why} The sentences below describe it event by event.`}
+          aria-label={[finding.why, ...told].join(" ")}
         >
-          <defs>
-            <marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7" orient="auto">
-              <path class="space-time-head" d="M0 0 8 4 0 8z" />
-            </marker>
-          </defs>
-          <g transform={`translate(${GUTTER} 0)`}>
-            {diagram.stops.map((s) => (
-              <g key={s.time}>
-                <path class="proof-grid" d={`M${s.x} 0V${diagram.height}`} />
-                <text class="proof-time" x={s.x} y={diagram.height + 14} text-anchor="middle">
-                  {clock(s.time)}
-                </text>
-              </g>
-            ))}
-            {diagram.actors.map((actor) => (
-              <Lane key={actor.id} actor={actor} finding={finding} of={diagram} width={width - GUTTER} />
-            ))}
-            {diagram.marks.map((mark, i) => (
-              <Event key={i} mark={mark} bad={BAD.has(mark.link.step) || mark.link === shown} />
-            ))}
-          </g>
+          {scene.guides.map((ends, i) => (
+            <path key={i} class="proof-grid" d={path(ends)} />
+          ))}
+          {scene.lanes.map(({ client, ends }, i) => (
+            <path key={i} class={client ? "proof-axis" : "space-time-node"} d={path(ends)} />
+          ))}
+          {scene.bars.map(({ state, ...box }, i) => (
+            <rect key={i} class={`space-time-${state}`} {...box} />
+          ))}
+          {scene.cells.map(({ mark, ...box }, i) => (
+            <rect key={i} class={`space-time-cell space-time-cell-${mark}`} {...box} />
+          ))}
+          {scene.words.map((words, i) => (
+            <Text key={i} words={words} />
+          ))}
+          {scene.events.map((placed, i) => (
+            <Event key={i} placed={placed} />
+          ))}
         </svg>
       )}
     </div>
   );
 }
 
-function Lane({ actor, finding, of, width }: { actor: Actor; finding: Finding; of: Diagram; width: number }) {
-  const middle = actor.y + BAR / 2;
-  const spans = (finding.nodes ?? []).find((lane) => lane.node === actor.node)?.spans ?? [];
+function Text({ words: { x, y, lines, kind } }: { words: Words }) {
   return (
-    <g>
-      <text class="proof-process" x={-10} y={middle + 4} text-anchor="end">
-        {actor.name}
-      </text>
-      <path class={actor.node === null ? "proof-axis" : "space-time-node"} d={`M0 ${middle}H${width}`} />
-      {spans.map((span) => {
-        const [from, to] = [of.at(span.from), of.at(span.to)];
-        const name = span.down ? "down" : `leader${span.epoch === undefined ? "" : ` · epoch ${span.epoch}`}`;
-        return (
-          <g key={`${span.from} ${span.down}`}>
-            <rect
-              class={span.down ? "space-time-down" : "space-time-leader"}
-              x={from}
-              y={actor.y}
-              width={Math.max(2, to - from)}
-              height={BAR}
-            />
-            {name.length * 6.7 < to - from - 8 && (
-              <text class={span.down ? "proof-note" : "space-time-epoch"} x={from + 6} y={middle + 4}>
-                {name}
-              </text>
-            )}
-          </g>
-        );
-      })}
-    </g>
+    <text class={`space-time-text space-time-text-${kind}`}>
+      {lines.map((line, i) => (
+        <tspan key={i} x={x} y={y + i * LINE}>
+          {i + 1 < lines.length ? `${line} ` : line}
+        </tspan>
+      ))}
+    </text>
   );
 }
 
-const BAD = new Set(["fault", "truncated"]);
+const cross = ({ x, y }: Point) => `M${x - 5} ${y - 5}l10 10m0 -10l-10 10`;
 
-function Event({ mark: { link, actor, peer, x, label }, bad }: { mark: Mark; bad: boolean }) {
-  const middle = actor.y + BAR / 2;
-  const from = peer === null ? 0 : peer.y < actor.y ? peer.y + BAR : peer.y;
+function head([from, to]: [Point, Point]): string {
+  const [dx, dy] = [Math.sign(to.x - from.x), Math.sign(to.y - from.y)];
+  return `M${to.x} ${to.y}l${-8 * dx - 4 * dy} ${-8 * dy - 4 * dx}l${8 * dy} ${8 * dx}z`;
+}
+
+function Event({ placed: { event, points, arrow, label } }: { placed: PlacedEvent }) {
   return (
-    <g>
-      {peer !== null && (
-        <path class="space-time-message" marker-end="url(#arrow)" d={`M${x - 12} ${from}L${x} ${middle}`} />
+    <g class={`space-time-event space-time-event-${event.mark}`}>
+      {arrow === null ? (
+        points.map((at, i) =>
+          event.mark === "fault" ? (
+            <g key={i}>
+              <circle class="space-time-halo" cx={at.x} cy={at.y} r={9} />
+              <path class="space-time-cross" d={cross(at)} />
+            </g>
+          ) : (
+            <circle key={i} class="space-time-dot" cx={at.x} cy={at.y} r={5} />
+          ),
+        )
+      ) : (
+        <>
+          <path
+            class={event.inferred ? "space-time-message space-time-inferred" : "space-time-message"}
+            d={path(arrow)}
+          />
+          {event.lost ? <path class="space-time-cross" d={cross(arrow[1])} /> : <path d={head(arrow)} />}
+        </>
       )}
-      {peer === null && (
-        <path class={bad ? "space-time-bad" : "space-time-event"} d={`M${x} ${actor.y - 4}v${BAR + 8}`} />
-      )}
-      <text
-        class={bad ? "proof-note space-time-alarm" : "proof-note"}
-        x={label.x + (label.left ? -4 : 4)}
-        y={label.y}
-        text-anchor={label.left ? "end" : "start"}
-      >
-        {link.step === "fault" ? `✗ ${link.label}` : link.label}
-      </text>
+      <Text words={label} />
     </g>
   );
 }

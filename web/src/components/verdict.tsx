@@ -3,7 +3,7 @@
 import type { Report, RunSummary } from "../api/types";
 import { factsOf } from "../lib/facts";
 import { lookOf } from "../lib/ledger";
-import { currentCase, provedIn } from "../lib/report";
+import { currentCase } from "../lib/report";
 import { clusterOf } from "../lib/words";
 import { Answer, Headline } from "./answer";
 import { Prose, When } from "./basics";
@@ -99,9 +99,9 @@ function Beside({ report }: { report: Report }) {
   );
 }
 
-/** The proved cause in space and time, else the operations of the worst case. */
+/** The diagrams of the findings, else the operations of the worst case. */
 function Picture({ report }: { report: Report }) {
-  const [first, ...others] = provedIn(report);
+  const [first, ...others] = (report.findings ?? []).filter((f) => f.cause !== undefined || f.diagram !== undefined);
   const worst = currentCase(report, null);
   if (first === undefined && worst?.anomaly.judgement !== "violation") return null;
   if (first === undefined) return worst && <CaseOf example={worst.example} anomaly={worst.anomaly.name} />;
@@ -110,7 +110,9 @@ function Picture({ report }: { report: Report }) {
       <SpaceTime finding={first} />
       {others.map((finding) => (
         <details key={finding.signature}>
-          <summary>Also: {finding.why}</summary>
+          <summary>
+            Also: {finding.cause === undefined ? report.anomalies[finding.anomaly]?.title : finding.why}
+          </summary>
           <SpaceTime finding={finding} />
         </details>
       ))}

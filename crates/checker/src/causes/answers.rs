@@ -21,10 +21,16 @@ fn leader<'c>(ctx: &'c Context<'_>, name: &str, (from, to): (usize, usize)) -> O
     (term.time <= from && !ctx.around.is_broken(term.node, from, to)).then_some(term)
 }
 
+/// The row of the example's lookup by time. The read that refutes it may come later.
+pub(super) fn lookup(ctx: &Context<'_>, example: &Example) -> Option<usize> {
+    let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    rows.rfind(|row| ctx.history.f(*row).as_str() == "offsets-for-times")
+}
+
 /// Proves that a lookup by time skipped the example's record.
 pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, offset) = (example.key.clone()?, example.offset?);
-    let row = usize::try_from(*example.ops.last()?).ok()?;
+    let row = lookup(ctx, example)?;
     let reply = example.more.get("told")?.as_i64();
     let term = leader(ctx, &name, (ctx.invoked(row)?, row))?;
     // A new leader that does not know yet how far its predecessor had committed has no record to return.

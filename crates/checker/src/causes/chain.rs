@@ -80,10 +80,24 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
 
 /// The same, with what each did with the example's record. Only the shard that has the topic-partition knows that.
 pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    rows(example).map(|row| of_row(ctx, example, row, with_record(ctx, example, row))).collect()
+    let known = |row| with_record(ctx, example, row).or_else(|| with_start(ctx, example, row));
+    rows(example).map(|row| of_row(ctx, example, row, known(row))).collect()
 }
 
-fn of_row(ctx: &Context<'_>, example: &Example, row: usize, known: Option<String>) -> Link {
+/// Where a member began after an assignment, if that was beyond the example's offset.
+fn with_start(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
+    let (name, offset) = (example.key.as_deref()?, example.offset?);
+    let start = ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == name)?;
+    (example.value.is_some() && offset < start.offset)
+        .then(|| format!("began to read {name} at offset {}", start.offset))
+}
+
+pub(super) fn of_row(
+    ctx: &Context<'_>,
+    example: &Example,
+    row: usize,
+    known: Option<String>,
+) -> Link {
     let f = ctx.history.f(row);
     let step = if *f == F::Poll { Step::Read } else { Step::Acknowledged };
     let name = example.key.as_deref().unwrap_or_default();
@@ -92,6 +106,7 @@ fn of_row(ctx: &Context<'_>, example: &Example, row: usize, known: Option<String
         let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), f.as_str()) {
             (done, _) if done != "nothing" => done,
             (_, "poll") => "received nothing".to_owned(),
+            (_, "offsets-for-times") => "asked for the offset of a time".to_owned(),
             (_, "init-transactions") => "took over the transactional id".to_owned(),
             _ if !is_client(ctx.history, row) => format!("reported the state of {name}"),
             (_, other) => format!("called {other}"),
@@ -128,7 +143,7 @@ fn observed(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
 }
 
 /// The offsets in an answer about the ends of a log.
-fn figures(ends: &Ends) -> String {
+pub(super) fn figures(ends: &Ends) -> String {
     let named = FIGURES.into_iter().zip(ends.figures).take(LEADER_EPOCH);
     let all = [("log start offset", ends.beginning)].into_iter().chain(named);
     words::list(&Vec::from_iter(all.filter_map(|(name, at)| Some(format!("{name} {}", at?)))))
@@ -420,5 +435,6 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
         spans.sort_by_key(|span| (span.from, span.to));
         Lane { node, spans }
     };
-    ctx.around.nodes.ids().map(lane).collect()
+    let named = chain.iter().filter_map(|link| link.node);
+    BTreeSet::from_iter(ctx.around.nodes.ids().chain(named)).into_iter().map(lane).collect()
 }

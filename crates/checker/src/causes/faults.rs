@@ -1,6 +1,7 @@
 //! The fault of a finding, in words that are true of all its cases.
 
 use super::Proof;
+use super::groups::OFFSETS;
 use crate::facts::Context;
 use crate::facts::faults::Fault;
 use crate::finding::{Link, Step};
@@ -38,6 +39,9 @@ pub(super) fn of_all(ctx: &Context<'_>, anomaly: &Anomaly, proofs: &[Proof]) -> 
         let kinds: BTreeSet<String> = all.iter().map(|(fault, _)| done(fault)).collect();
         (!all.is_empty()).then(|| format!("{who} {}", Vec::from_iter(kinds).join(" or ")))
     };
+    if proofs.iter().all(|proof| proof.key.starts_with(OFFSETS)) {
+        return indefinite().map(|phrase| phrase.replace("a leader", "the coordinator"));
+    }
     agreed(&|one| whole(&seen(one)))
         .or_else(|| agreed(&|one| whole(&Fault { key: None, ..seen(one) })))
         .or_else(indefinite)
@@ -86,6 +90,16 @@ fn of_unproved<'c>(
     let is_aside =
         |fault: &Fault| fault.target.as_deref().is_some_and(|t| t.starts_with("follower"));
     pairs.filter(|(fault, key)| hit_leader(ctx, key, fault) && !is_aside(fault)).collect()
+}
+
+/// Whether a chain begins with a fault that spared the broker that then acknowledged a record.
+pub(super) fn hit_others_first(chain: &[Link]) -> bool {
+    let Some(at) = chain.iter().position(|link| link.step == Step::Acknowledged) else {
+        return false;
+    };
+    let (before, promised) = (&chain[..at], chain[at].node);
+    let spares = |link: &Link| link.step == Step::Fault && link.node != promised;
+    promised.is_some() && !before.is_empty() && before.iter().all(spares)
 }
 
 /// The fault that a link is about.

@@ -92,7 +92,7 @@ pub(super) type Named<'r> = (&'r str, &'r Anomaly);
 pub(super) struct Group<'r> {
     /// The cause, if it is proved.
     pub(super) cause: Option<Cause>,
-    /// Its proofs, each anomaly's in the order of its examples.
+    /// Its proofs by anomaly, the clearest first.
     pub(super) proofs: Vec<(&'r str, Vec<Proof>)>,
     pub(super) anomalies: Vec<Named<'r>>,
 }

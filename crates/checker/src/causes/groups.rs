@@ -10,10 +10,11 @@ use super::chain::{self, elected};
 use crate::facts::Context;
 use crate::facts::index::reads_count;
 use crate::facts::observed::{Range, moves};
+use crate::finding::Link;
 use crate::report::Example;
 
 /// Where Kafka's coordinators keep what groups committed.
-const OFFSETS: &str = "__consumer_offsets";
+pub(super) const OFFSETS: &str = "__consumer_offsets";
 
 /// How long a replaced coordinator may continue until it learns of that.
 const DEPOSED_NS: i64 = 2_000_000_000;
@@ -35,7 +36,12 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             let former = terms.iter().rfind(|former| former.time < term.time);
             links.extend(former.and_then(|former| chain::fault_of(ctx, former.node, term.time)));
             links.extend(chain::faults(ctx, from, to));
-            links.push(elected(ctx, term, ", and with it coordinator of its groups"));
+            let text = format!("Broker {} became the coordinator: the leader of {key}.", term.node);
+            links.push(Link {
+                label: "becomes the coordinator".into(),
+                text,
+                ..elected(ctx, term, "")
+            });
             let why = format!(
                 "Broker {} took over as coordinator and did not know what groups had committed to its predecessor.",
                 term.node

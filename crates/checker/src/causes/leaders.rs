@@ -63,6 +63,7 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         }
     };
     let mut links = Vec::from([(earlier.row, more, by[0]), (later.row, less, by[1])].map(link));
+    links[1].label += &format!(", after it had been {more}");
     links.extend(former.and_then(|node| chain::fault_of(ctx, node, term.time)));
     links.extend(chain::faults(ctx, replied.min(term.time), answered));
     links.push(elected(ctx, term, ""));

@@ -9,6 +9,7 @@ mod answers;
 mod brief;
 mod chain;
 mod copies;
+mod diagram;
 mod faults;
 mod folding;
 mod groups;
@@ -185,7 +186,7 @@ fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
     let own = proof.and_then(|proof| proof.example).filter(|_| is_own);
     let shown = own.unwrap_or_else(|| shown(anomaly, key.as_deref(), &chain));
     debug_assert!(cause.as_deref().is_none_or(|cause| brief(cause).is_some()), "{cause:?}");
-    let finding = Finding {
+    let mut finding = Finding {
         signature: cause.clone().unwrap_or_else(|| name.to_owned()),
         anomaly: name.to_owned(),
         judgement: anomaly.judgement,
@@ -199,6 +200,8 @@ fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
         chain,
         diagram: None,
     };
+    let drawn = |example| diagram::draw(ctx, &finding, example, own.is_some());
+    finding.diagram = anomaly.examples.get(shown).and_then(drawn).map(Box::new);
     Some((finding, shown))
 }
 
@@ -235,8 +238,9 @@ const UNEXPLAINED: &str = "The elections and log changes that the brokers report
                            Apache Kafka's brokers log them with kafka.request.logger at level DEBUG.";
 
 /// Causes of which some cases look like those of another one, but not the other way round.
-const LOOK_LIKE: [(&str, &str); 4] = [
+const LOOK_LIKE: [(&str, &str); 5] = [
     ("retry-appended-again", "producers-forgotten"),
+    ("deposed-leader-answers", "time-search-passes-over"),
     ("older-commit-answered", "commits-lost-with-coordinator"),
     ("end-of-log-committed", "commit-taken-for-last"),
     ("rebalance-did-not-wait", "old-generation-accepted"),
@@ -256,7 +260,7 @@ fn overrule(all: &mut BTreeMap<String, Vec<Proof>>) {
     }
 }
 
-/// The proofs of the cause that most cases have.
+/// The proofs of the cause that most cases have, the clearest first.
 fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
     let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
     for proof in &proofs {
@@ -265,6 +269,8 @@ fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
     let most = votes.values().copied().max();
     let cause = proofs.iter().map(|proof| proof.cause).find(|cause| Some(votes[cause]) == most);
     proofs.retain(|proof| Some(proof.cause) == cause);
+    // A record that was acknowledged while followers had a fault shows why they lacked it.
+    proofs.sort_by_key(|proof| !faults::hit_others_first(&proof.chain));
     proofs
 }
 

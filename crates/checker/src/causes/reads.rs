@@ -6,7 +6,7 @@
 //! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
 
 use super::Proof;
-use super::chain::{did, who};
+use super::chain::did;
 use crate::facts::Context;
 use crate::facts::walk::Gap;
 use crate::finding::Step;
@@ -59,13 +59,8 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         if is_scattered {
             return None;
         }
-        let why = format!(
-            "Fetches from {} were answered from a later offset than they asked for: {} did not receive offset {}, which was in the log \
-             before it began to fetch.",
-            ctx.key(case.key),
-            who(ctx, case.poll),
-            case.offset
-        );
+        let why = "Brokers answered fetches from a later offset than was asked for: consumers missed records that were in the log \
+                   before they began to fetch.";
         return Some(proof(ctx, &case, "fetch-begins-too-late", why));
     }
     let is_new = |sent: usize, poll: usize| {
@@ -74,24 +69,18 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
     };
     let case = passed_over(ctx, is_new).filter(|_| is_scattered)?;
-    let why = format!(
-        "Consumers of {} that had caught up and were waiting received the newest records instead of those at their position: {} did not \
-         receive offset {}.",
-        ctx.key(case.key),
-        who(ctx, case.poll),
-        case.offset
-    );
+    let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, "waiting-fetch-skips", why))
 }
 
-fn proof(ctx: &Context<'_>, case: &Case, cause: &'static str, why: String) -> Proof {
+fn proof(ctx: &Context<'_>, case: &Case, cause: &'static str, why: &str) -> Proof {
     let Case { offset, sent, poll, node, .. } = *case;
     let key = ctx.key(case.key);
     let done = format!("wrote offset {offset} of {key}, which was acknowledged");
     let acknowledged = did(ctx, Step::Acknowledged, sent, Some(node), done);
     let done = format!("received later records of {key}, but not offset {offset}");
     let passed = did(ctx, Step::Read, poll, Some(node), done);
-    Proof::new(cause, why, key, vec![acknowledged, passed])
+    Proof::new(cause, why.to_owned(), key, vec![acknowledged, passed])
 }
 
 /// When each process was assigned what it reads: the rows of the invocations, ascending. Nothing that was fetched before is

@@ -15,7 +15,7 @@ use crate::report::{Example, Report};
 use perjury_history::Kind;
 
 /// The error that a coordinator returns to the producer of a transaction that has ended: Kafka's code and librdkafka's name for it.
-const ENDED: [&str; 2] = ["INVALID_TXN_STATE", "InvalidTransactionalState"];
+pub(super) const ENDED: [&str; 2] = ["INVALID_TXN_STATE", "InvalidTransactionalState"];
 
 /// Proves why the example shows more or less of a transaction than was committed.
 pub(super) fn prove(

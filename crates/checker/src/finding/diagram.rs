@@ -125,3 +125,11 @@ pub struct Cell {
     /// What it means for the case.
     pub mark: Mark,
 }
+
+impl Cell {
+    /// `offset 7` or `offsets 7–9`.
+    pub(crate) fn offsets(&self) -> String {
+        let Cell { first, last, .. } = self;
+        if first == last { format!("offset {first}") } else { format!("offsets {first}–{last}") }
+    }
+}

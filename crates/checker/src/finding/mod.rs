@@ -38,7 +38,8 @@ pub struct Finding {
     /// The state of each node during the chain, in ascending order of nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<Lane>,
-    /// The picture of the case that the chain is about; absent for cycles, and for histories that are not Kafka's.
+    /// The picture of the case that the chain is about; absent for cycles, for what concerns no topic-partition, and for histories
+    /// that are not Kafka's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diagram: Option<Box<Diagram>>,
 }

@@ -5,12 +5,12 @@ use perjury_checker::{Options, Report, check};
 use perjury_history::{Event, Header, HistoryBuilder};
 use serde_json::{Value, json};
 
-fn report(rows: &[Value]) -> Report {
+pub(crate) fn report(rows: &[Value]) -> Report {
     report_of(json!({}), rows)
 }
 
 /// Rows get their index, and a second each.
-fn report_of(config: Value, rows: &[Value]) -> Report {
+pub(crate) fn report_of(config: Value, rows: &[Value]) -> Report {
     let config = serde_json::from_value(config).expect("a configuration");
     let mut builder = HistoryBuilder::new(Header { config, ..Header::default() });
     for (index, row) in (0u64..).zip(rows) {
@@ -22,22 +22,22 @@ fn report_of(config: Value, rows: &[Value]) -> Report {
     check(&builder.finish(), &Options::default())
 }
 
-fn client(process: u32, kind: &str, f: &str, value: Value) -> Value {
+pub(crate) fn client(process: u32, kind: &str, f: &str, value: Value) -> Value {
     json!({"process": process, "type": kind, "f": f, "value": value})
 }
 
-fn seen(f: &str, node: i32, mut value: Value) -> Value {
+pub(crate) fn seen(f: &str, node: i32, mut value: Value) -> Value {
     (value["topic"], value["partition"], value["node"]) = (json!("t"), json!(0), json!(node));
     json!({"process": "cluster", "type": "info", "f": f, "value": value})
 }
 
-fn said(node: i32, step: Value) -> Value {
+pub(crate) fn said(node: i32, step: Value) -> Value {
     let mut value = step;
     value["line"] = json!("as logged");
     seen("replica", node, value)
 }
 
-fn send(process: u32, offset: i64, value: i64) -> [Value; 2] {
+pub(crate) fn send(process: u32, offset: i64, value: i64) -> [Value; 2] {
     [
         client(process, "invoke", "send", json!([["send", "t-0", value]])),
         client(process, "ok", "send", json!([["send", "t-0", [offset, value]]])),
@@ -45,7 +45,7 @@ fn send(process: u32, offset: i64, value: i64) -> [Value; 2] {
 }
 
 /// Node 1 leads and acknowledges 10 and 11; then this happens; then offset 1 has 12.
-fn lost(in_sync: &[i32], meanwhile: Vec<Value>) -> Report {
+pub(crate) fn lost(in_sync: &[i32], meanwhile: Vec<Value>) -> Report {
     let mut rows = vec![
         said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
         seen("isr", 1, json!({"isr": in_sync})),
@@ -59,11 +59,11 @@ fn lost(in_sync: &[i32], meanwhile: Vec<Value>) -> Report {
     report(&rows)
 }
 
-fn leads(node: i32, start: i64) -> Value {
+pub(crate) fn leads(node: i32, start: i64) -> Value {
     said(node, json!({"step": "leads", "epoch": 1, "start": start}))
 }
 
-fn worst(report: &Report) -> &Finding {
+pub(crate) fn worst(report: &Report) -> &Finding {
     report.findings.first().expect("a finding")
 }
 
@@ -254,7 +254,7 @@ fn a_fault_that_began_after_the_damage_was_seen_is_not_named() {
     assert_eq!(named(&report(Vec::new(), vec![kill()])), (None, false));
 }
 
-fn member(process: u32, f: &str, value: Value, more: Value) -> [Value; 2] {
+pub(crate) fn member(process: u32, f: &str, value: Value, more: Value) -> [Value; 2] {
     let mut ok = client(process, "ok", f, value.clone());
     ok["group"] = json!("g");
     for (name, value) in more.as_object().into_iter().flatten() {
@@ -263,12 +263,12 @@ fn member(process: u32, f: &str, value: Value, more: Value) -> [Value; 2] {
     [client(process, "invoke", f, value), ok]
 }
 
-fn given(process: u32, generation: i64) -> [Value; 2] {
+pub(crate) fn given(process: u32, generation: i64) -> [Value; 2] {
     let log = json!([{"type": "assigned", "keys": ["t-0"], "generation": generation}]);
     member(process, "poll", json!([["poll", {}]]), json!({"rebalance_log": log}))
 }
 
-fn commits(process: u32, generation: i64, offset: i64) -> [Value; 2] {
+pub(crate) fn commits(process: u32, generation: i64, offset: i64) -> [Value; 2] {
     member(process, "commit", json!({"t-0": offset}), json!({"generation": generation}))
 }
 
@@ -298,7 +298,7 @@ fn a_commit_that_is_gone_was_lost_with_its_coordinator_or_by_the_one_that_stayed
 }
 
 /// A commit of generation 1 after the topic-partition was given to member 2 in generation 2.
-fn replaced(meanwhile: Vec<Value>) -> Report {
+pub(crate) fn replaced(meanwhile: Vec<Value>) -> Report {
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
     rows.extend((0..4).flat_map(|offset| send(0, offset, 10 + offset)));
     rows.extend(given(1, 1));
@@ -426,7 +426,7 @@ fn only_who_answered_tells_a_new_leader_that_is_behind_from_a_deposed_one() {
 
 /// One producer's transactions, each with its outcome and the next offset of t-0; the first one also writes to t-1. A consumer reads
 /// these offsets.
-fn ended(outcomes: &[&str], read: &[i64]) -> Report {
+pub(crate) fn ended(outcomes: &[&str], read: &[i64]) -> Report {
     let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
     for (offset, outcome) in (0..).zip(outcomes) {
         let keys = if offset == 0 { &["t-0", "t-1"][..] } else { &["t-0"] };
@@ -458,4 +458,76 @@ fn one_aborted_record_of_several_does_not_show_that_consumers_are_not_told_of_ab
     let one = ended(&outcomes, &[0, 1, 2, 5]);
     assert!(one.anomalies.contains_key("G1a"));
     assert_eq!(causes(&one), [""; 0]);
+}
+
+pub(crate) fn fault(id: u64, f: &str, phase: &str, target: &str, nodes: &[i32]) -> Value {
+    let value =
+        json!({"fault": id, "phase": phase, "target": target, "nodes": nodes, "witnessed": true});
+    json!({"process": "nemesis", "type": "info", "f": f, "value": value})
+}
+
+#[test]
+fn a_torn_transaction_leads_its_finding_and_the_lost_record_follows() {
+    let report = ended(&["ok", "ok"], &[1]);
+    assert_eq!(report.findings.len(), 1);
+    assert_eq!(worst(&report).anomaly, "torn-transaction");
+    assert!(worst(&report).is_about("lost-write"));
+    // Without a proved cause, too.
+    let report = ended(&["ok", "fail", "ok"], &[2]);
+    assert_eq!((cause(&report), &*worst(&report).anomaly), (None, "torn-transaction"));
+    assert!(worst(&report).is_about("lost-write"));
+}
+
+#[test]
+fn a_kill_of_all_brokers_is_told_as_that_even_if_it_overtook_the_acknowledgement() {
+    let kill = |phase| fault(0, "kill-all", phase, "all", &[1, 2, 3]);
+    let back = said(1, json!({"step": "recovered", "end": 0}));
+    for at in [3, 4] {
+        let mut rows = vec![
+            said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
+            seen("isr", 1, json!({"isr": [1, 2, 3]})),
+        ];
+        rows.extend(send(0, 0, 11));
+        rows.insert(at, kill("injected"));
+        rows.extend([kill("healed"), back.clone(), leads(1, 0)]);
+        rows.extend(send(1, 0, 12));
+        let report = report(&rows);
+        assert_eq!(worst(&report).fault.as_deref(), Some("all brokers were killed"));
+        assert!(report.headline.contains("all brokers were killed"), "{}", report.headline);
+    }
+}
+
+#[test]
+fn the_fault_of_a_finding_is_true_of_all_its_cases() {
+    let failovers = |count: i32| {
+        let mut rows = vec![
+            said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
+            seen("isr", 1, json!({"isr": [1, 2, 3]})),
+        ];
+        for old in 1..=count {
+            let (id, offset) = (u64::from(old.unsigned_abs()), i64::from(old) - 1);
+            rows.extend(send(0, offset, 10 + offset));
+            rows.push(fault(id, "kill", "injected", "leader", &[old]));
+            rows.push(said(old + 1, json!({"step": "leads", "epoch": old, "start": offset})));
+            rows.push(fault(id, "kill", "healed", "leader", &[old]));
+            rows.extend(send(1, offset, 20 + offset));
+        }
+        worst(&report(&rows)).fault.clone().expect("a fault")
+    };
+    assert!(failovers(1).starts_with("broker 1 was killed"), "{}", failovers(1));
+    assert_eq!(failovers(2), "a leader was killed");
+}
+
+#[test]
+fn a_wrong_lookup_by_time_is_told_of_its_client_even_if_the_read_that_refutes_it_came_later() {
+    let mut rows = vec![said(1, json!({"step": "leads", "epoch": 0, "start": 0}))];
+    rows.extend((0..2).flat_map(|offset| send(0, offset, 10 + offset)));
+    rows.push(client(2, "invoke", "offsets-for-times", json!({"t-0": 1000})));
+    rows.push(client(2, "ok", "offsets-for-times", json!({"t-0": {"offset": 1, "ts": 1010}})));
+    let records = json!([[0, 10, {"ts": 1000}], [1, 11, {"ts": 1010}]]);
+    rows.push(client(1, "invoke", "poll", json!([["poll"]])));
+    rows.push(client(1, "ok", "poll", json!([["poll", {"t-0": records}]])));
+    let report = report_of(json!({"acks": "all"}), &rows);
+    let told = worst(&report).chain.iter().find(|link| link.text.contains("was told offset 1"));
+    assert_eq!(told.and_then(|link| link.process), Some(2), "{:?}", report.findings);
 }

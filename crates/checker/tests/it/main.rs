@@ -3,6 +3,7 @@
 mod causes;
 mod contract;
 mod corpus;
+mod diagrams;
 mod exact;
 mod explain;
 mod fuzz;

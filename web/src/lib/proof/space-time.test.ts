@@ -1,54 +1,83 @@
 import { expect, test } from "vitest";
-import type { Finding } from "../../api/types";
-import { axis, layout } from "./space-time";
+import type { Diagram } from "../../api/types";
+import { type Box, CHAR, layout, LINE, type Point, type Words, wrap } from "./space-time";
 
-const finding: Finding = {
-  signature: "acknowledged-early",
-  anomaly: "lost-write",
-  judgement: "violation",
-  count: 1,
-  cause: "acknowledged-early",
-  why: "Node 1 acknowledged it early.",
-  chain: [
-    { step: "acknowledged", time: 10, node: 1, process: 7, label: "17 acknowledged at offset 3", text: "…", op: 5 },
-    { step: "fault", time: 20, node: 1, label: "kill", text: "…", op: 6 },
-    { step: "elected", time: 5_000, node: 2, label: "leader in epoch 1, from offset 3", text: "…", op: 7 },
-    { step: "read", time: 5_001, node: 2, process: 8, label: "finds 18 at offset 3", text: "…", op: 9 },
+const torn: Diagram = {
+  lanes: [
+    { name: "producer 3", client: true, periods: [{ from: 1, to: 5, state: "active", label: "transaction open" }] },
+    { name: "coordinator", client: false },
+    { name: "orders-0", client: false, periods: [{ from: 0, to: 12, state: "impaired", label: "paused" }] },
+    { name: "orders-1", client: false },
+    { name: "consumer 7", client: true },
   ],
-  nodes: [
-    { node: 1, spans: [] },
-    { node: 2, spans: [] },
+  events: [
+    { lane: 2, from: 0, label: "appends offsets 1200–1203, 1207", mark: "plain" },
+    { lane: 3, from: 0, label: "appends offset 70", mark: "plain" },
+    { lane: 0, to: 1, time: 2e9, label: "commits; the commit is acknowledged", mark: "plain" },
+    { lane: 3, from: 1, label: "abort marker", mark: "damage", inferred: true },
+    { lane: 4, from: 2, time: 3e9, label: "receives offset 1200", mark: "plain" },
+    { lane: 4, from: 3, time: 4e9, label: "reads on to offset 72, and never receives offset 70", mark: "damage" },
+  ],
+  logs: [
+    {
+      key: "orders-1",
+      cells: [
+        { first: 69, last: 69, label: "received", mark: "plain" },
+        { first: 70, last: 71, label: "received by nobody", mark: "damage" },
+        { first: 90, last: 90, label: "received", mark: "plain" },
+      ],
+    },
   ],
 };
 
-test("events stand apart however near or far they are in time", () => {
-  const { at, stops } = axis([10, 20, 5_000], 300);
-  expect(stops.map((s) => s.x)).toEqual([25, 125, 225]);
-  expect(at(20)).toBe(125);
-  expect(at(15)).toBe(75);
-  expect(at(9_000)).toBe(300);
+const boxOf = ({ x, y, lines }: Words): Box => ({
+  x,
+  y: y - 11,
+  width: CHAR * Math.max(...lines.map((line) => line.length)),
+  height: LINE * lines.length - 1,
 });
 
-test("the first client stands above the nodes, the others below, and messages know both ends", () => {
-  const { actors, marks } = layout(finding, 800);
-  expect(actors.map((a) => a.id)).toEqual(["client 7", "node 1", "node 2", "client 8"]);
-  expect(marks.map((m) => [m.actor.id, m.peer?.id ?? null])).toEqual([
-    ["client 7", "node 1"],
-    ["node 1", null],
-    ["node 2", null],
-    ["client 8", "node 2"],
-  ]);
-  expect(marks[3]?.label.left).toBe(false);
+const along = ([a, b]: [Point, Point]): Box => ({
+  x: Math.min(a.x, b.x) - 1,
+  y: Math.min(a.y, b.y) - 1,
+  width: Math.abs(a.x - b.x) + 2,
+  height: Math.abs(a.y - b.y) + 2,
 });
 
-test("labels of one lane do not cover each other", () => {
-  const chain = [0, 1, 2].map((n) => ({
-    step: "truncated" as const,
-    time: n,
-    node: 1,
-    label: "x".repeat(60),
-    text: "",
-  }));
-  const { marks } = layout({ ...finding, chain }, 900);
-  expect(new Set(marks.map((m) => m.label.y)).size).toBeGreaterThan(1);
+const meet = (a: Box, b: Box) =>
+  a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+
+test.each([320, 358, 600, 720, 900, 1200, 1800])("in %i px all words fit, clear of arrows and each other", (width) => {
+  const scene = layout(torn, width);
+  const texts = [...scene.words, ...scene.events.map((placed) => placed.label)];
+  const arrows = scene.events.flatMap(({ arrow }) => (arrow === null ? [] : [along(arrow)]));
+  for (const text of texts) {
+    const box = boxOf(text);
+    const others = texts.filter((other) => other !== text).map(boxOf);
+    const name = text.lines.join(" ");
+    expect(box.x + box.width, name).toBeLessThanOrEqual(width);
+    expect(box.y + box.height, name).toBeLessThanOrEqual(scene.height + 4);
+    expect(
+      [...arrows, ...others].filter((other) => meet(box, other)),
+      name,
+    ).toEqual([]);
+  }
+});
+
+test("time runs to the right where there is room, and downwards on a phone", () => {
+  const places = (width: number) => layout(torn, width).events.flatMap((placed) => placed.points);
+  const isAscending = (all: number[]) => all.every((one, i) => one > (all[i - 1] ?? -1));
+  expect(isAscending(places(1200).map((at) => at.x))).toBe(true);
+  expect(isAscending(places(358).map((at) => at.y))).toBe(true);
+});
+
+test.each([358, 1200])("in %i px periods are named, and what is inferred says so", (width) => {
+  const { words, events } = layout(torn, width);
+  expect(words.map((text) => text.lines.join(" "))).toEqual(expect.arrayContaining(["transaction open", "paused"]));
+  expect(events[3]?.label.lines.join(" ")).toBe("abort marker (inferred)");
+});
+
+test("a number stays with its word, and a word that is longer than a line is broken", () => {
+  expect(wrap("at offset 515", 10.5 * CHAR)).toEqual(["at", "offset 515"]);
+  expect(wrap("a bc defghijk", 5.5 * CHAR)).toEqual(["a bc", "defgh", "ijk"]);
 });

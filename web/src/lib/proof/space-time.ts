@@ -1,89 +1,269 @@
-// The layout of a space-time diagram: clients and nodes down, events across.
+// The layout of a finding's diagram. Time runs to the right where there is room for that, and downwards elsewhere, so nothing
+// needs scrolling sideways. Every event has a column or a row of its own, and its label ends before the next arrow.
 
-import type { ChainLink, Finding } from "../../api/types";
+import type { Diagram, DiagramEvent, DiagramMark, DiagramPeriod, DiagramState } from "../../api/types";
+import { clock } from "../format";
 
-/** A client or a node. */
-export interface Actor {
-  id: string;
-  name: string;
-  node: number | null;
-  /** The top of its lane. */
-  y: number;
-  height: number;
-}
-
-/** An event with its label. */
-export interface Mark {
-  link: ChainLink;
-  actor: Actor;
-  /** The node of a message between a client and a node. */
-  peer: Actor | null;
+export interface Point {
   x: number;
-  /** The position of its label: left of the event when there is no room on its right. */
-  label: { x: number; y: number; left: boolean };
+  y: number;
 }
 
-export interface Diagram {
-  actors: Actor[];
-  marks: Mark[];
+export interface Box extends Point {
+  width: number;
   height: number;
-  at: (time: number) => number;
-  stops: { time: number; x: number }[];
 }
 
-export const BAR = 16;
-const LINE = 15;
-const GAP = 12;
-const CHAR = 6.7;
-
-/** Events are evenly spaced, whatever the time between them: the axis shows the time. */
-export function axis(times: number[], width: number): Pick<Diagram, "at" | "stops"> {
-  const sorted = [...new Set(times)].sort((a, b) => a - b);
-  const each = width / Math.max(1, sorted.length);
-  const stops = sorted.map((time, i) => ({ time, x: each * (i + 0.25) }));
-  const at = (time: number): number => {
-    const next = stops.findIndex((s) => s.time >= time);
-    const [before, after] = [stops[next - 1], stops[next]];
-    if (after === undefined) return width;
-    if (before === undefined) return time === after.time ? after.x : 0;
-    return before.x + ((after.x - before.x) * (time - before.time)) / (after.time - before.time);
-  };
-  return { at, stops };
+/** Lines of text; the point is where the baseline of the first begins. */
+export interface Words extends Point {
+  lines: string[];
+  kind: "name" | "time" | "note" | "bar" | DiagramMark;
 }
 
-/** Lays out a finding. Clients that received a response first go above the nodes, the others below. */
-export function layout(finding: Finding, width: number): Diagram {
-  const chain = finding.chain.filter((link) => link.time !== undefined);
-  const { at, stops } = axis(
-    chain.map((link) => link.time ?? 0),
-    width,
-  );
-  const clients = [...new Set(chain.flatMap((link) => link.process ?? []))];
-  const nodes = (finding.nodes ?? []).map((lane) => lane.node);
-  const client = (n: number) => ({ id: `client ${n}`, name: `client ${n}`, node: null, y: 0, height: 0 });
-  const node = (n: number) => ({ id: `node ${n}`, name: `node ${n}`, node: n, y: 0, height: 0 });
-  const actors: Actor[] = [...clients.slice(0, 1).map(client), ...nodes.map(node), ...clients.slice(1).map(client)];
-  const marks: Mark[] = [];
-  let y = 0;
-  for (const actor of actors) {
-    actor.y = y;
-    // The right end of the content of each line of labels.
-    const lines: number[] = [];
-    for (const link of chain) {
-      const own = link.process === undefined ? `node ${link.node}` : `client ${link.process}`;
-      if (own !== actor.id) continue;
-      const x = at(link.time ?? 0);
-      const long = link.label.length * CHAR;
-      const left = x + long > width;
-      const [from, to] = left ? [x - long, x] : [x, x + long];
-      const free = lines.findIndex((end) => end + GAP <= from);
-      const line = free < 0 ? lines.length : free;
-      lines[line] = to;
-      const peer = link.process === undefined ? null : (actors.find((a) => a.node === link.node) ?? null);
-      marks.push({ link, actor, peer, x, label: { x, y: y + BAR + LINE * (line + 1) - 2, left } });
-    }
-    actor.height = BAR + LINE * Math.max(1, lines.length) + GAP;
-    y += actor.height;
+export interface PlacedEvent {
+  event: DiagramEvent;
+  /** Where it is on each of its lanes. */
+  points: Point[];
+  arrow: [Point, Point] | null;
+  label: Words;
+}
+
+export interface Scene {
+  height: number;
+  lanes: { client: boolean; ends: [Point, Point] }[];
+  guides: [Point, Point][];
+  bars: (Box & { state: DiagramState })[];
+  events: PlacedEvent[];
+  cells: (Box & { mark: DiagramMark })[];
+  words: Words[];
+}
+
+export const LINE = 15;
+/** No character of the font is wider on average, even in bold. */
+export const CHAR = 6.7;
+const BAR = 16;
+const PAD = 7;
+/** The words in a bar begin after the mark of an event. */
+const INSET = 12;
+/** In a narrower column, labels would have a word to a line. */
+const COLUMN_MIN = 100;
+/** The conclusion comes last, and has the longest label. */
+const LAST_COLUMNS = 1.7;
+const LANE_WIDTH = 22;
+const CELL_MAX = 210;
+
+/** Breaks text at spaces, but not before a number, and within words that are longer than a line. */
+export function wrap(text: string, width: number): string[] {
+  const most = Math.max(1, Math.floor(width / CHAR));
+  const lines: string[] = [];
+  const pieces = (word: string) =>
+    word.length <= most ? word : (word.match(new RegExp(`\\S{1,${most}}`, "gu")) ?? []);
+  for (const word of text.split(/ (?!\d)/).flatMap(pieces)) {
+    const longer = `${lines.at(-1)} ${word}`;
+    if (lines.length > 0 && longer.length <= most) lines[lines.length - 1] = longer;
+    else lines.push(word);
   }
-  return { actors, marks, height: y, at, stops };
+  return lines;
+}
+
+export const labelOf = (event: DiagramEvent): string => (event.inferred ? `${event.label} (inferred)` : event.label);
+
+/** The lanes at the tail and the head of an event's arrow. */
+function endsOf({ lane, from, to }: DiagramEvent): [number, number] | null {
+  if (from !== undefined) return [from, lane];
+  return to === undefined ? null : [lane, to];
+}
+
+/** The first and the last lane that an event or its arrow touches. */
+function reach(event: DiagramEvent): [number, number] {
+  const lanes = [event.lane, ...(endsOf(event) ?? []), ...(event.also ?? [])];
+  return [Math.min(...lanes), Math.max(...lanes)];
+}
+
+/** An event whose lanes are at these points. Its arrow stops at the edge of a bar, and short of it if the message was lost. */
+function place(
+  diagram: Diagram,
+  i: number,
+  event: DiagramEvent,
+  on: (lane: number) => Point,
+  label: Words,
+): PlacedEvent {
+  const points = [event.lane, ...(event.also ?? [])].map(on);
+  const ends = endsOf(event);
+  if (ends === null) return { event, points, arrow: null, label };
+  const edge = (lane: number, other: number, more: number): Point => {
+    const covered = diagram.lanes[lane]?.periods?.some((p) => p.from <= 2 * i + 1 && 2 * i + 1 <= p.to);
+    const [at, towards, by] = [on(lane), on(other), (covered ? BAR / 2 : 2) + more];
+    return { x: at.x + by * Math.sign(towards.x - at.x), y: at.y + by * Math.sign(towards.y - at.y) };
+  };
+  return { event, points, arrow: [edge(ends[0], ends[1], 0), edge(ends[1], ends[0], event.lost ? 8 : 0)], label };
+}
+
+const blank = (): Scene => ({ height: 0, lanes: [], guides: [], bars: [], events: [], cells: [], words: [] });
+
+/** Lays a diagram out in this width. */
+export function layout(diagram: Diagram, width: number): Scene {
+  const gutter = Math.max(0, ...diagram.lanes.map((lane) => lane.name.length)) * CHAR + 2 * PAD;
+  const column = (width - gutter) / (diagram.events.length - 1 + LAST_COLUMNS + 0.25);
+  const isWide = column >= COLUMN_MIN && width >= 600;
+  const scene = blank();
+  const unnamed = isWide ? across(scene, diagram, { width, gutter, column }) : down(scene, diagram, width);
+  legend(scene, unnamed, width);
+  excerpts(scene, diagram, isWide ? gutter : 0, width);
+  return scene;
+}
+
+/** Lanes as rows. Returns the periods that had no room for their label. */
+function across(
+  scene: Scene,
+  diagram: Diagram,
+  of: { width: number; gutter: number; column: number },
+): DiagramPeriod[] {
+  const { width, gutter, column } = of;
+  const { events } = diagram;
+  const xOf = (position: number) =>
+    position >= 2 * events.length ? width : Math.max(gutter, gutter + column * (0.25 + (position - 1) / 2));
+  const lines = events.map((event, i) => {
+    const isInTheWay = (later: DiagramEvent, at: number) =>
+      at > i && (later.lane === event.lane || (reach(later)[0] <= event.lane && event.lane < reach(later)[1]));
+    const next = events.findIndex(isInTheWay);
+    return wrap(labelOf(event), (next < 0 ? width : xOf(2 * next + 1)) - xOf(2 * i + 1) - 2 * PAD);
+  });
+  const middles: number[] = [];
+  const unnamed: DiagramPeriod[] = [];
+  diagram.lanes.forEach(({ name, client, periods = [] }, lane) => {
+    const y = scene.height + 4 + BAR / 2;
+    middles.push(y);
+    const ends: [Point, Point] = [
+      { x: gutter, y },
+      { x: width, y },
+    ];
+    scene.lanes.push({ client, ends });
+    scene.words.push({ x: 0, y: y + 4, lines: [name], kind: "name" });
+    periods.forEach((period, n) => {
+      const { from, to, state, label } = period;
+      scene.bars.push({ x: xOf(from), y: y - BAR / 2, width: xOf(to) - xOf(from), height: BAR, state });
+      const isFree = (at: number) => {
+        const event = events[(at - 1) / 2];
+        const isCrossed = event !== undefined && reach(event)[0] <= lane && lane <= reach(event)[1];
+        return !isCrossed && !periods.slice(n + 1).some((over) => over.from === at);
+      };
+      const isCovered = (at: number) => periods.slice(n + 1).some((over) => over.from <= at && at < over.to);
+      const fits = (start: number) => {
+        let end = start + 1;
+        while (end < to && isFree(end)) end++;
+        return !isCovered(start) && xOf(end) - xOf(start) >= label.length * CHAR + INSET;
+      };
+      const start = Array.from({ length: to - from }, (_, i) => from + i).find(fits);
+      if (start === undefined) unnamed.push(period);
+      else
+        scene.words.push({
+          x: xOf(start) + INSET,
+          y: y + 4,
+          lines: [label],
+          kind: state === "active" ? "bar" : "note",
+        });
+    });
+    const tallest = Math.max(1, ...lines.filter((_, i) => events[i]?.lane === lane).map((own) => own.length));
+    scene.height += BAR + LINE * tallest + 12;
+  });
+  events.forEach((event, i) => {
+    const x = xOf(2 * i + 1);
+    const on = (lane: number) => ({ x, y: middles[lane] ?? 0 });
+    const label = { x: x + PAD, y: on(event.lane).y + BAR / 2 + LINE - 1, lines: lines[i] ?? [], kind: event.mark };
+    scene.events.push(place(diagram, i, event, on, label));
+    if (event.time === undefined) return;
+    scene.guides.push([
+      { x, y: 0 },
+      { x, y: scene.height + LINE },
+    ]);
+    scene.words.push({ x: x + 4, y: scene.height + LINE - 2, lines: [clock(event.time)], kind: "time" });
+  });
+  scene.height += LINE + PAD;
+  return unnamed;
+}
+
+/** Lanes as columns, with the labels beside them. Returns all periods, since their bars are too narrow for words. */
+function down(scene: Scene, diagram: Diagram, width: number): DiagramPeriod[] {
+  const { lanes, events } = diagram;
+  const xOf = (lane: number) => BAR / 2 + 1 + lane * Math.min(LANE_WIDTH + 8, Math.max(LANE_WIDTH, 120 / lanes.length));
+  const left = xOf(lanes.length - 1) + BAR + 2;
+  const top = LINE * lanes.length + PAD;
+  const middles: number[] = [];
+  scene.height = top + PAD;
+  events.forEach((event, i) => {
+    const y = scene.height + LINE;
+    middles.push(y);
+    const who = event.also === undefined ? lanes[event.lane]?.name : undefined;
+    const when = event.time === undefined ? undefined : clock(event.time);
+    const caption = wrap([when, who].filter((part) => part !== undefined).join(" · "), width - left);
+    scene.words.push({ x: left, y: y - 4, lines: caption, kind: "time" });
+    const lines = wrap(labelOf(event), width - left);
+    const label = { x: left, y: y - 4 + LINE * caption.length, lines, kind: event.mark };
+    scene.events.push(place(diagram, i, event, (lane) => ({ x: xOf(lane), y }), label));
+    scene.height += LINE * (caption.length + lines.length) + 10;
+  });
+  const bottom = scene.height;
+  const yOf = (position: number) => {
+    const [before, after] = [middles[Math.floor((position - 1) / 2)], middles[Math.floor(position / 2)]];
+    if (before === undefined) return top;
+    return after === undefined ? bottom : (before + after) / 2;
+  };
+  lanes.forEach(({ name, client, periods = [] }, lane) => {
+    const [x, y] = [xOf(lane), LINE * (lane + 1) - 3];
+    // The names form stairs, so that each line begins below its own.
+    scene.words.push({ x: x - 4, y, lines: [name], kind: "name" });
+    const ends: [Point, Point] = [
+      { x, y: y + 4 },
+      { x, y: bottom },
+    ];
+    scene.lanes.push({ client, ends });
+    for (const { from, to, state } of periods)
+      scene.bars.push({ x: x - BAR / 2 + 2, y: yOf(from), width: BAR - 4, height: yOf(to) - yOf(from), state });
+  });
+  scene.height += PAD;
+  return lanes.flatMap((lane) => lane.periods ?? []);
+}
+
+/** Says what the bars of these periods mean. */
+function legend(scene: Scene, periods: DiagramPeriod[], width: number) {
+  const meanings = new Map(periods.map(({ label, state }) => [label.replace(/,.*/, ""), state]));
+  let x = Infinity;
+  for (const [label, state] of meanings) {
+    const long = 24 + label.length * CHAR;
+    if (x + long > width) [x, scene.height] = [0, scene.height + LINE + 3];
+    scene.bars.push({ x: x + 1, y: scene.height - 14, width: 18, height: 10, state });
+    scene.words.push({ x: x + 24, y: scene.height - 5, lines: [label], kind: "note" });
+    x += long + PAD;
+  }
+}
+
+/** The excerpts of logs, each as a row of boxes. Without a gutter, a name stands above its row. */
+function excerpts(scene: Scene, { logs = [] }: Diagram, gutter: number, width: number) {
+  const gap = 20;
+  for (const { key, cells } of logs) {
+    const name = gutter === 0 ? [`log of ${key}`] : ["log of", key];
+    scene.words.push({ x: 0, y: scene.height + PAD + LINE, lines: name, kind: "name" });
+    const y = scene.height + PAD + (gutter === 0 ? LINE + 5 : 0);
+    const isApart = cells.map((cell, i) => i > 0 && cell.first - 1 > (cells[i - 1]?.last ?? 0));
+    const each = Math.min(CELL_MAX, (width - gutter - 2 - gap * isApart.filter(Boolean).length) / cells.length);
+    const texts = cells.map(({ first, last, label }) => ({
+      offsets: wrap(first === last ? `offset ${first}` : `offsets ${first}–${last}`, each - PAD),
+      fate: wrap(label, each - PAD),
+    }));
+    const height = LINE * Math.max(...texts.map((text) => text.offsets.length + text.fate.length)) + PAD;
+    let x = gutter + 1;
+    texts.forEach(({ offsets, fate }, i) => {
+      const mark = cells[i]?.mark ?? "plain";
+      if (isApart[i]) {
+        scene.words.push({ x: x + 5, y: y + height / 2, lines: ["…"], kind: "note" });
+        x += gap;
+      }
+      scene.cells.push({ x, y, width: each, height, mark });
+      scene.words.push({ x: x + 5, y: y + LINE, lines: offsets, kind: "name" });
+      scene.words.push({ x: x + 5, y: y + LINE * (1 + offsets.length), lines: fate, kind: mark });
+      x += each;
+    });
+    scene.height = y + height + 2;
+  }
 }

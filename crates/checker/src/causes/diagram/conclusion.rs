@@ -1,0 +1,254 @@
+//! What is wrong with the last operation of a case, and which offsets that concerns.
+
+use super::Case;
+use super::sketch::{Moment, Sketch, cell};
+use crate::causes::{chain, read_after, slots};
+use crate::facts::Context;
+use crate::facts::index::Slot;
+use crate::facts::observed::Deletion;
+use crate::finding::diagram::{Cell, Mark};
+use crate::words;
+use perjury_history::{KeyId, Scalar};
+use serde::Deserialize;
+use serde_json::Value;
+
+/// How the label of the last event changes.
+enum Says {
+    Instead(String),
+    Also(String),
+}
+
+/// The new label, and the excerpt of the log.
+type Conclusion = (Says, Vec<Cell>);
+
+fn plain(offset: i64, label: impl Into<String>) -> Cell {
+    cell(offset, offset, label, Mark::Plain)
+}
+
+fn damaged(first: i64, last: i64, label: impl Into<String>) -> Cell {
+    cell(first, last, label, Mark::Damage)
+}
+
+/// Marks the newest event, which is of the operation in the row `last`, as the damage and says why.
+pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
+    let ctx = sketch.ctx;
+    let is_unread = matches!(case.anomaly, "lost-write" | "lost-tail" | "unseen");
+    if is_unread && case.rows().all(|row| row == last) && passing(ctx, case).is_none() {
+        let log = sketch.part(case.key);
+        if let (Some("missing-batch-accepted"), [_, next]) = (case.cause, case.chain) {
+            let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
+            sketch.add(sketch.of(next), producer, label).coming_from(log);
+        }
+        let what =
+            case.example.value.as_ref().map_or("it".into(), |value| format!("value {value}"));
+        sketch.add(Moment::MAX, log, format!("no consumer ever receives {what}")).untimed();
+    }
+    let found = of_records(ctx, case, last)
+        .or_else(|| of_groups(ctx, case, last))
+        .or_else(|| of_offsets(ctx, case, last));
+    let Some(event) = sketch.newest() else { return };
+    event.damage();
+    if let Some((says, cells)) = found {
+        match says {
+            Says::Instead(label) => event.label = label,
+            Says::Also(more) => event.label += &more,
+        }
+        sketch.excerpt(case.key, cells);
+    }
+    copies_excerpt(sketch, case);
+    if case.anomaly.ends_with("nonmonotonic-send") {
+        order_of_sending(sketch, case, last);
+    }
+}
+
+/// Draws that the two values of a case were sent in the other order.
+fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -> Option<()> {
+    let values = case.example.more.get("values")?.as_array()?;
+    let (log, rows) = (sketch.part(case.key), [case.rows().next()?, last]);
+    for ((verb, row), value) in ["sends", "then sends"].into_iter().zip(rows).zip(values) {
+        let (sent, value) = (sketch.ctx.invoked(row)?, Scalar::deserialize(value).ok()?);
+        let producer = sketch.client("producer", row);
+        sketch.add(sketch.at(sent), producer, format!("{verb} value {value}")).going_to(log);
+    }
+    Some(())
+}
+
+/// The first read beyond a record that was lost: its row, and what it shows.
+pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, String)> {
+    let is_lost = matches!(case.anomaly, "lost-write" | "torn-transaction");
+    let ((key, _), offset) = (case.record(ctx).filter(|_| is_lost)?, case.example.offset?);
+    let table = ctx.index.key(key);
+    let mut others = slots(ctx, key, offset, None).into_iter();
+    if let Some((row, other)) = others.find_map(|slot| Some((table.first_read(slot)?, slot))) {
+        let (found, lost) = (ctx.value(table, other), case.example.value.as_ref()?);
+        return Some((row, format!("receives value {found} at offset {offset}, not value {lost}")));
+    }
+    let (row, next) = read_after(ctx, key, offset)?;
+    Some((row, format!("reads on to offset {next}, and never receives offset {offset}")))
+}
+
+/// The first two offsets of a duplicate.
+pub(super) fn copies(case: &Case<'_>) -> Option<[i64; 2]> {
+    let offsets = case.example.more.get("offsets").filter(|_| case.anomaly == "duplicate")?;
+    Some([offsets.get(0)?.as_i64()?, offsets.get(1)?.as_i64()?])
+}
+
+pub(super) fn copies_excerpt(sketch: &mut Sketch<'_, '_>, case: &Case<'_>) {
+    if let (Some([first, second]), Some(value)) = (copies(case), &case.example.value) {
+        let again = damaged(second, second, format!("value {value} again"));
+        sketch.excerpt(case.key, [plain(first, format!("value {value}")), again]);
+    }
+}
+
+fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
+    let (offset, value) = (case.example.offset?, case.example.value.as_ref()?);
+    let it = |fate: &str| vec![damaged(offset, offset, format!("value {value}: {fate}"))];
+    Some(match case.anomaly {
+        "lost-write" => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
+        "lost-last-value" if case.rows().count() > 2 => {
+            let label =
+                format!("receives an older value of that record key, but not value {value}");
+            (Says::Instead(label), it("the newest of its record key, and gone"))
+        }
+        "corrupt-record" => {
+            let what = case.example.more.get("corrupt")?.as_str()?.replace("checksum", "content");
+            (Says::Also(format!(", but its {what} is not what was sent")), it("changed"))
+        }
+        "truncated-log" | "stale-read" => (
+            Says::Instead(format!("reads past offset {offset} without receiving it")),
+            it("skipped"),
+        ),
+        "poll-skip" | "int-poll-skip" | "nonmonotonic-poll" | "int-nonmonotonic-poll" => {
+            let (_, from) = before_jump(ctx, case, |row, each| ctx.index.for_each_read(row, each))?;
+            if offset <= from {
+                let label = format!("goes back from offset {from} to offset {offset}");
+                return Some((Says::Instead(label), Vec::new()));
+            }
+            let label = format!("jumps from offset {from} to offset {offset}");
+            let gap = damaged(from + 1, offset - 1, "skipped");
+            (Says::Instead(label), vec![plain(from, "received"), gap, plain(offset, "received")])
+        }
+        "nonmonotonic-send" | "int-nonmonotonic-send" => {
+            let (first, at) =
+                before_jump(ctx, case, |row, each| ctx.index.for_each_write(row, each))?;
+            let label = format!(
+                "value {value} acknowledged at offset {offset}, ahead of value {first} at offset {at}"
+            );
+            let second = damaged(offset, offset, format!("value {value}, sent second"));
+            (Says::Instead(label), vec![second, plain(at, format!("value {first}, sent first"))])
+        }
+        "exactly-once-violation" if case.rows().all(|row| row == last) => (
+            Says::Also(format!(", but offset {offset} was never processed")),
+            it("never processed"),
+        ),
+        "exactly-once-violation" => {
+            (Says::Also(format!(", having processed offset {offset} again")), it("processed twice"))
+        }
+        _ => return None,
+    })
+}
+
+/// The value and offset of the record from which a client jumped. `records` lists those of an operation.
+fn before_jump(
+    ctx: &Context<'_>,
+    case: &Case<'_>,
+    records: impl Fn(usize, &mut dyn FnMut(KeyId, Slot, Option<i64>)),
+) -> Option<(Scalar, i64)> {
+    let value = Scalar::deserialize(case.example.more.get("values")?.get(0)?).ok()?;
+    let (key, mut found) = (ctx.key_named(case.key)?, None);
+    records(case.rows().next()?, &mut |of, slot, offset| {
+        if of == key && ctx.value(ctx.index.key(key), slot) == value {
+            found = offset.or(found);
+        }
+    });
+    Some((value, found?))
+}
+
+fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
+    let (observed, first) = (ctx.observed(), case.rows().next()?);
+    let start = || observed.starts.iter().find(|s| s.row == last && s.at.1 == case.key);
+    let committed = || {
+        let claim = observed.claims.iter().find(|c| c.row == first && c.at.1 == case.key);
+        claim.map(|claim| claim.offset)
+    };
+    let also = |text: &str| (Says::Also(text.to_owned()), Vec::new());
+    Some(match case.anomaly {
+        "skipped-past-commit" => {
+            let (from, start) = (case.example.offset?, start()?.offset);
+            let skipped = damaged(from, start - 1, "skipped");
+            let label = format!("starts at offset {start}, skipping {}", skipped.offsets());
+            let done = committed().map(|offset| plain(offset - 1, "covered by the commit"));
+            let gap = [skipped, plain(start, "received")];
+            (Says::Instead(label), done.into_iter().chain(gap).collect())
+        }
+        "redelivery-outside-window" => {
+            let start = start()?.offset;
+            let label = format!("starts at offset {start}, below the committed offset");
+            let again =
+                committed().map(|to| damaged(start, to - 1, "committed, and delivered again"));
+            (Says::Instead(label), Vec::from_iter(again))
+        }
+        "commit-regression" => {
+            let again = case.example.offset.zip(committed());
+            let again = again.map(|(told, to)| damaged(told, to - 1, "would be read again"));
+            (Says::Also(": the group has gone back".to_owned()), Vec::from_iter(again))
+        }
+        "phantom-commit" => also(", which no member had committed"),
+        "zombie-commit" => also("; accepted, although it no longer owns the partition"),
+        "double-ownership" => {
+            also(&format!(", although {} owns the partition", chain::named(ctx, "consumer", first)))
+        }
+        "starved-partition" => {
+            let (offset, ms) = (case.example.offset?, case.example.more.get("ms")?.as_i64()?);
+            let long = words::duration(ms.saturating_mul(1_000_000));
+            let label = format!("still has not received offset {offset}, after {long} of polling");
+            (Says::Instead(label), vec![damaged(offset, offset, "in the log, but not delivered")])
+        }
+        _ => return None,
+    })
+}
+
+fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
+    let offset = case.example.offset;
+    Some(match case.anomaly {
+        "lost-head" => {
+            let start = log_start(ctx, case, last)?;
+            let gone = damaged(offset?, start.saturating_sub(1), "gone");
+            let label = format!("the log starts at offset {start}");
+            (Says::Instead(label), vec![gone, plain(start, "log start offset")])
+        }
+        "deleted-record-read" => {
+            let first = case.rows().next();
+            let is_it = |d: &&Deletion| d.ended == first && d.key == case.key;
+            let below = ctx.observed().deletions.iter().find(is_it)?.below?;
+            let kept = damaged(offset?, below.saturating_sub(1), "deleted, but still there");
+            let cells = vec![kept, plain(below, "where the log should start")];
+            (Says::Also(format!(", although the log should start at offset {below}")), cells)
+        }
+        "wrong-offset-for-time" => {
+            let asked = case.example.more.get("asked")?;
+            let told = case.example.more.get("told").and_then(Value::as_i64);
+            let answer =
+                told.map_or_else(|| "that there is none".to_owned(), |at| format!("offset {at}"));
+            let label =
+                format!("asks for the first record from timestamp {asked} on; is told {answer}");
+            let missed = offset.filter(|offset| told.is_none_or(|told| *offset < told));
+            let missed = missed.map(|at| damaged(at, at, "late enough, but passed over"));
+            let cells = missed.into_iter().chain(told.map(|at| plain(at, "the answer")));
+            (Says::Instead(label), cells.collect())
+        }
+        _ => return None,
+    })
+}
+
+/// Where the log began according to this row: an answer, the cluster's report, or a read from the beginning.
+fn log_start(ctx: &Context<'_>, case: &Case<'_>, row: usize) -> Option<i64> {
+    let answer = ctx.observed().ends.iter().find(|ends| ends.row == row && ends.key == case.key);
+    let reported = ctx.around.beginnings.iter().find(|(at, _)| *at == row).map(|(_, all)| all);
+    let at_end = ctx.around.final_read.as_ref().filter(|read| read.end == row);
+    let said = reported.or(at_end.map(|read| &read.beginnings)).and_then(|all| all.get(case.key));
+    let key = ctx.key_named(case.key)?;
+    let read =
+        || ctx.history.polled(row).filter(|of| of.key == key).find_map(|of| of.iter().next()?.0);
+    answer.and_then(|ends| ends.beginning).or(said.copied()).or_else(read)
+}

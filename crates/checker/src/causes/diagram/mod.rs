@@ -1,0 +1,96 @@
+//! The diagram of a finding: one case of its anomaly, drawn from the history in the way that suits its family.
+//!
+//! An event is what a client or a broker recorded. Steps that nobody records, such as markers and lost answers, are drawn only where
+//! a proved cause implies them, and are marked as inferred.
+
+mod conclusion;
+mod failover;
+mod groups;
+mod operations;
+mod retries;
+mod sketch;
+mod transactions;
+
+use crate::facts::Context;
+use crate::facts::index::Slot;
+use crate::finding::diagram::{Diagram, Mark};
+use crate::finding::{Finding, Link};
+use crate::peers::Message;
+use crate::report::Example;
+use perjury_history::KeyId;
+
+/// The causes that are told by what the brokers did.
+const OF_REPLICAS: [&str; 9] = [
+    "acknowledged-early",
+    "deposed-leader-answers",
+    "divergent-log-kept",
+    "leader-cut-its-log",
+    "new-leader-behind",
+    "not-on-disk",
+    "served-uncommitted",
+    "topic-forgotten",
+    "unclean-election",
+];
+
+/// The case that is drawn.
+struct Case<'a> {
+    anomaly: &'a str,
+    cause: Option<&'a str>,
+    example: &'a Example,
+    /// The example's topic-partition.
+    key: &'a str,
+    /// The proof of the cause, if it is about this example.
+    chain: &'a [Link],
+}
+
+impl Case<'_> {
+    /// The rows that show it.
+    fn rows(&self) -> impl DoubleEndedIterator<Item = usize> {
+        self.example.ops.iter().filter_map(|op| usize::try_from(*op).ok())
+    }
+
+    /// The example's record.
+    fn record(&self, ctx: &Context<'_>) -> Option<(KeyId, Slot)> {
+        let (key, value) = (ctx.key_named(self.key)?, self.example.value.as_ref()?);
+        let value = ctx.history.value_id(value)?;
+        Some((key, ctx.index.key(key).slot_of_record(self.example.offset, value)?))
+    }
+
+    /// What the shard that has the topic-partition makes of it. All shards must ask.
+    fn ask<T: Message>(&self, ctx: &Context<'_>, make: impl FnOnce() -> Option<T>) -> Option<T> {
+        let own = ctx.at_named(0, self.key).and_then(|_| make());
+        ctx.peers.gather(own).into_iter().flatten().next()
+    }
+}
+
+/// Draws this example of the finding's anomaly. `is_proved` says whether the finding's chain is a proof about it.
+pub(super) fn draw(
+    ctx: &Context<'_>,
+    finding: &Finding,
+    example: &Example,
+    is_proved: bool,
+) -> Option<Diagram> {
+    // A cycle has a picture of its own.
+    let key = example.key.as_deref().filter(|_| !example.more.contains_key("steps"))?;
+    let chain = if is_proved { finding.chain.as_slice() } else { &[] };
+    let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
+    let case = Case { anomaly, cause, example, key, chain };
+    let is_failover = cause.is_some_and(|cause| OF_REPLICAS.contains(&cause));
+    let transaction = if is_failover { None } else { transactions::find(ctx, &case) };
+    case.ask(ctx, || {
+        let special = match transaction {
+            _ if is_failover => Some(failover::draw(ctx, &case, finding)),
+            Some(transaction) => transactions::draw(ctx, &case, &transaction),
+            None => retries::draw(ctx, &case),
+        };
+        let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
+        if cause == Some("retention") {
+            // Deleting old records is what retention is for.
+            let cells =
+                diagram.logs.iter_mut().flat_map(|log| &mut log.cells).map(|cell| &mut cell.mark);
+            let marks = diagram.events.iter_mut().map(|event| &mut event.mark).chain(cells);
+            marks.filter(|mark| **mark == Mark::Damage).for_each(|mark| *mark = Mark::Plain);
+        }
+        Some(diagram)
+    })
+}

@@ -1,0 +1,160 @@
+//! Any other case: what each of its operations did with the topic-partition, or was told about it.
+
+use super::sketch::{Sketch, is_of_broker, row_of};
+use super::{Case, conclusion, groups};
+use crate::causes::{answers, chain};
+use crate::facts::Context;
+use crate::facts::index::{Slot, is_client};
+use crate::facts::observed::{HIGH_WATERMARK, LAST_STABLE};
+use crate::words;
+use perjury_history::{F, Kind};
+use std::collections::BTreeSet;
+
+/// How many operations of a case are drawn.
+const ROWS_MAX: usize = 8;
+
+pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
+    let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).collect();
+    let mut last = answers::lookup(ctx, case.example).or(case.rows().next_back())?;
+    if case.anomaly == "lost-write" {
+        // One consumer that missed the record says it all.
+        let writer = case.rows().next()?;
+        rows = BTreeSet::from([writer]);
+        last = conclusion::passing(ctx, case).map_or(writer, |(row, _)| row);
+    } else {
+        rows.extend(case.chain.iter().filter(|link| !is_of_broker(link)).filter_map(row_of));
+        rows.extend(groups::last_commit(ctx, case));
+    }
+    let mut sketch = Sketch::new(ctx);
+    groups::background(&mut sketch, case, last);
+    for row in rows.into_iter().filter(|row| *row != last) {
+        tell(&mut sketch, case, row);
+    }
+    groups::misled(&mut sketch, case, last);
+    let before = sketch.added();
+    tell(&mut sketch, case, last);
+    if sketch.added() == before {
+        let (log, label) =
+            (sketch.part(case.key), chain::of_row(ctx, case.example, last, None).label);
+        let client = is_client(ctx.history, last).then(|| sketch.actor(last));
+        let is_answer = answers::lookup(ctx, case.example).is_some();
+        let event = sketch.add(sketch.at(last), client.unwrap_or(log), label);
+        event.from = client.filter(|_| is_answer).and(Some(log));
+    }
+    conclusion::draw(&mut sketch, case, last);
+    Some(sketch)
+}
+
+/// Draws what the operation of this row has to do with the case, if anything.
+fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
+    // Of an assignment or a commit it does not matter what else the operation read.
+    let is_given = |row| sketch.ctx.observed().assignments.iter().any(|a| a.row == row);
+    let is_of_owners = matches!(case.anomaly, "double-ownership" | "zombie-commit");
+    if is_of_owners && case.rows().next() == Some(row) && is_given(row) {
+        return;
+    }
+    if groups::offsets(sketch, case, row).is_none() {
+        reads(sketch, case, row);
+        writes(sketch, case, row);
+    }
+    answer_about_ends(sketch, case, row);
+    deletion(sketch, case, row);
+}
+
+/// A record's slot, with its offset.
+type Placed = (Slot, Option<i64>);
+
+/// These records in words: the example's, or the one at its offset, or else all.
+fn named(
+    ctx: &Context<'_>,
+    case: &Case<'_>,
+    records: &[Placed],
+) -> Option<(String, Option<String>)> {
+    let table = ctx.index.key(ctx.key_named(case.key)?);
+    let own = case.record(ctx).map(|(_, slot)| slot);
+    let mut chosen: Vec<Placed> = records.iter().copied().filter(|r| Some(r.0) == own).collect();
+    if chosen.is_empty() {
+        let is_there =
+            |r: &&Placed| records.len() == 1 || (r.1.is_some() && r.1 == case.example.offset);
+        chosen.extend(records.iter().find(is_there));
+    }
+    let (what, records) = match chosen.first() {
+        Some((slot, _)) => (format!("value {}", ctx.value(table, *slot)), chosen.as_slice()),
+        None => (words::counted(records.len() as u64, "record", "records"), records),
+    };
+    let mut offsets: Vec<i64> = records.iter().filter_map(|(_, offset)| *offset).collect();
+    offsets.sort_unstable();
+    (!records.is_empty())
+        .then(|| (what, (!offsets.is_empty()).then(|| words::offsets(&offsets, 2))))
+}
+
+fn reads(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
+    let (ctx, mut records) = (sketch.ctx, Vec::new());
+    let key = ctx.key_named(case.key)?;
+    ctx.index.for_each_read(row, |of, slot, at| records.extend((of == key).then_some((slot, at))));
+    let label = match named(ctx, case, &records) {
+        Some((what, Some(offsets))) => format!("receives {what} at {offsets}"),
+        Some((what, None)) => format!("receives {what}"),
+        None if *ctx.history.f(row) == F::Poll && ctx.is_ok(row) => "receives nothing".to_owned(),
+        None => return None,
+    };
+    let (log, consumer) = (sketch.part(case.key), sketch.client("consumer", row));
+    sketch.add(sketch.at(row), consumer, label).coming_from(log);
+    Some(())
+}
+
+fn writes(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
+    let (ctx, mut records) = (sketch.ctx, Vec::new());
+    let key = ctx.key_named(case.key)?;
+    ctx.index.for_each_write(row, |of, slot, at| records.extend((of == key).then_some((slot, at))));
+    let (what, offsets) = named(ctx, case, &records)?;
+    let (log, producer) = (sketch.part(case.key), sketch.client("producer", row));
+    let at = sketch.at(row);
+    match ctx.history.kind(row) {
+        Kind::Ok => {
+            let place = offsets.map(|offsets| format!(" at {offsets}")).unwrap_or_default();
+            sketch.add(at, producer, format!("{what} acknowledged{place}")).coming_from(log)
+        }
+        Kind::Fail => sketch.add(at, producer, format!("sends {what}, which fails")).going_to(log),
+        _ => {
+            sketch.add(at, producer, format!("sends {what}; the outcome is unknown")).going_to(log)
+        }
+    };
+    Some(())
+}
+
+/// Draws an answer about the ends of the log, with the offsets that the anomaly is about.
+pub(super) fn answer_about_ends(
+    sketch: &mut Sketch<'_, '_>,
+    case: &Case<'_>,
+    row: usize,
+) -> Option<()> {
+    let all = &sketch.ctx.observed().ends;
+    let mut ends = all.iter().find(|ends| ends.row == row && ends.key == case.key)?.clone();
+    match case.anomaly {
+        "lost-head" | "deleted-record-read" if ends.beginning.is_some() => ends.figures = [None; 4],
+        "hanging-transaction" => {
+            ends.figures = [None, ends.figures[HIGH_WATERMARK], ends.figures[LAST_STABLE], None];
+            ends.beginning = None;
+        }
+        _ => {}
+    }
+    let (log, client) = (sketch.part(case.key), sketch.actor(row));
+    sketch
+        .add(sketch.at(row), client, format!("is told {}", chain::figures(&ends)))
+        .coming_from(log);
+    Some(())
+}
+
+fn deletion(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
+    let all = &sketch.ctx.observed().deletions;
+    let deletion = all.iter().find(|one| one.ended == Some(row) && one.key == case.key)?;
+    let label = match deletion.below {
+        Some(below) => format!("asks to delete the records below offset {below}"),
+        None => "asks to delete all records".to_owned(),
+    };
+    let (log, client) = (sketch.part(case.key), sketch.actor(row));
+    sketch.add(sketch.at(deletion.invoked), client, label).going_to(log);
+    sketch.add(sketch.at(row), client, "deletion acknowledged").coming_from(log);
+    Some(())
+}

@@ -1,0 +1,244 @@
+//! Transactions: the producer, its coordinator, a lane for each topic-partition with its marker, and who received what.
+
+use super::Case;
+use super::conclusion::passing;
+use super::operations::answer_about_ends;
+use super::sketch::{Moment, Sketch, cell};
+use crate::causes::chain;
+use crate::causes::transactions::ENDED;
+use crate::facts::Context;
+use crate::facts::index::writes_count;
+use crate::facts::observed::extension;
+use crate::finding::diagram::{Mark, State};
+use crate::words;
+use perjury_history::{KeyId, Kind};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// How many topic-partitions of a torn transaction are drawn.
+const PARTS_MAX: usize = 3;
+
+/// What a transaction wrote to one topic-partition.
+#[derive(Default, Serialize, Deserialize)]
+struct Part {
+    key: String,
+    records: u64,
+    /// Those that are known, ascending.
+    offsets: Vec<i64>,
+    /// The first read of one of its records: the row, and the record's offset.
+    read: Option<(usize, i64)>,
+}
+
+/// The transaction that a case is about.
+pub(super) struct Transaction {
+    /// Its completion.
+    row: usize,
+    /// The topic-partitions that are drawn, by name.
+    parts: Vec<Part>,
+}
+
+/// The transaction of a case of this family, with what all shards know of it.
+pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
+    let at = match case.anomaly {
+        "torn-transaction" | "G1a" => Some(0),
+        "early-read" | "zombie-write" => Some(1),
+        "hanging-transaction" => None,
+        _ => return None,
+    };
+    let row = case.ask(ctx, || {
+        let holds_back = || {
+            let table = ctx.index.key(ctx.key_named(case.key)?);
+            table.writer(table.slot_at_offset(case.example.offset?)?)
+        };
+        let row = at.map_or_else(holds_back, |at| case.rows().nth(at))?;
+        let f = ctx.history.f(row);
+        let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
+        (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(row)
+    })?;
+    let mut parts: Vec<Part> = ctx.peers.union(parts(ctx, row)).collect();
+    parts.sort_by(|a, b| {
+        let rank = |part: &Part| (part.key != case.key, part.read.is_none());
+        (rank(a), &a.key).cmp(&(rank(b), &b.key))
+    });
+    parts.first().filter(|part| part.key == case.key)?;
+    parts.truncate(if case.anomaly == "torn-transaction" { PARTS_MAX } else { 1 });
+    parts.sort_by(|a, b| a.key.cmp(&b.key));
+    Some(Transaction { row, parts })
+}
+
+/// What the operation wrote to the topic-partitions of this shard.
+fn parts(ctx: &Context<'_>, row: usize) -> Vec<Part> {
+    let mut all: BTreeMap<KeyId, Part> = BTreeMap::new();
+    ctx.index.for_each_write(row, |key, slot, offset| {
+        let table = ctx.index.key(key);
+        let offset = offset.or_else(|| table.index(slot).map(|place| table.offset_at(place)));
+        let part = all.entry(key).or_insert_with(|| Part { key: ctx.key(key), ..Part::default() });
+        part.records += 1;
+        part.offsets.extend(offset);
+        part.read = part.read.into_iter().chain(table.first_read(slot).zip(offset)).min();
+    });
+    all.retain(|key, _| ctx.index.owns(*key));
+    all.values_mut().for_each(|part| part.offsets.sort_unstable());
+    all.into_values().collect()
+}
+
+pub(super) fn draw<'c, 'h>(
+    ctx: &'c Context<'h>,
+    case: &Case<'_>,
+    Transaction { row, parts }: &Transaction,
+) -> Option<Sketch<'c, 'h>> {
+    let mut sketch = Sketch::new(ctx);
+    let producer = sketch.client("producer", *row);
+    let coordinator = sketch.part("coordinator");
+    let began = sketch.at(ctx.invoked(*row).unwrap_or(*row));
+    for part in parts {
+        let what = match part.offsets.as_slice() {
+            [] => words::counted(part.records, "record", "records"),
+            offsets => words::offsets(offsets, 2),
+        };
+        let log = sketch.part(&part.key);
+        sketch.add(began, log, format!("appends {what}")).coming_from(producer).untimed();
+    }
+    let asked = extension(ctx.history, *row, "commit_at").and_then(Value::as_i64);
+    let ended = asked.map_or_else(|| sketch.at(*row), |time| sketch.or_row(Some(time), *row));
+    sketch.period(producer, began..=ended, State::Active, "transaction open");
+    let end = match (ctx.history.kind(*row), ctx.history.error(*row)) {
+        (Kind::Ok, _) => "commits; the commit is acknowledged".to_owned(),
+        (Kind::Fail, Some(error)) if ENDED.contains(&error.code.as_str()) => {
+            "is refused: the transaction has already ended".to_owned()
+        }
+        (Kind::Fail, Some(error)) if asked.is_some() => format!("its commit fails: {}", error.code),
+        (Kind::Fail, _) => "aborts the transaction".to_owned(),
+        _ => "never learns how the transaction ended".to_owned(),
+    };
+    sketch.add(ended, producer, end).going_to(coordinator);
+    let mut drawing = Drawing { sketch, case, row: *row, coordinator, ended };
+    match case.anomaly {
+        "torn-transaction" => drawing.torn(parts),
+        "G1a" => drawing.aborted_read(),
+        "early-read" => drawing.early_read(),
+        "zombie-write" => drawing.zombie(),
+        _ => drawing.hanging(),
+    }?;
+    Some(drawing.sketch)
+}
+
+/// A transaction that is drawn up to its end, and awaits what went wrong.
+struct Drawing<'a, 'c, 'h> {
+    sketch: Sketch<'c, 'h>,
+    case: &'a Case<'a>,
+    /// The transaction's completion.
+    row: usize,
+    coordinator: usize,
+    /// When its producer ended it.
+    ended: Moment,
+}
+
+impl Drawing<'_, '_, '_> {
+    /// A marker, which came before the read in this row.
+    fn marker(&mut self, key: &str, read: usize, label: &str, mark: Mark) {
+        let (log, at) = (self.sketch.part(key), self.ended.min(self.sketch.at(read)));
+        self.sketch.add(at, log, label).coming_from(self.coordinator).infer().mark = mark;
+    }
+
+    fn read(&mut self, key: &str, row: usize, label: String, mark: Mark) {
+        let (log, consumer) = (self.sketch.part(key), self.sketch.client("consumer", row));
+        self.sketch.add(self.sketch.at(row), consumer, label).coming_from(log).mark = mark;
+    }
+
+    /// The read of the example's record, which should not have been possible.
+    fn wrong_read(&mut self, row: usize, why: &str, fate: &str) -> Option<()> {
+        let (key, offset) = (self.case.key, self.case.example.offset?);
+        self.read(key, row, format!("receives offset {offset}{why}"), Mark::Damage);
+        self.sketch.excerpt(key, [cell(offset, offset, fate, Mark::Damage)]);
+        Some(())
+    }
+
+    fn torn(&mut self, parts: &[Part]) -> Option<()> {
+        let (ctx, case) = (self.sketch.ctx, self.case);
+        let (lost, passed) = (case.example.offset?, passing(ctx, case));
+        let aborted = match case.cause {
+            Some("markers-differ") => Some("abort marker"),
+            Some("late-end-of-transaction") => Some("abort marker, from a late request"),
+            _ => None,
+        };
+        for part in parts {
+            match (part.read, aborted) {
+                (Some((read, _)), Some(_)) if part.key != case.key => {
+                    self.marker(&part.key, read, "commit marker", Mark::Plain);
+                }
+                (_, Some(label)) if part.key == case.key => {
+                    let read = passed.as_ref().map_or(self.row, |(row, _)| *row);
+                    self.marker(&part.key, read, label, Mark::Damage);
+                }
+                _ => {}
+            }
+        }
+        for part in parts {
+            let mut cells = Vec::new();
+            if let Some((row, offset)) = part.read {
+                self.read(&part.key, row, format!("receives offset {offset}"), Mark::Plain);
+                let label = format!("received by {}", chain::named(ctx, "consumer", row));
+                cells.push(cell(offset, offset, label, Mark::Plain));
+            }
+            let unread = part.offsets.first().copied().filter(|_| part.read.is_none());
+            let unread = if part.key == case.key { Some(lost) } else { unread };
+            cells.extend(unread.map(|at| cell(at, at, "received by nobody", Mark::Damage)));
+            self.sketch.excerpt(&part.key, cells);
+        }
+        match passed {
+            Some((row, label)) => self.read(case.key, row, label, Mark::Damage),
+            None => {
+                let (log, label) = (self.sketch.part(case.key), format!("offset {lost} is lost"));
+                self.sketch.add(Moment::MAX, log, label).untimed().damage();
+            }
+        }
+        Some(())
+    }
+
+    fn aborted_read(&mut self) -> Option<()> {
+        let (key, read) = (self.case.key, self.case.rows().next_back()?);
+        match self.case.cause {
+            Some("aborted-records-served") if self.ended <= self.sketch.at(read) => {
+                self.marker(key, read, "abort marker", Mark::Plain);
+            }
+            Some("late-end-of-transaction") => {
+                self.marker(key, read, "commit marker, from a late request", Mark::Damage);
+            }
+            _ => {}
+        }
+        self.wrong_read(read, ", a record of the aborted transaction", "aborted, and yet received")
+    }
+
+    fn early_read(&mut self) -> Option<()> {
+        let read = self.case.rows().next()?;
+        self.wrong_read(read, " while the transaction is still open", "received too early")
+    }
+
+    fn zombie(&mut self) -> Option<()> {
+        self.sketch.newest()?.damage().label.insert_str(0, "is not fenced: ");
+        let taken = self.case.rows().next()?;
+        let (successor, at) = (self.sketch.client("producer", taken), self.sketch.at(taken));
+        self.sketch
+            .add(at, successor, "takes over the transactional id")
+            .going_to(self.coordinator);
+        let read = self.case.rows().nth(2)?;
+        self.wrong_read(read, ", a record of the replaced producer", "from the replaced producer")
+    }
+
+    fn hanging(&mut self) -> Option<()> {
+        let (key, stable) = (self.case.key, self.case.example.offset?);
+        let (first, last) = (self.case.rows().next()?, self.case.rows().next_back()?);
+        if self.case.cause == Some("marker-missing") {
+            self.marker(key, last, "gets no marker", Mark::Damage);
+            self.sketch.newest()?.lost = true;
+        }
+        answer_about_ends(&mut self.sketch, self.case, first);
+        answer_about_ends(&mut self.sketch, self.case, last)?;
+        self.sketch.newest()?.damage().label += ": read_committed consumers are stuck";
+        self.sketch
+            .excerpt(key, [cell(stable, stable, "its transaction stays open", Mark::Damage)]);
+        Some(())
+    }
+}
