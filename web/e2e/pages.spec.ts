@@ -38,7 +38,7 @@ test("runs are filtered, grouped, and compared", async ({ page }) => {
   await expect(page).not.toHaveURL(/anomaly/);
 
   await page.getByRole("button", { name: "Group by name" }).click();
-  await expect(page.getByRole("img", { name: /3 of 12 checked runs violate a promise: 25 %/ }).first()).toBeVisible();
+  await expect(page.getByRole("img", { name: /3 of 12 checked runs broke a promise: 25 %/ }).first()).toBeVisible();
   await page.screenshot({ path: `${SHOTS}/groups.png`, fullPage: true });
   await expectAccessibleInBoth(page);
   await page.getByRole("button", { name: "nightly" }).click();

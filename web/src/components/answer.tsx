@@ -3,7 +3,7 @@
 import type { Report } from "../api/types";
 import { capital } from "../lib/format";
 import { lookOf } from "../lib/ledger";
-import { leadOf } from "../lib/report";
+import { leadOf, reasonOf } from "../lib/report";
 import { Prose, Shape } from "./basics";
 
 interface HeadlineProps {
@@ -30,12 +30,18 @@ export function Answer({ report }: { report: Report }) {
   const { kind, word } = lookOf(report.verdict, report.ledger);
   const [first = "", ...rest] = leadOf(report);
   const { availability, remedy, tone } = report.answer ?? {};
-  const more = [...rest, remedy, availability].filter((text) => text !== undefined);
+  const reason = reasonOf(report).find((text) => rest.includes(text));
+  const more = [...rest, remedy, availability].filter((text) => text !== undefined && text !== reason);
   return (
     <>
       <Headline kind={kind} word={capital(word)} text={first} />
-      {more.length > 0 && (
+      {(more.length > 0 || reason !== undefined) && (
         <p class={`answer tone-${tone}`} data-testid="answer">
+          {reason !== undefined && (
+            <strong>
+              <Prose text={reason} />{" "}
+            </strong>
+          )}
           <Prose text={more.join(" ")} />
         </p>
       )}

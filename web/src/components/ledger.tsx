@@ -1,5 +1,6 @@
 // What became of every acknowledged record: in all, and in each topic-partition.
 
+import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import type { Ledger as Records, PartitionLedger, Report } from "../api/types";
 import { integer, percent, plural } from "../lib/format";
@@ -28,22 +29,23 @@ export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["
       <dl class="figures">
         <Figure label="Acknowledged" value={integer(acknowledged)} note="records" />
         {FATES.map((f) => (
-          <Figure
-            key={f.fate}
-            label={f.name}
-            value={integer(ledger[f.fate])}
-            note={note(f)}
-            alarm={isHarm(f.fate) && ledger[f.fate] > 0}
-          />
+          <Fragment key={f.fate}>
+            <Figure
+              label={f.name}
+              value={integer(ledger[f.fate])}
+              note={note(f)}
+              alarm={isHarm(f.fate) && ledger[f.fate] > 0}
+            />
+            {f.fate === "lost" && ledger.lost > 0 && (
+              <Figure
+                label="Lost after being read"
+                value={integer(seen)}
+                note={seen > 0 ? "consumers had already received them" : "no consumer had received any"}
+                alarm={seen > 0}
+              />
+            )}
+          </Fragment>
         ))}
-        {ledger.lost > 0 && (
-          <Figure
-            label="Lost after being read"
-            value={integer(seen)}
-            note={seen > 0 ? "consumers had already received them" : "no consumer had received any"}
-            alarm={seen > 0}
-          />
-        )}
       </dl>
       {ledger.partitions.length > 0 && (
         <details open={harmOf(ledger) !== null || printing.value}>
@@ -103,7 +105,7 @@ function Partitions({ ledger }: { ledger: Records }) {
 
 function Count({ of, fate, name }: { of: PartitionLedger } & (typeof FATES)[number]) {
   const read = fate === "lost" && of.lost_after_read > 0 ? `${integer(of.lost_after_read)} after being read` : "";
-  const details = [offsetsText(of.offsets[fate]), read].filter((text) => text !== "");
+  const details = [offsetsText(of.offsets[fate], isHarm(fate) ? 6 : 2), read].filter((text) => text !== "");
   return (
     <td data-name={name}>
       <span class={isHarm(fate) && of[fate] > 0 ? "harm" : ""}>{integer(of[fate])}</span>

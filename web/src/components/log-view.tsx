@@ -259,10 +259,10 @@ function Overview({
       <span class="quiet">offset 0</span>
       <svg viewBox="0 0 100 14" preserveAspectRatio="none" role="img" aria-label={text} onClick={press}>
         <rect class="log-whole" y="5" width="100" height="4" />
-        <rect class="log-sight" x={at(top)} y="2" width={Math.max(0.6, at(SHOWN))} height="10" />
         {spots.map((s, i) => (
           <rect key={i} class="log-spot" x={at(s.from)} width={Math.max(0.35, at(s.to - s.from + 1))} height="14" />
         ))}
+        <rect class="log-sight" x={at(top)} y="4" width={Math.max(0.6, at(SHOWN))} height="6" />
       </svg>
       <span class="quiet">offset {Math.max(0, total - 1)}</span>
     </div>

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { api } from "../api/client";
 import type { Operation } from "../api/types";
 import { clock, integer, millis, plural } from "../lib/format";
-import { ended, first, isOfClient, jsonl, last, summary, tookMs } from "../lib/operation";
+import { ended, first, hasOutcome, jsonl, last, summary, tookMs } from "../lib/operation";
 import { parseSearch, withField } from "../lib/search";
 import { open, place } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
@@ -170,7 +170,7 @@ function Row({ op }: { op: Operation }) {
       <td class="number nowrap">{millis(tookMs(op))}</td>
       <td>{typeof event.process === "string" ? who(event.process) : event.process}</td>
       <td>{event.f}</td>
-      <td>{isOfClient(op) && <Outcome type={ended(op)} />}</td>
+      <td>{hasOutcome(op) && <Outcome type={ended(op)} />}</td>
       <td class="op-summary">
         {event.error && <code class="error-code">{event.error.code}</code>} {summary(op)}
       </td>

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Json, Operation } from "../api/types";
 import { clock, integer, millis, plural, wall } from "../lib/format";
-import { ended, extras, first, isOfClient, last, polled, sends, show, summary, tookMs } from "../lib/operation";
+import { ended, extras, first, hasOutcome, last, polled, sends, show, summary, tookMs } from "../lib/operation";
 import { fieldName, who } from "../lib/words";
 import { OpLink, Outcome } from "./basics";
 import { useRun } from "./run-context";
@@ -23,7 +23,7 @@ export function OperationCard({ op, focus, open = true }: { op: Operation; focus
     <article class="op-card" data-testid="operation" aria-label={`Operation ${event.index}`}>
       <header class="op-head">
         <OpLink op={event.index} />
-        {isOfClient(op) && <Outcome type={ended(op)} />}
+        {hasOutcome(op) && <Outcome type={ended(op)} />}
         <span class="op-what">
           {event.f} by {who(event.process)}
         </span>

@@ -116,7 +116,7 @@ function Row({
         ))}
         {broken(run).map(([name, n]) => (
           <span key={name} class="tag">
-            {name}: <b>{plural(n, "case")}</b>
+            <span>{name}:</span> <b>{plural(n, "case")}</b>
           </span>
         ))}
       </td>

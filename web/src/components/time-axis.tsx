@@ -28,7 +28,7 @@ import {
 } from "../lib/charts/layout";
 import { palette } from "../lib/charts/palette";
 import { clientTracks, nodeTracks, type Track } from "../lib/charts/tracks";
-import { clock, integer, millis, wall } from "../lib/format";
+import { clock, integer, millis, plural, wall } from "../lib/format";
 import type { Place } from "../lib/hash";
 import { currentCase, provedIn, ranked } from "../lib/report";
 import { colours, open, place } from "../lib/state";
@@ -96,9 +96,12 @@ export function TimeAxis() {
     <div class="strip">
       <Charts timeline={timeline} tracks={tracks} marks={marks} busy={zoomed.loading || loading} whole={every} />
       <p class="caption">
-        <Legend items={marksOf(timeline, every)} />
-        Bars: {every ? "all operations" : "the operations of violations, and the longest"}.{" "}
-        <span class="handling">Drag to zoom, double-click for the whole run.</span>
+        <Legend items={marksOf(timeline, every, marks.violations.length > 0)} />
+        Bars:{" "}
+        {every
+          ? "all operations"
+          : `the longest operations${marks.violations.length > 0 ? ", and those of violations" : ""}`}
+        . <span class="handling">Drag to zoom, double-click for the whole run.</span>
       </p>
       <DataTable timeline={timeline} />
     </div>
@@ -108,12 +111,12 @@ export function TimeAxis() {
 const NOTHING: never[] = [];
 
 /** The marks that the charts have. `every`: whether they consist of bars only. */
-function marksOf(timeline: Timeline, every: boolean): [ComponentChildren, string][] {
+function marksOf(timeline: Timeline, every: boolean, violated: boolean): [ComponentChildren, string][] {
   const marks: (false | [ComponentChildren, string])[] = [
-    !every && [<Swatch of="heat" />, "ok, darker for more"],
+    !every && [<Swatch of="heat" />, "ok, stronger for more"],
     !every && [<span class="outcome-info">○</span>, "timed out"],
     !every && [<span class="outcome-fail">✕</span>, "failed"],
-    !every && [<span class="lost">◇</span>, "part of a violation"],
+    !every && violated && [<span class="lost">◇</span>, "part of a violation"],
     timeline.bands.length > 0 && [<Swatch of="fault" />, "fault"],
     timeline.leaders.length > 0 && [<Swatch of="leader" />, "new leader"],
   ];
@@ -280,13 +283,15 @@ const COUNTED = { send: "sends", poll: "polls", txn: "txns" } as const;
 /** The number of operations of a function by outcome. Counts all of them, even if only a sample is drawn. */
 function Totals({ f, points, timeline }: { f: string; points: Point[]; timeline: Timeline }) {
   const counts = useRun().report?.counts;
-  const count = (type: string) => points.filter((p) => p.type === type).length;
+  const count = (type: string) => points.filter((p) => p.type === type && p.f !== "crash").length;
+  const crashes = timeline.sampled ? 0 : points.filter((p) => p.f === "crash").length;
   const all = f in COUNTED && place.value.window === null ? counts?.[COUNTED[f as keyof typeof COUNTED]] : undefined;
   const sums = timeline.sampled ? all : { ok: count("ok"), fail: count("fail"), info: count("info") };
   if (sums === undefined) return null;
   return (
     <span class="quiet">
       · {integer(sums.ok)} ok · {integer(sums.fail)} failed · {integer(sums.info)} timed out
+      {crashes > 0 && ` · ${plural(crashes, "deliberate client restart")}`}
     </span>
   );
 }

@@ -11,10 +11,10 @@ import { Link, Problem, Scroll, Shape, When } from "./basics";
 
 export const share = (x: number) => `${(100 * x).toFixed(x > 0 && x < 0.1 ? 1 : 0)} %`;
 
-/** "3 of 12 runs violate: 25 %, with 95 % confidence between 9 % and 53 %". */
+/** "3 of 12 checked runs broke a promise: 25 %, with 95 % confidence between 9 % and 53 %". */
 export function estimateText(e: Estimate): string {
   if (e.judged === 0) return "No run has been checked yet.";
-  const at = `${integer(e.violations)} of ${plural(e.judged, "checked run")} ${e.violations === 1 ? "violates" : "violate"} a promise: ${share(e.violations / e.judged)}`;
+  const at = `${integer(e.violations)} of ${plural(e.judged, "checked run")} broke a promise: ${share(e.violations / e.judged)}`;
   return `${at}, with 95 % confidence between ${share(e.interval[0])} and ${share(e.interval[1])}`;
 }
 

@@ -42,8 +42,8 @@ it("says of an invalid run what was broken, by what, how much, and what proves i
   });
   expect(told(invalid)).toEqual([
     "Promise: broken: durability of acknowledged writes (acks=all, RF 3)",
-    "Fault: kill broker 2 (3 of 4 faults witnessed, 2 leader kills)",
-    "Extent: 3 of 500 acknowledged records lost (also 2 duplicates)",
+    "Fault: kill on broker 2 (3 of 4 faults witnessed, 2 leader kills)",
+    "Extent: 3 of 500 records lost (also 2 duplicates)",
     "Proof: 2 operations (of 900 operations in 1,810 numbered events)",
   ]);
 });
@@ -66,10 +66,10 @@ it("takes fault and extent from what the headline speaks of", () => {
   };
   const sent: ChainLink = { step: "acknowledged", node: 1, process: 7, label: "", text: "" };
   const kill = (node: number): ChainLink => ({ step: "fault", node, op: node, label: "kill", text: "" });
-  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill broker 1");
-  expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["kill broker 2", "9 cases of G1a"]));
+  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill on broker 1");
+  expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["kill on broker 2", "9 cases of G1a"]));
   const all = [{ fault: 0, f: "kill", nodes: [1, 2, 3], witnessed: true, start: 0, end: 9 }];
-  expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill brokers 1, 2, 3");
+  expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill on brokers 1, 2, 3");
 });
 
 it("says of a valid run how much it proves, and of an unknown one that it proves nothing", () => {
@@ -90,7 +90,7 @@ it("says of a valid run how much it proves, and of an unknown one that it proves
   const ledger = { acknowledged: 500, lost: 90, partitions: [{ key: "a-0", lost: 90 }] } as NonNullable<
     Report["ledger"]
   >;
-  expect(told({ ...valid, ledger }).slice(2)).toEqual(["Extent: 90 of 500 acknowledged records lost (on a-0)"]);
+  expect(told({ ...valid, ledger }).slice(2)).toEqual(["Extent: 90 of 500 records lost (on a-0)"]);
   expect(told({ ...valid, confidence })).toHaveLength(3);
   const unknown = report({ verdict: "unknown", reasons: ["torn-history"], headline: "UNKNOWN · the end is missing" });
   expect(told(unknown)[0]).toBe("Promise: not decided ()");

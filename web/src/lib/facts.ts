@@ -2,7 +2,7 @@
 
 import type { Report } from "../api/types";
 import { integer, plural, stopped } from "./format";
-import { currentCase, headlineParts, provedIn } from "./report";
+import { currentCase, headlineParts, isOfLedger, provedIn } from "./report";
 import { brokers } from "./words";
 
 export interface Fact {
@@ -19,9 +19,9 @@ export function factsOf(report: Report): Fact[] {
 function clauses(report: Report): { violated: string | undefined; also: string; terms: string } {
   const [, ...rest] = headlineParts(report.headline);
   const violated = rest.find((c) => c.startsWith("violates "));
-  const also = rest.find((c) => c.startsWith("also "));
+  const also = rest.find((c) => c.startsWith("also"));
   // The number of witnessed faults is shown next to the fault.
-  const terms = rest.filter((c) => c !== violated && c !== also && !c.includes(" witnessed"));
+  const terms = rest.filter((c) => c !== violated && c !== also && !c.includes(" witnessed") && !isOfLedger(c));
   return { violated: violated?.replace("violates ", ""), also: also ?? "", terms: terms.join(" · ") };
 }
 
@@ -37,7 +37,7 @@ function struck(report: Report): string | undefined {
   const worst = report.verdict === "invalid" ? currentCase(report, null) : null;
   if (worst === null) return undefined;
   const { faults } = report.availability;
-  const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} ${brokers(hit)}`);
+  const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} on ${brokers(hit)}`);
   const chain = provedIn(report).find((f) => f.anomaly === worst.anomaly.name)?.chain ?? [];
   const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
   const links = chain.filter((link) => link.step === "fault");
@@ -77,7 +77,7 @@ function extent(report: Report): Fact {
   const { lost, acknowledged } = ledger ?? { lost: confidence?.lost ?? 0, acknowledged: counts.acknowledged };
   const note = (keys: { key: string }[] = []) => [where(keys), clauses(report).also].filter(Boolean).join(" · ");
   if (lost > 0) {
-    const value = `${integer(lost)} of ${plural(acknowledged, "acknowledged record")} lost`;
+    const value = `${integer(lost)} of ${plural(acknowledged, "record")} lost`;
     return { name: "Extent", value, note: note(ledger?.partitions.filter((p) => p.lost > 0)) };
   }
   if (report.verdict === "invalid" && worst !== undefined) {

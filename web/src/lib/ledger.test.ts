@@ -52,6 +52,9 @@ it("leads with the answer, unless that would read like a pass", () => {
   expect(of("valid", 0)).toEqual(["Counted."]);
   expect(of("invalid", 3)).toEqual(["Counted.", "Torn."]);
   expect(of("invalid", 0)).toEqual(["Torn.", "Counted."]);
+  const headline = "UNKNOWN · 3 acknowledged records lost, which acks=1 allows · no fault took effect";
+  const unknown = { verdict: "unknown", headline, answer: { records: "Counted." }, ledger: { lost: 3 } };
+  expect(leadOf(unknown as Report)).toEqual(["Counted.", "No fault took effect."]);
   const two = { verdict: "valid", answer: { records: "1 of 2 was lost, by min.insync.replicas=1. 3 were removed." } };
   expect(leadOf(two as Report)).toEqual(["1 of 2 was lost, by min.insync.replicas=1.", "3 were removed."]);
   expect(leadOf({ verdict: "valid", headline: "VALID · older" } as Report)).toEqual(["Older"]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { HistoryEvent, Operation } from "../api/types";
-import { ended, extras, jsonl, polled, ranges, sends, summary, tookMs } from "./operation";
+import { ended, extras, hasOutcome, jsonl, polled, ranges, sends, summary, tookMs } from "./operation";
 
 const event = (over: Partial<HistoryEvent>): HistoryEvent => ({ index: 1, type: "ok", f: "send", ...over });
 const done = (over: Partial<HistoryEvent>): Operation => ({ invoke: null, complete: event(over) });
@@ -71,4 +71,9 @@ describe("ranges of offsets", () => {
     expect(ranges([1, 2, 3, 7, 9, 10])).toBe("1–3, 7, 9–10");
     expect(ranges([0, 2, 4, 6, 8, 10, 12, 14])).toBe("0, 2, 4, 6, 8, … 14");
   });
+});
+
+it("calls no fault and no deliberate crash a timeout", () => {
+  const events = [{ f: "send" }, { f: "crash" }, { f: "kill", process: "nemesis" as const }];
+  expect(events.map((event) => hasOutcome(done({ type: "info", ...event })))).toEqual([true, false, false]);
 });

@@ -21,8 +21,8 @@ export const last = (op: Operation): HistoryEvent => (op.complete ?? op.invoke) 
 /** How it ended: `open` when no completion was recorded. */
 export const ended = (op: Operation): string => op.complete?.type ?? "open";
 
-/** Faults and the cluster's events are rows too, but their type is no outcome. */
-export const isOfClient = (op: Operation): boolean => typeof last(op).process !== "string";
+/** Faults, the cluster's events and a client's deliberate crash have the type `info` too, but nothing timed out. */
+export const hasOutcome = (op: Operation): boolean => typeof last(op).process !== "string" && last(op).f !== "crash";
 
 export function tookMs(op: Operation): number | null {
   const [from, to] = [op.invoke?.time, op.complete?.time];

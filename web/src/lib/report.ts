@@ -83,17 +83,25 @@ export function headlineParts(headline: string): string[] {
   return lead === undefined ? [] : [capital(lead), ...rest];
 }
 
+/** Whether a part of a headline only repeats the ledger. */
+export const isOfLedger = (part: string): boolean => /^[\d,]+ acknowledged records? (lost|duplicated)(,|$)/.test(part);
+
+/** What broke, or why there is no verdict, as a sentence. A valid run has nothing to add to its answer. */
+export function reasonOf({ verdict, headline }: Report | RunSummary): string[] {
+  const parts = verdict === "valid" ? [] : headlineParts(headline ?? "");
+  const lead = verdict === "unknown" ? parts.find((part) => !isOfLedger(part)) : parts[0];
+  return lead === undefined ? [] : [stopped(capital(lead))];
+}
+
 /**
  * The first sentences about a run. The answer leads, unless it reports no harm while the verdict is not valid:
  * next to "Invalid", that would read like a pass.
  */
 export function leadOf(run: Report | RunSummary): string[] {
-  const lead = headlineParts(run.headline ?? "").slice(0, 1);
   const records = run.answer?.records;
-  if (!records) return lead;
+  if (!records) return headlineParts(run.headline ?? "").slice(0, 1);
   const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
-  if (run.verdict === "valid") return answer;
-  const why = lead.map(stopped);
+  const why = reasonOf(run);
   return harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
 }
 

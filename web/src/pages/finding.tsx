@@ -137,7 +137,7 @@ function Latest({ report, known }: { report: Report; known: KnownFinding }) {
   return (
     <>
       <p class="answer tone-bad">
-        <Prose text={leadOf(report).join(" ")} />
+        <Prose text={report.answer?.records ?? leadOf(report).join(" ")} />
       </p>
       {finding && finding.chain.length > 0 ? (
         <SpaceTime finding={finding} links={false} />

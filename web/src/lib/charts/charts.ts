@@ -231,7 +231,10 @@ export function latencyChart(
       const p = nearest(u, points, seconds, left, top);
       if (p === null) return null;
       const took = p.ms === null ? "no answer" : millis(p.ms);
-      return { text: `op ${p.i}: ${p.f} ${p.key ?? ""} · ${outcomeWord(p.type)} · ${took}`, op: p.i };
+      return {
+        text: `op ${p.i}: ${p.f} ${p.key ?? ""} · ${p.f === "crash" ? "deliberate" : outcomeWord(p.type)} · ${took}`,
+        op: p.i,
+      };
     },
   });
 }
