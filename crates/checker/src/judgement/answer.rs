@@ -266,7 +266,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         let open = words::counted(undetermined, "record is", "records are");
         said.push(format!("No read shows whether {open} still there."));
     }
-    if present > 0 && report.coverage.final_read == "absent" {
+    if present > 0 && lost + duplicated == 0 && report.coverage.final_read == "absent" {
         said.push(
             "Without a final read, a record counts as present if the last read found it.".into(),
         );

@@ -2,7 +2,7 @@
 
 use super::{answer, folded, judged, plain};
 use crate::ledger::{Fates, PartitionLedger};
-use crate::report::{Anomaly, FaultReport, Report};
+use crate::report::{Anomaly, Confidence, FaultReport, Report, Verdict};
 use crate::words;
 use std::fmt::Write;
 
@@ -225,8 +225,9 @@ fn figures(out: &mut String, report: &Report) {
         ),
     );
     line(out, &format!("Final read: {}", report.coverage.final_read));
-    // The answer has said what is lost.
-    if let Some(confidence) = report.confidence.as_ref().filter(|c| c.lost == 0) {
+    // The answer has said what is lost, and "no loss" under a violation would read like a pass.
+    let is_news = |c: &&Confidence| c.lost == 0 && report.verdict != Verdict::Invalid;
+    if let Some(confidence) = report.confidence.as_ref().filter(is_news) {
         line(out, &words::capital(&confidence.statement));
     }
     if let Some(calibration) = &report.calibration {

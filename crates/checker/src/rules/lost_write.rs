@@ -56,9 +56,9 @@ fn example(ctx: &Context<'_>, case: Lost) -> Example {
         && let Some(read) = key.first_read(reader)
     {
         let (reached, poll) = (key.offset_at(index), ctx.op(read));
-        let past = if offset.is_some_and(|offset| offset < reached) { "past it, " } else { "" };
+        let past = if offset == Some(reached) { "" } else { "past it, " };
         text.push_str(&format!(
-            ". A consumer read {past}up to offset {reached} ({poll}), and nobody ever received it"
+            ". A consumer read {past}up to offset {reached} ({poll}), and nobody ever received the record"
         ));
         ops.push(read);
     }

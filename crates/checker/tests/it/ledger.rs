@@ -162,7 +162,8 @@ fn a_record_that_was_polled_before_it_vanished_is_lost() {
 fn without_a_final_read_the_last_look_at_an_offset_counts() {
     let report = overwritten(Run::new(), 3).read(&AFTERWARDS).send(&[(3, 6)]).report();
     assert_eq!((states(&report), fates(&report).lost_after_read), ([3, 2, 0, 1], 2));
-    assert!(report.answer.unwrap().records.contains("Without a final read"));
+    let intact = Run::new().send(&AFTERWARDS).read(&AFTERWARDS).report();
+    assert!(intact.answer.unwrap().records.contains("Without a final read"));
 }
 
 #[test]
