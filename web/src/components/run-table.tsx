@@ -5,7 +5,7 @@ import type { RunGroup, RunList, RunSummary } from "../api/types";
 import { integer, plural } from "../lib/format";
 import { damageOf, lookOf } from "../lib/ledger";
 import { PAGE } from "../lib/list-query";
-import { headlineParts, leadOf } from "../lib/report";
+import { headlineParts, leadOf, reasonOf } from "../lib/report";
 import { go } from "../lib/state";
 import { clusterOf } from "../lib/words";
 import { Link, Prose, Scroll, VerdictBadge, When } from "./basics";
@@ -82,7 +82,9 @@ function Row({
   toggle: ((id: string) => void) | undefined;
 }) {
   const href = `/runs/${runPath(run.id)}`;
-  const [lead] = leadOf(run);
+  const [first] = leadOf(run);
+  // Nothing else in the row says why a run is unknown.
+  const lead = run.verdict === "unknown" && run.answer ? [first, ...reasonOf(run)].join(" ") : first;
   const line = lead ?? run.problem ?? (run.status === "unchecked" ? "Not checked yet. Open it to check it." : "");
   // The whole row is a target for the pointer; the link inside is the one for keyboard and screen readers.
   const follow = (e: MouseEvent) => {

@@ -94,15 +94,15 @@ export function reasonOf({ verdict, headline }: Report | RunSummary): string[] {
 }
 
 /**
- * The first sentences about a run. The answer leads, unless it reports no harm while the verdict is not valid:
- * next to "Invalid", that would read like a pass.
+ * The first sentences about a run. The answer leads, unless it reports no harm next to "Invalid":
+ * that would read like a pass.
  */
 export function leadOf(run: Report | RunSummary): string[] {
   const records = run.answer?.records;
   if (!records) return headlineParts(run.headline ?? "").slice(0, 1);
   const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
   const why = reasonOf(run);
-  return harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
+  return run.verdict === "invalid" && harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
 }
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */

@@ -139,7 +139,7 @@ function Latest({ report, known }: { report: Report; known: KnownFinding }) {
       <p class="answer tone-bad">
         <Prose text={report.answer?.records ?? leadOf(report).join(" ")} />
       </p>
-      {finding && finding.chain.length > 0 ? (
+      {finding && (finding.cause !== undefined || finding.diagram !== undefined) ? (
         <SpaceTime finding={finding} links={false} />
       ) : (
         <p>
