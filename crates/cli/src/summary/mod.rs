@@ -118,13 +118,25 @@ fn findings(report: &Report) -> Vec<Entry> {
     let others = others.filter(|(name, ..)| !report.findings.iter().any(|f| f.is_about(name)));
     let mut all: Vec<Told<'_>> = headed.chain(others).filter(|(_, a, _)| !is_harmless(a)).collect();
     all.sort_by_key(judgement);
-    let rest = all.split_off(all.len().min(FINDINGS_MAX));
-    let mut entries: Vec<Entry> = all.iter().map(|told| finding(told, report)).collect();
+    // What breaks no promise and is no finding is only named.
+    let (mut main, minor): (Vec<_>, Vec<_>) = all
+        .into_iter()
+        .partition(|told| judgement(told) == Judgement::Violation || told.2.is_some());
+    let rest = main.split_off(main.len().min(FINDINGS_MAX));
+    let mut entries: Vec<Entry> = main.iter().map(|told| finding(told, report)).collect();
+    let mut also = Entry::new("Also", PLAIN);
     if !rest.is_empty() {
         let names: Vec<&str> = rest.iter().map(|(name, ..)| *name).collect();
-        let text = format!("{}: {}", counted(rest.len() as u64, "more finding"), names.join(", "));
-        entries.push(Entry::new("Also", PLAIN).with(&text, PLAIN));
+        also = also.with(
+            &format!("{}: {}", counted(rest.len() as u64, "more finding"), names.join(", ")),
+            PLAIN,
+        );
     }
+    if !minor.is_empty() {
+        let names = minor.iter().map(|(name, anomaly, _)| (*name, *anomaly));
+        also = also.with(&format!("Not violations here: {}", listed(names, report)), PLAIN);
+    }
+    entries.extend((rest.len() + minor.len() > 0).then_some(also));
     entries
 }
 
@@ -139,12 +151,10 @@ fn finding(told: &Told<'_>, report: &Report) -> Entry {
         Judgement::Allowed => Entry::new("Allowed", AMBER),
         Judgement::Unspecified => Entry::new("Observed", AMBER),
     };
-    let count = finding.map_or_else(|| cases(anomaly), |finding| finding.count);
+    let count = finding.map_or_else(|| count(anomaly), |finding| finding.count);
     let signature = finding.map_or(name, |finding| &finding.signature);
-    let mut entry = entry.with(
-        &format!("{} ({}, {signature})", capital(&anomaly.title), counted(count, "case")),
-        BOLD,
-    );
+    let count = cases(name, count, report).map(|cases| format!("{cases}, ")).unwrap_or_default();
+    let mut entry = entry.with(&format!("{} ({count}{signature})", capital(&anomaly.title)), BOLD);
     let proved = finding.filter(|finding| finding.cause.is_some());
     match (proved, anomaly.examples.first()) {
         (Some(finding), _) => entry = entry.with(&format!("Cause: {}", finding.why), PLAIN),
@@ -152,14 +162,28 @@ fn finding(told: &Told<'_>, report: &Report) -> Entry {
         (None, None) => {}
     }
     let explained = finding.into_iter().flat_map(|finding| &finding.explains);
-    let consequences: Vec<String> = explained
-        .filter_map(|name| Some((name, report.anomalies.get(name).filter(|a| !is_harmless(a))?)))
-        .map(|(name, anomaly)| format!("{name} ({})", counted(cases(anomaly), "case")))
-        .collect();
+    let explained = explained.filter_map(|name| Some((name.as_str(), report.anomalies.get(name)?)));
+    let consequences = listed(explained.filter(|(_, anomaly)| !is_harmless(anomaly)), report);
     if consequences.is_empty() {
         return entry;
     }
-    entry.with(&format!("Consequences: {}", consequences.join(", ")), PLAIN)
+    entry.with(&format!("Consequences: {consequences}"), PLAIN)
+}
+
+/// "poll-skip (9 cases), duplicate (1 case)".
+fn listed<'a>(anomalies: impl Iterator<Item = (&'a str, &'a Anomaly)>, report: &Report) -> String {
+    let one = |(name, anomaly): (&str, &Anomaly)| match cases(name, count(anomaly), report) {
+        Some(cases) => format!("{name} ({cases})"),
+        None => name.to_owned(),
+    };
+    anomalies.map(one).collect::<Vec<_>>().join(", ")
+}
+
+/// "9 cases". Each anomaly of loss has only a part of the lost records, so the ledger alone counts those.
+fn cases(name: &str, count: u64, report: &Report) -> Option<String> {
+    let is_in_ledger =
+        name.starts_with("lost-") && report.ledger.as_ref().is_some_and(|l| l.fates.lost > 0);
+    (!is_in_ledger).then(|| counted(count, "case"))
 }
 
 /// What a contract prohibits is told, however harmless it is.
@@ -168,7 +192,7 @@ fn is_harmless(anomaly: &Anomaly) -> bool {
 }
 
 /// If there are violations, legal cases are not counted.
-fn cases(anomaly: &Anomaly) -> u64 {
+fn count(anomaly: &Anomaly) -> u64 {
     if anomaly.violations > 0 { anomaly.violations } else { anomaly.count }
 }
 

@@ -80,9 +80,18 @@ fn a_finding_is_told_once_with_its_consequences_and_what_is_harmless_not_at_all(
         "Violation  Lost (1,234 cases, a-cause)",
         "           Cause: It was not replicated.",
         "           Consequences: poll-skip (1,234 cases)",
-        "Allowed    Twice (1,234 cases, duplicate)",
+        "Also       Not violations here: duplicate (1,234 cases)",
     ];
     assert_eq!(told, expected);
+}
+
+#[test]
+fn only_the_ledger_counts_lost_records() {
+    let anomalies = json!({"lost-write": anomaly("Lost", "violation")});
+    let findings = [finding("lost-write", "It was not replicated.", &[])];
+    let more = json!({"anomalies": anomalies, "findings": findings, "ledger": ledger(2_296)});
+    let text = plain(&report("invalid", more));
+    assert!(text.contains("2,296 lost") && !text.contains("1,234"), "{text}");
 }
 
 #[test]

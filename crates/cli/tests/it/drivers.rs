@@ -290,8 +290,10 @@ fn the_doctor_forms_the_testbed_and_names_what_is_missing_elsewhere() {
     assert_eq!(output.status.code(), Some(1));
     assert!(stdout(&output).contains("/nowhere/chronik-server does not exist"));
 
-    let said = stderr(&perjury(&["doctor", "--cluster", "attach", "-b", "127.0.0.1:1"]));
-    assert!(said.contains("127.0.0.1:1"), "{said}");
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let said = stderr(&perjury(&["doctor", "--cluster", "attach", "-b", &address]));
+    assert!(said.contains(&address), "{said}");
 }
 
 /// Imitates the parts of chronik-server that the doctor examines.
