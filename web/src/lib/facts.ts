@@ -38,7 +38,9 @@ function struck(report: Report): string | undefined {
   if (worst === null) return undefined;
   const { faults } = report.availability;
   const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} on ${brokers(hit)}`);
-  const chain = provedIn(report).find((f) => f.anomaly === worst.anomaly.name)?.chain ?? [];
+  const { fault, chain = [] } = provedIn(report).find((f) => f.anomaly === worst.anomaly.name) ?? {};
+  // The chain is about one case, and these words hold for all. An older report lacks them.
+  if (fault !== undefined) return fault;
   const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
   const links = chain.filter((link) => link.step === "fault");
   const own = links.find((link) => link.node === promised) ?? links[0];

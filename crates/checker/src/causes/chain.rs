@@ -222,16 +222,16 @@ fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
     let reads = read.into_iter().map(|(key, mut offsets)| {
         offsets.sort_unstable();
         let words = if offsets.is_empty() {
-            key.clone()
+            format!("records of {key}")
         } else {
-            format!("{key} ({})", words::offsets(&offsets, 3))
+            format!("{} of {key}", words::offsets(&offsets, 3))
         };
         (key, words)
     });
     [sends.collect(), reads.collect()]
 }
 
-/// What an operation did, as a phrase: "sent 3 records to orders-0 and received orders-2 (offsets 20–31)".
+/// What an operation did, as a phrase: "sent 3 records to orders-0 and received offsets 20–31 of orders-2".
 fn done(keys: &ByKey) -> String {
     let to_link = ["sent", "received"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
     let to_link: Vec<String> = to_link
@@ -419,7 +419,7 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
         // The end of a process is noticed some time after its kill.
         for (since, _) in &mut down {
             let fault = fault_of(ctx, node, *since).and_then(|link| faults::of_link(ctx, &link));
-            *since = fault.filter(|f| faults::kills(f)).and_then(|f| f.start).unwrap_or(*since);
+            *since = fault.filter(|f| f.kills()).and_then(|f| f.start).unwrap_or(*since);
         }
         let led =
             terms.iter().enumerate().filter(|(_, term)| term.node == node).map(|(n, term)| {

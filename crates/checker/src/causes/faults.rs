@@ -22,7 +22,7 @@ pub(super) fn of_all(ctx: &Context<'_>, anomaly: &Anomaly, proofs: &[Proof]) -> 
     };
     let whole = |fault: &Fault| {
         if hit_all(ctx, fault) {
-            format!("all brokers were {}", done(fault))
+            format!("all brokers were {}", fault.done())
         } else {
             fault.phrase()
         }
@@ -36,7 +36,7 @@ pub(super) fn of_all(ctx: &Context<'_>, anomaly: &Anomaly, proofs: &[Proof]) -> 
         } else {
             "a broker was"
         };
-        let kinds: BTreeSet<String> = all.iter().map(|(fault, _)| done(fault)).collect();
+        let kinds: BTreeSet<String> = all.iter().map(|(fault, _)| fault.done()).collect();
         (!all.is_empty()).then(|| format!("{who} {}", Vec::from_iter(kinds).join(" or ")))
     };
     if proofs.iter().all(|proof| proof.key.starts_with(OFFSETS)) {
@@ -131,15 +131,4 @@ pub(super) fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<F
     fault.key.as_deref().filter(|aim| *aim != key && fault.target.as_deref() == Some("leader"))?;
     let hit_leader = fault.nodes.contains(&leader(ctx, key, fault)?);
     Some(Fault { key: Some(key.to_owned()), hit_leader, ..fault.clone() })
-}
-
-/// What it did to its brokers: "killed", "paused".
-pub(super) fn done(fault: &Fault) -> String {
-    let phrase = Fault { hit_leader: false, ..fault.clone() }.phrase_of(&[0]);
-    phrase.split_once(" was ").map_or_else(|| fault.f.clone(), |(_, done)| done.to_owned())
-}
-
-/// Whether it ended the processes of its brokers at once.
-pub(super) fn kills(fault: &Fault) -> bool {
-    Fault { hit_leader: true, ..fault.clone() }.killed_leader()
 }

@@ -60,10 +60,12 @@ fn leads_to(cause: Cause, name: &str) -> bool {
         "markers-differ" | "late-end-of-transaction" | "marker-missing" => {
             matches!(name, "lost-write" | "lost-tail" | "torn-transaction" | "G1a")
         }
-        // A group resumes where its coordinator says.
+        // A group resumes where its coordinator says, and is reset if that is beyond the end of the log.
         "end-of-log-committed" | "commit-taken-for-last" | "aborted-position-kept" => {
-            matches!(name, "skipped-past-commit" | "phantom-commit")
+            matches!(name, "skipped-past-commit" | "phantom-commit" | "redelivery-outside-window")
         }
+        // The first fetch after an assignment skips like any other.
+        "fetch-begins-too-late" | "waiting-fetch-skips" => name == "skipped-past-commit",
         "older-commit-answered" | "commits-lost-with-coordinator" => {
             matches!(name, "redelivery-outside-window" | "commit-regression")
         }

@@ -82,7 +82,12 @@ impl Fault {
 
     /// Whether it killed a leader.
     pub(crate) fn killed_leader(&self) -> bool {
-        self.hit_leader && matches!(self.f.as_str(), "kill" | "kill-all" | "lose-tail" | "bit-flip")
+        self.hit_leader && self.kills()
+    }
+
+    /// Whether it ends the processes of its nodes at once.
+    pub(crate) fn kills(&self) -> bool {
+        matches!(self.f.as_str(), "kill" | "kill-all" | "lose-tail" | "bit-flip")
     }
 
     /// What happened, as the end of a sentence: "node 2 was killed while leading orders-2".
@@ -90,16 +95,20 @@ impl Fault {
         self.phrase_of(&self.nodes)
     }
 
-    /// The phrase for only some of its nodes.
-    pub(crate) fn phrase_of(&self, nodes: &[i32]) -> String {
-        let done = match self.f.as_str() {
+    /// What it did to its nodes: "killed", "paused".
+    pub(crate) fn done(&self) -> String {
+        match self.f.as_str() {
             "kill" | "kill-all" => "killed".to_owned(),
             "pause" => "paused".to_owned(),
             "restart" | "rolling-restart" => "restarted".to_owned(),
             "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
             "lose-tail" => "killed by a power loss".to_owned(),
             other => format!("hit by {other}"),
-        };
+        }
+    }
+
+    /// The phrase for only some of its nodes.
+    pub(crate) fn phrase_of(&self, nodes: &[i32]) -> String {
         let who = match nodes {
             [] => return format!("the fault {} began", self.f),
             [one] => format!("broker {one} was"),
@@ -112,7 +121,7 @@ impl Fault {
             _ if self.hit_leader && self.nodes.len() == 1 => " while leader".to_owned(),
             _ => String::new(),
         };
-        format!("{who} {done}{role}")
+        format!("{who} {}{role}", self.done())
     }
 }
 

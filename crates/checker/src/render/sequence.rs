@@ -75,6 +75,10 @@ fn of_chain(chain: &[Link]) -> Diagram {
 
 /// Text that ends neither a statement nor the diagram.
 fn label(text: &str) -> String {
-    let kept = |c: char| if c.is_control() || "#;`<>".contains(c) { ' ' } else { c };
+    let kept = |c: char| match c {
+        ';' => ',',
+        _ if c.is_control() || "#`<>".contains(c) => ' ',
+        _ => c,
+    };
     text.chars().map(kept).collect()
 }

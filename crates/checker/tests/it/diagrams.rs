@@ -40,7 +40,7 @@ fn a_torn_transaction_shows_its_partitions_their_markers_and_who_read_what() {
     let expected = [
         "t-0: appends offset 0",
         "t-1: appends offset 0",
-        "producer 0: commits; the commit is acknowledged",
+        "producer 0: commits successfully",
         "t-0: abort marker ! ?",
         "t-1: commit marker ?",
         "consumer 9: receives offset 0",
@@ -196,4 +196,12 @@ fn a_ticket_draws_the_same_diagram_and_that_of_an_older_report_its_chain() {
     assert!(text.contains("L1-->>L2: ❌ abort marker (inferred)"), "{text}");
     report.findings[0].diagram = None;
     assert!(ticket(&report).contains("participant L0 as client 0"), "{}", ticket(&report));
+}
+
+#[test]
+fn a_lost_record_without_an_offset_ends_on_its_absence() {
+    let report = of_corpus("lost-write/next-batch-was-taken");
+    let told = told(&report);
+    assert!(told.iter().any(|line| line.contains("the next batch")), "{told:?}");
+    assert!(told.last().is_some_and(|line| line.contains("no consumer ever receives")), "{told:?}");
 }

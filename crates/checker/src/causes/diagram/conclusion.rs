@@ -33,7 +33,7 @@ fn damaged(first: i64, last: i64, label: impl Into<String>) -> Cell {
 pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
     let ctx = sketch.ctx;
     let is_unread = matches!(case.anomaly, "lost-write" | "lost-tail" | "unseen");
-    if is_unread && case.rows().all(|row| row == last) && passing(ctx, case).is_none() {
+    if is_unread && case.rows().next() == Some(last) && passing(ctx, case).is_none() {
         let log = sketch.part(case.key);
         if let (Some("missing-batch-accepted"), [_, next]) = (case.cause, case.chain) {
             let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
@@ -45,7 +45,8 @@ pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
     }
     let found = of_records(ctx, case, last)
         .or_else(|| of_groups(ctx, case, last))
-        .or_else(|| of_offsets(ctx, case, last));
+        .or_else(|| of_offsets(ctx, case, last))
+        .or_else(|| Some((Says::Also(remark(ctx, case, last)?), Vec::new())));
     let Some(event) = sketch.newest() else { return };
     event.damage();
     if let Some((says, cells)) = found {
@@ -121,7 +122,7 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
         "poll-skip" | "int-poll-skip" | "nonmonotonic-poll" | "int-nonmonotonic-poll" => {
             let (_, from) = before_jump(ctx, case, |row, each| ctx.index.for_each_read(row, each))?;
             if offset <= from {
-                let label = format!("goes back from offset {from} to offset {offset}");
+                let label = format!("after offset {from}, goes back and receives offset {offset}");
                 return Some((Says::Instead(label), Vec::new()));
             }
             let label = format!("jumps from offset {from} to offset {offset}");
@@ -171,7 +172,6 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
         let claim = observed.claims.iter().find(|c| c.row == first && c.at.1 == case.key);
         claim.map(|claim| claim.offset)
     };
-    let also = |text: &str| (Says::Also(text.to_owned()), Vec::new());
     Some(match case.anomaly {
         "skipped-past-commit" => {
             let (from, start) = (case.example.offset?, start()?.offset);
@@ -192,11 +192,6 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
             let again = case.example.offset.zip(committed());
             let again = again.map(|(told, to)| damaged(told, to - 1, "would be read again"));
             (Says::Also(": the group has gone back".to_owned()), Vec::from_iter(again))
-        }
-        "phantom-commit" => also(", which no member had committed"),
-        "zombie-commit" => also("; accepted, although it no longer owns the partition"),
-        "double-ownership" => {
-            also(&format!(", although {} owns the partition", chain::named(ctx, "consumer", first)))
         }
         "starved-partition" => {
             let (offset, ms) = (case.example.offset?, case.example.more.get("ms")?.as_i64()?);
@@ -236,6 +231,32 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let missed = missed.map(|at| damaged(at, at, "late enough, but passed over"));
             let cells = missed.into_iter().chain(told.map(|at| plain(at, "the answer")));
             (Says::Instead(label), cells.collect())
+        }
+        _ => return None,
+    })
+}
+
+/// What is wrong with the last operation, where no excerpt of the log would add to that.
+fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
+    let is_answer = |row: usize| ctx.observed().ends.iter().any(|ends| ends.row == row);
+    let first = case.rows().next()?;
+    Some(match case.anomaly {
+        "phantom-commit" => ", which no member had committed".into(),
+        "zombie-commit" => ", which is accepted although it no longer owns the partition".into(),
+        "double-ownership" => {
+            format!(", although {} owns the partition", chain::named(ctx, "consumer", first))
+        }
+        "phantom-read" => ", which nobody had sent there".into(),
+        "resurrected-write" => ", which an earlier consumer had found missing".into(),
+        "realtime-order" => ", ahead of a record that was written earlier".into(),
+        "wrong-acknowledged-offset" if first != last => ", not where it was acknowledged".into(),
+        "hanging-transaction" => ": read_committed consumers are stuck".into(),
+        "stale-read" if is_answer(last) => {
+            format!(", although offset {} was in the log", case.example.offset?)
+        }
+        "early-read" if is_answer(last) => ": the record was not stable yet".into(),
+        "offset-regression" if first != last && is_answer(first) && is_answer(last) => {
+            format!(": the {} has gone back", case.example.more.get("figure")?.as_str()?)
         }
         _ => return None,
     })

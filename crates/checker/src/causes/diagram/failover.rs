@@ -52,7 +52,12 @@ fn periods(sketch: &mut Sketch<'_, '_>, finding: &Finding) {
                 Some(epoch) => (State::Active, format!("leader, epoch {epoch}")),
                 None => (State::Active, "leader".to_owned()),
             };
-            sketch.period(lane, span.from..=span.to, state, label);
+            // The metadata may name a leader before it says itself that it leads.
+            let own =
+                finding.chain.iter().filter(|l| l.step == Step::Elected && l.node == Some(of.node));
+            let said = own.filter_map(|l| l.time).find(|time| (span.from..span.to).contains(time));
+            let from = said.filter(|_| !span.down).unwrap_or(span.from);
+            sketch.period(lane, from..=span.to, state, label);
         }
         let own = finding.chain.iter().filter(|l| l.step == Step::Fault && l.node == Some(of.node));
         let ctx = sketch.ctx;
@@ -60,8 +65,8 @@ fn periods(sketch: &mut Sketch<'_, '_>, finding: &Finding) {
             let is_down = of.spans.iter().any(|s| s.down && Some(s.from) == fault.start);
             if let (Some(from), Some(to), false) = (fault.start, ctx.around.end_of(fault), is_down)
             {
-                let state = if faults::kills(fault) { State::Down } else { State::Impaired };
-                sketch.period(lane, from..=to, state, faults::done(fault));
+                let state = if fault.kills() { State::Down } else { State::Impaired };
+                sketch.period(lane, from..=to, state, fault.done());
             }
         }
     }

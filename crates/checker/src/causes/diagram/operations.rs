@@ -16,6 +16,10 @@ const ROWS_MAX: usize = 8;
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).collect();
     let mut last = answers::lookup(ctx, case.example).or(case.rows().next_back())?;
+    if case.anomaly == "misplaced-commit" {
+        let commits = |row: &usize| ctx.observed().claims.iter().any(|claim| claim.row == *row);
+        last = case.rows().rfind(commits).unwrap_or(last);
+    }
     if case.anomaly == "lost-write" {
         // One consumer that missed the record says it all.
         let writer = case.rows().next()?;

@@ -2,6 +2,7 @@
 
 use crate::causes::{chain, faults};
 use crate::facts::Context;
+use crate::facts::faults::Fault;
 use crate::finding::diagram::{Cell, Diagram, Event, Excerpt, Lane, Mark, Period, State};
 use crate::finding::{Link, Step};
 use crate::words;
@@ -161,7 +162,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
         for links in chain.chunk_by(is_one).filter(|links| is_of_broker(&links[0])) {
             let (link, nodes) = (&links[0], Vec::from_iter(links.iter().filter_map(|l| l.node)));
             let fault = faults::of_link(self.ctx, link);
-            let done = fault.map_or_else(|| link.label.clone(), faults::done);
+            let done = fault.map_or_else(|| link.label.clone(), Fault::done);
             let is_whole =
                 fault.is_some_and(|f| faults::hit_all(self.ctx, f) && f.nodes.len() == nodes.len());
             let label = match nodes.as_slice() {

@@ -72,7 +72,9 @@ fn parts(ctx: &Context<'_>, row: usize) -> Vec<Part> {
     let mut all: BTreeMap<KeyId, Part> = BTreeMap::new();
     ctx.index.for_each_write(row, |key, slot, offset| {
         let table = ctx.index.key(key);
-        let offset = offset.or_else(|| table.index(slot).map(|place| table.offset_at(place)));
+        // If the value was sent again, its place in the log may be that of the other record.
+        let place = table.index(slot).filter(|_| !table.was_sent_again(slot));
+        let offset = offset.or(place.map(|place| table.offset_at(place)));
         let part = all.entry(key).or_insert_with(|| Part { key: ctx.key(key), ..Part::default() });
         part.records += 1;
         part.offsets.extend(offset);
@@ -104,7 +106,7 @@ pub(super) fn draw<'c, 'h>(
     let ended = asked.map_or_else(|| sketch.at(*row), |time| sketch.or_row(Some(time), *row));
     sketch.period(producer, began..=ended, State::Active, "transaction open");
     let end = match (ctx.history.kind(*row), ctx.history.error(*row)) {
-        (Kind::Ok, _) => "commits; the commit is acknowledged".to_owned(),
+        (Kind::Ok, _) => "commits successfully".to_owned(),
         (Kind::Fail, Some(error)) if ENDED.contains(&error.code.as_str()) => {
             "is refused: the transaction has already ended".to_owned()
         }

@@ -1,0 +1,54 @@
+//! Every bug is one finding, which is led by the anomaly whose promise the bug breaks, and has a diagram of the damage.
+
+use crate::recorded::Recorded;
+use perjury_checker::Judgement;
+use perjury_checker::finding::diagram::Mark;
+use perjury_testbed::Bug;
+
+/// The anomalies that may lead. A failover shows as reused offsets if consumers had received all that it lost.
+fn leading(bug: Bug) -> &'static [&'static str] {
+    match bug {
+        Bug::AckBeforeReplication
+        | Bug::DivergentLogs
+        | Bug::ExposeUncommitted
+        | Bug::ForgetUnsynced
+        | Bug::OffsetReuse
+        | Bug::UncleanFailover => &["lost-write", "inconsistent-offsets"],
+        Bug::BatchCut | Bug::SequenceGap | Bug::SequenceWrap => &["lost-write"],
+        Bug::DuplicateOnRetry | Bug::SequenceTableLost => &["duplicate"],
+        Bug::StaleLeader | Bug::ListOffsetsRegression => &["offset-regression"],
+        Bug::AbortedVisible => &["G1a"],
+        Bug::LsoTooFar => &["early-read"],
+        Bug::TornEndTxn => &["torn-transaction"],
+        Bug::UnorderedEndTxn => &["torn-transaction", "G1a"],
+        Bug::HangingTransaction => &["hanging-transaction"],
+        Bug::FencingIgnored => &["zombie-write"],
+        Bug::OffsetsOutsideTxn => &["exactly-once-violation"],
+        Bug::CommitLost | Bug::CommitRegression => &["commit-regression"],
+        Bug::DoubleAssignment => &["double-ownership", "zombie-commit"],
+        Bug::ZombieCommit => &["zombie-commit"],
+        Bug::SkipAfterRebalance | Bug::CommitAhead => &["skipped-past-commit"],
+        Bug::IndexMixup | Bug::SkipOnWakeup => &["poll-skip", "int-poll-skip"],
+        Bug::EmptyAnswerKept => &["starved-partition"],
+        Bug::CorruptRecord => &["corrupt-record"],
+        Bug::CompactionKeepsWrong => &["lost-last-value"],
+        Bug::BeginningLost => &["lost-head"],
+        Bug::LogStartTooLow => &["deleted-record-read"],
+        Bug::LateOffsetForTime => &["wrong-offset-for-time"],
+        Bug::RequestsOvertake => &["int-nonmonotonic-send", "nonmonotonic-send"],
+        other => panic!("say which promise {other} breaks"),
+    }
+}
+
+#[test]
+fn every_bug_is_one_finding_about_the_promise_that_it_breaks() {
+    for bug in Bug::ALL {
+        let findings = &Recorded::named(bug.name()).report.findings;
+        let broken = findings.iter().filter(|finding| finding.judgement == Judgement::Violation);
+        let led_by: Vec<&str> = broken.map(|finding| finding.anomaly.as_str()).collect();
+        assert!(matches!(led_by[..], [one] if leading(bug).contains(&one)), "{bug}: {led_by:?}");
+        let events = findings[0].diagram.as_ref().map_or(&[][..], |diagram| &diagram.events);
+        assert!(events.len() > 1, "{bug}: {events:?}");
+        assert!(events.iter().any(|event| event.mark == Mark::Damage), "{bug}: {events:?}");
+    }
+}
