@@ -65,8 +65,7 @@ pub(crate) fn print(
 /// Prints the long form of a report, which goes before its summary.
 pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
     let rule = "─".repeat(style::COLUMNS);
-    let (all, why) = (render::text(report), render::explain(report, history));
-    write(&format!("{all}{rule}\n{why}{rule}"))
+    write(&format!("{}{}{rule}", render::explain(report, history), render::figures(report)))
 }
 
 /// Writes a text to stdout.

@@ -26,7 +26,7 @@ pub use markdown::{markdown, markdown_from};
 pub use origin::Origin;
 pub use sarif::{sarif, sarif_from};
 pub use subject::{signature, title};
-pub use text::text;
+pub use text::{figures, text};
 
 use crate::judgement::explain::follows;
 use crate::report::{Anomaly, Judgement, Report};

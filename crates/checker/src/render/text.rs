@@ -29,16 +29,23 @@ pub fn text(report: &Report) -> String {
     }
     findings(&mut out, report);
     anomalies(&mut out, report);
-    ledger(&mut out, report);
-    goals(&mut out, report);
-    faults(&mut out, report);
-    figures(&mut out, report);
+    out.push_str(&figures(report));
     for note in &report.notes {
         line(&mut out, &format!("Note: {}", plain(note)));
     }
     if !report.reasons.is_empty() {
         line(&mut out, &format!("Not known: {}", report.reasons.join(", ")));
     }
+    out
+}
+
+/// The measured part of [`text()`]: ledger, goals, faults and operations. It begins with an empty line, unless it is empty.
+pub fn figures(report: &Report) -> String {
+    let mut out = String::new();
+    ledger(&mut out, report);
+    goals(&mut out, report);
+    faults(&mut out, report);
+    operations(&mut out, report);
     out
 }
 
@@ -201,7 +208,7 @@ fn fault_line(fault: &FaultReport) -> String {
     text
 }
 
-fn figures(out: &mut String, report: &Report) {
+fn operations(out: &mut String, report: &Report) {
     // Sends, polls and final reads are Kafka's.
     if report.model != "kafka" || report.contract.name == "none" {
         return;
