@@ -271,8 +271,8 @@ test("the longest linearizable prefix and operations of every outcome are drawn"
     "40 operations before event 9 can be put into an order",
   );
   await expect(proof).toContainText("operation 9 read 13, which nobody had sent");
-  await expect(proof.getByRole("link", { name: /^9 .*info, by process 3/ })).toBeVisible();
-  await expect(proof.getByRole("link", { name: /^11 .*fail, by process 0/ })).toBeVisible();
+  await expect(proof.getByRole("link", { name: /^9 .*info, by client 3/ })).toBeVisible();
+  await expect(proof.getByRole("link", { name: /^11 .*fail, by client 0/ })).toBeVisible();
   await expect(proof.getByLabel("Leaders of orders-0")).toBeVisible();
   await proof.getByText("Show as a table").click();
   await expect(proof.getByRole("row", { name: /op 9/ })).toContainText("timed out");
@@ -350,7 +350,7 @@ test("a run under way is shown live", async ({ page }) => {
   const live = page.getByTestId("live");
   await expect(live.getByTestId("live-operations")).toHaveText("1,200");
   await expect(live).toContainText("lost-write");
-  await expect(live.getByTestId("lanes")).toHaveAccessibleName(/node 3 leads 2 partitions/);
+  await expect(live.getByTestId("lanes")).toHaveAccessibleName(/broker 3 leads 2 partitions/);
   await expect(page).toHaveTitle(/^✕ lost-write/);
   await expect(live.getByRole("img", { name: /Node 3 was elected without the record/ })).toBeVisible();
   await expectAccessibleInBoth(page);

@@ -112,7 +112,7 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await expect(page).toHaveURL("/campaigns/20261123-1");
   await expect(page.getByTestId("campaign")).toContainText("running");
   await expect(page.getByTestId("live")).toContainText("lost-write");
-  await expect(page.getByTestId("live")).toContainText("node 3");
+  await expect(page.getByTestId("live")).toContainText("broker 3");
   await expect(page.getByRole("img", { name: /Node 3 was elected without the record/ })).toBeVisible();
   const setting = page.getByTestId("campaign-setting").first();
   await expect(setting).toContainText("1 of 1");

@@ -70,7 +70,7 @@ export function Lanes({ now: p }: { now: Progress }) {
         </svg>
       )}
       <figcaption class="quiet">
-        Height shows how many partitions a node leads; dark while it is down or silent; framed during a fault
+        Height shows how many partitions a broker leads; dark while it is down or silent; framed during a fault
         {found !== null && "; ✕ the first violation"}.
       </figcaption>
     </figure>
@@ -83,7 +83,7 @@ function Lane({ lane, scale: { x, now, most } }: { lane: LiveLane; scale: Scale 
   return (
     <>
       <text class="lane-name" x={0} y={18}>
-        node {lane.node}
+        broker {lane.node}
       </text>
       <text class="lane-leads" x={0} y={32}>
         {last === undefined || last.state === "up" ? `leads ${last?.leads ?? 0}` : last.state}

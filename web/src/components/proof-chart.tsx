@@ -89,7 +89,7 @@ function Picture({
   const top = faults.length * BAND_ROW + (leaders.length > 0 ? LEADER : 0) + 8;
   const height = top + all.length * ROW + FOOT;
   const sizes = { top, height, plot, x };
-  const text = `${all.length} operations of ${new Set(all.map((b) => b.process)).size} processes from ${clock(begin)} to ${clock(end)}, with ${faults.length} faults and ${Math.max(0, leaders.length - 1)} leader changes. The table below shows the same data.`;
+  const text = `${all.length} operations of ${new Set(all.map((b) => b.process)).size} clients from ${clock(begin)} to ${clock(end)}, with ${faults.length} faults and ${Math.max(0, leaders.length - 1)} leader changes. The table below shows the same data.`;
   return (
     <Scroll>
       <svg
@@ -159,7 +159,7 @@ function Leaders({ leaders, of: { x }, y, about }: { leaders: Reign[]; of: Sizes
       </text>
       {leaders.map((l) => {
         const [from, to] = [x.at(l.from), x.at(l.to)];
-        const label = l.node === null ? "no leader" : `node ${l.node}${l.epoch === null ? "" : ` · epoch ${l.epoch}`}`;
+        const label = l.node === null ? "no leader" : `broker ${l.node}${l.epoch === null ? "" : ` · epoch ${l.epoch}`}`;
         const fits = label.length * 6.6 < to - from - 8 ? label : (l.node ?? "–");
         return (
           <g key={l.from}>
@@ -217,7 +217,7 @@ function BarRow({ bar, y, of: { x, plot }, same }: { bar: Bar; y: number; of: Si
     e.preventDefault();
     open({ op: bar.index });
   };
-  const label = `${text}, ${bar.outcome}, by process ${bar.process}, ${took(bar)}`;
+  const label = `${text}, ${bar.outcome}, by client ${bar.process}, ${took(bar)}`;
   const here = place.value.op === bar.index;
   return (
     <g>

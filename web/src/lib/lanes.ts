@@ -32,15 +32,15 @@ export const tickLabel = (ms: number): string => {
 export const strikingNow = (p: Progress): string[] =>
   p.fault_spans.filter((f) => f.to_ms === null).map((f) => `${f.fault} of ${nodes(f.nodes)}`);
 
-const nodes = (all: number[]): string => (all.length === 1 ? `node ${all[0]}` : `nodes ${all.join(", ")}`);
+const nodes = (all: number[]): string => (all.length === 1 ? `broker ${all[0]}` : `brokers ${all.join(", ")}`);
 
 /** The state of each node, as a sentence. */
 export function standing(p: Progress): string {
   const each = p.nodes.map((lane) => {
     const last = lane.spans.at(-1);
     if (last === undefined || last.state === "up")
-      return `node ${lane.node} leads ${plural(last?.leads ?? 0, "partition")}`;
-    return `node ${lane.node} ${last.state === "down" ? "is down" : "does not answer"}`;
+      return `broker ${lane.node} leads ${plural(last?.leads ?? 0, "partition")}`;
+    return `broker ${lane.node} ${last.state === "down" ? "is down" : "does not answer"}`;
   });
   const struck = strikingNow(p);
   return `${each.join("; ")}${struck.length > 0 ? `. Now: ${struck.join(", ")}` : ""}`;

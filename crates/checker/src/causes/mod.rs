@@ -103,11 +103,19 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
             open = rest;
         }
     }
-    for named in open.into_iter().filter(|(_, a)| a.judgement == Judgement::Violation) {
+    let (broken, legal): (Vec<_>, Vec<_>) =
+        open.into_iter().partition(|(_, a)| a.judgement == Judgement::Violation);
+    for named in broken {
         match groups.iter_mut().find(|group| group.explains(named)) {
             Some(group) => group.anomalies.push(named),
             None => groups.push(Group { cause: None, proofs: Vec::new(), anomalies: vec![named] }),
         }
+    }
+    // The copies of a duplicate are out of order, which is no news.
+    let has_duplicate =
+        |group: &&mut Group<'_>| group.anomalies.iter().any(|(name, _)| *name == "duplicate");
+    if let Some(group) = groups.iter_mut().find(has_duplicate) {
+        group.anomalies.extend(legal.into_iter().filter(|(_, a)| a.rule == crate::rules::COPY));
     }
     groups.iter_mut().for_each(Group::sort);
     groups.sort_by_key(Group::rank);

@@ -157,7 +157,8 @@ const CONCURRENT: &str = "The two sends were concurrent. If different threads ma
 const GIVEN_UP: &str = "The earlier record was not acknowledged: a request that its producer abandoned may be written at any later time \
                         (Kafka design, message delivery semantics).";
 
-const COPY: &str = "One of the two is at several offsets, and only a copy is out of order: that is judged as a duplicate (Kafka producer \
+/// Why a jump is no violation of its own.
+pub(crate) const COPY: &str = "One of the two is at several offsets, and only a copy is out of order: that is judged as a duplicate (Kafka producer \
                     configuration, retries).";
 
 fn found(

@@ -53,6 +53,8 @@ mod wrong_offset_for_time;
 mod zombie_commit;
 mod zombie_write;
 
+pub(crate) use jumps::COPY;
+
 use crate::catalogue::{
     Entry, availability as progress, durability, groups, log, order, transactions,
 };

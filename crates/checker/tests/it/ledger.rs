@@ -256,6 +256,9 @@ fn a_duplicate_is_a_present_record_with_a_second_copy_at_the_end() {
     let once =
         Run::new().send(&twice[1..]).read(&twice).finally(&[(0, 7), (1, 1), (2, 2)]).report();
     assert_eq!(fates(&once).duplicated, 0);
+
+    let broken = Run::new().send(&twice[1..]).finally(&twice).report();
+    assert_eq!(broken.findings[0].explains, ["int-nonmonotonic-poll"]);
 }
 
 #[test]
