@@ -7,7 +7,7 @@ import type { Example, Json, Operation, Report } from "../api/types";
 import { bandLabel, windowOf, within } from "../lib/charts/layout";
 import { clock, integer, millis, nanos, plural } from "../lib/format";
 import { plain } from "../lib/json";
-import { bootstrap, kcat } from "../lib/kcat";
+import { bootstrap, isDamage, kcat } from "../lib/kcat";
 import { jsonl, last, show } from "../lib/operation";
 import { fieldsOf, type Fold, foldsOf, type Found, placesText, toldOnce } from "../lib/report";
 import { open, permalink, place, printing, reveal } from "../lib/state";
@@ -340,12 +340,12 @@ function ExampleTools({
 }) {
   const { detail, report } = useRun();
   const line =
-    focus.key !== null && focus.offset !== null
+    focus.key !== null && focus.offset !== null && report && isDamage(report, name, focus.key, focus.offset)
       ? kcat(
           focus.key,
           focus.offset,
           bootstrap(detail.header?.["cluster"]),
-          report?.contract.config.isolation_level ?? null,
+          report.contract.config.isolation_level ?? null,
         )
       : null;
   return (

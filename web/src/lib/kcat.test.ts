@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Report } from "../api/types";
-import { bootstrap, damage, kcat, rerun } from "./kcat";
+import { bootstrap, damage, isDamage, kcat, rerun } from "./kcat";
 
 describe("commands to copy", () => {
   it("read one record where the anomaly is", () => {
@@ -25,6 +25,7 @@ describe("commands to copy", () => {
       { key: "t-0", first: 5, last: 8 },
       { key: "t-0", first: 20, last: 20 },
     ]);
+    expect([5, 9].map((offset) => isDamage(report, "poll-skip", "t-0", offset))).toEqual([true, false]);
     expect(damage({ anomalies: {} })).toEqual([]);
     expect(kcat("t-0", 5, null, null, 4)).toContain("-o 5 -c 4 ");
   });

@@ -64,6 +64,17 @@ export function damage(report: Pick<Report, "ledger" | "findings" | "anomalies">
   return joined;
 }
 
+/** Whether a case of this anomaly at this offset is damage. Reports of earlier releases cannot tell, so there every case is. */
+export function isDamage(
+  report: Pick<Report, "ledger" | "findings" | "anomalies">,
+  anomaly: string,
+  key: string,
+  offset: number,
+): boolean {
+  if (!report.ledger || report.findings?.some((f) => f.anomaly === anomaly && f.judgement === "violation")) return true;
+  return damage(report).some((range) => range.key === key && range.first <= offset && offset <= range.last);
+}
+
 /** The command that repeats the run, as the run itself recorded it; older runs did not. */
 export function rerun(header: { [key: string]: Json } | null): string | null {
   const plan = header?.["plan"];

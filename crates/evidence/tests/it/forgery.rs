@@ -26,11 +26,11 @@ fn inside(value: &Value) -> String {
     value.to_string().replace('<', "\\u003c")
 }
 
-/// The page with new hashes for its data, and the hash of all its data.
-fn resealed(page: &str) -> (String, String) {
+/// The page with changed data and new hashes for it, and the hash of all its data.
+fn resealed(page: &str, change: impl Fn(String) -> String) -> (String, String) {
     let (before, rest) = page.split_once(DATA).unwrap();
     let (data, after) = rest.split_once("</script>").unwrap();
-    let mut data: Value = serde_json::from_str(data).unwrap();
+    let mut data: Value = serde_json::from_str(&change(data.to_owned())).unwrap();
     let mut manifest = data.as_object_mut().unwrap().shift_remove("manifest").unwrap();
     for (name, part) in data.as_object().unwrap() {
         manifest["sections"][name] = sha256(inside(part)).into();
@@ -56,16 +56,19 @@ fn zipped(files: &[(String, String)]) -> Vec<u8> {
     zip.finish().unwrap().into_inner()
 }
 
-/// Verifies the bundle after its members were changed and all hashes recomputed.
+/// Verifies the bundle after its members were changed, of the page only the data, and all hashes recomputed.
 fn forged(bundle: &[u8], change: impl Fn(&str, String) -> String) -> Verification {
     let open = OpenedBundle::open(bundle.to_vec(), "x.zip").unwrap();
-    let text = |name: &str| change(name, String::from_utf8(open.content(name).unwrap()).unwrap());
-    let mut manifest: Value = serde_json::from_str(&text("manifest.json")).unwrap();
+    let text = |name: &str| String::from_utf8(open.content(name).unwrap()).unwrap();
+    let (page, hash) = resealed(&text("report.html"), |data| change("report.html", data));
+    let changed = |name: &str| match name {
+        "report.html" => page.clone(),
+        _ => change(name, text(name)),
+    };
+    let mut manifest: Value = serde_json::from_str(&changed("manifest.json")).unwrap();
+    manifest["html_data_sha256"] = hash.into();
     let names = open.names().filter(|name| *name != "manifest.json");
-    let mut files: Vec<(String, String)> = names.map(|n| (n.to_owned(), text(n))).collect();
-    let (_, page) = files.iter_mut().find(|(name, _)| name == "report.html").unwrap();
-    let (sealed, hash) = resealed(page);
-    (*page, manifest["html_data_sha256"]) = (sealed, hash.into());
+    let mut files: Vec<(String, String)> = names.map(|n| (n.to_owned(), changed(n))).collect();
     let zip = zipped(&files);
     let entry = |((name, text), (_, span)): (&(String, String), (String, _))| {
         let packed: &[u8] = &zip[span];
@@ -111,15 +114,7 @@ fn the_checker_that_made_a_bundle_finds_any_forged_sentence() {
         (&["report.html"], "report.html, part detail"),
         (&["report.json", "report.html"], "report.json"),
     ] {
-        let found = forged(&bundle, |name, text| match name {
-            // The program in the page holds the word too.
-            "report.html" => {
-                let (before, rest) = text.split_once(DATA).unwrap();
-                let (data, after) = rest.split_once("</script>").unwrap();
-                format!("{before}{DATA}{}</script>{after}", reworded(members)(name, data.into()))
-            }
-            _ => reworded(members)(name, text),
-        });
+        let found = forged(&bundle, reworded(members));
         assert!(breached(&found).contains(&named), "{members:?}: {found:#?}");
     }
 }
@@ -138,11 +133,9 @@ fn what_another_checker_judged_differently_is_not_tampering() {
     let tool = verify(&bundle, "x.zip", None).unwrap().tool;
     let claiming = |tool_named: &str, from: &str, to: &str| {
         forged(&bundle, |name, text| match name {
-            "report.html" => {
-                let (before, rest) = text.split_once(DATA).unwrap();
-                format!("{before}{DATA}{}", rest.replace(&tool, tool_named).replace(from, to))
+            "manifest.json" | "report.json" | "report.html" => {
+                text.replace(&tool, tool_named).replace(from, to)
             }
-            "manifest.json" | "report.json" => text.replace(&tool, tool_named).replace(from, to),
             _ => text,
         })
     };

@@ -56,6 +56,30 @@ fn member(made: &Bundle, name: &str) -> String {
 }
 
 #[test]
+fn a_recorded_run_of_every_workload_is_redacted_with_the_same_ledger() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../campaign/tests/recorded");
+    let workloads =
+        ["queue", "txn", "group", "exactly-once", "fencing", "compacted", "list-offsets", "admin"];
+    let correct = workloads.map(|workload| format!("correct-{workload}"));
+    let damaged = ["torn-end-txn", "forget-unsynced", "duplicate-on-retry", "legal-acks1"];
+    for name in correct.iter().map(String::as_str).chain(damaged) {
+        let [plain, redacted] = ["", "values,hosts,keys"].map(|redaction| {
+            let source = Source::history(&root.join(format!("{name}.jsonl.zst"))).unwrap();
+            let wanted = EvidenceOptions { redaction: redaction.parse().unwrap(), anomaly: None };
+            bundle(source, &wanted, None).unwrap_or_else(|e| panic!("{name}: {e}"))
+        });
+        let [before, after] = [&plain, &redacted].map(|made| made.report.ledger.clone().unwrap());
+        assert_eq!(before.fates, after.fates, "{name}");
+        let found = verify(&redacted.bytes, "x.zip", None).unwrap();
+        assert!(found.is_verified(), "{name}: {found:#?}");
+        let (topic, _) = before.partitions[0].key.rsplit_once('-').unwrap();
+        for file in ["report.json", "report.md", "reproduce.txt", "history.jsonl"] {
+            assert!(!member(&redacted, file).contains(topic), "{name}: {topic} is in {file}");
+        }
+    }
+}
+
+#[test]
 fn large_records_make_a_bundle_and_a_short_ticket() {
     let values: Vec<Value> = (0..200).map(|n| json!(format!("{n:010000}"))).collect();
     for redaction in ["", "values"] {
