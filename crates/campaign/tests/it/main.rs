@@ -3,5 +3,7 @@
 mod findings;
 mod keeping;
 mod kill;
+mod miscounts;
 mod plan;
 mod recorded;
+mod sentences;
