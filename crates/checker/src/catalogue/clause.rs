@@ -74,6 +74,14 @@ pub(crate) enum Clause {
 }
 
 impl Clause {
+    /// Whether it says where a consumer's next record is.
+    pub(crate) fn is_of_positions(self) -> bool {
+        matches!(
+            self,
+            Clause::PositionBetweenPolls | Clause::NoSkipBetweenPolls | Clause::PositionWithinPoll
+        )
+    }
+
     /// Whether correct Kafka clusters break it all the time, and nobody is the worse for it.
     pub(crate) fn is_harmless(self) -> bool {
         matches!(

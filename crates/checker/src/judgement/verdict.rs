@@ -7,7 +7,7 @@ use super::{answer, places};
 use crate::catalogue::{self, Clause, Entry, Origin};
 use crate::facts::tally::Excuse;
 use crate::options::Contract;
-use crate::report::{Anomaly, Judgement, ReasonDetail, Report, Verdict};
+use crate::report::{Anomaly, Judgement, ReasonDetail, Report, RuleReport, Verdict};
 use crate::rules::Found;
 use perjury_history::History;
 use std::collections::BTreeSet;
@@ -110,10 +110,20 @@ pub(crate) fn conclude(
 /// Marks what is legal and harms nobody. Only Kafka's histories have such observations.
 fn mark_harmless(report: &mut Report) {
     let Some(ledger) = &report.ledger else { return };
+    let is_intact = ledger.fates.lost == 0;
     for (name, anomaly) in &mut report.anomalies {
-        let is_retention = name == "lost-head" && ledger.fates.lost == 0;
-        let is_normal = catalogue::entry(name).is_some_and(|entry| entry.clause.is_harmless());
-        anomaly.harmless = anomaly.judgement != Judgement::Violation && (is_normal || is_retention);
+        let Some(entry) = catalogue::entry(name) else { continue };
+        // The configuration prohibits it, so each case has a reason of its own: retention, compaction, a rebalance or a seek.
+        let is_prohibited =
+            |rule: &RuleReport| rule.anomaly == *name && rule.judgement == Judgement::Violation;
+        let is_explained = is_intact
+            && anomaly.judgement == Judgement::Allowed
+            && (name == "lost-head"
+                || (entry.clause.is_of_positions()
+                    && report.contract.rules.iter().any(is_prohibited)));
+        let is_consequence = report.findings.iter().any(|finding| finding.explains.contains(name));
+        anomaly.harmless = (is_explained && !is_consequence)
+            || (anomaly.judgement != Judgement::Violation && entry.clause.is_harmless());
     }
 }
 

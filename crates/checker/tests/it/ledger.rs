@@ -280,6 +280,18 @@ fn a_record_without_an_offset_is_lost_if_the_whole_log_lacks_it() {
 }
 
 #[test]
+fn skipping_what_compaction_removed_is_harmless() {
+    let run = [(0, "a"), (1, "b"), (2, "b")]
+        .iter()
+        .fold(Run::with(json!({"compacted": true})), |run, (at, key)| {
+            run.send_as("t-0", (json!(at), json!(at)), &json!({"record_key": key}))
+        });
+    let report = run.finally(&[(0, 0), (2, 2)]).report();
+    assert!(report.anomalies["int-poll-skip"].harmless);
+    assert!(!render::text(&report).contains("Anomalies"), "{}", render::text(&report));
+}
+
+#[test]
 fn a_place_is_that_of_all_cases_and_not_of_the_examples() {
     let shown =
         |first: i64, last: i64| json!((0..last).map(|at| [at, first + at]).collect::<Vec<_>>());

@@ -13,6 +13,17 @@ fn json(output: &std::process::Output) -> Value {
         .unwrap_or_else(|e| panic!("no JSON ({e}): {}\n{}", stdout(output), stderr(output)))
 }
 
+/// A ledger that differs from the recount fails the calibration whose outcomes are at this path.
+fn a_miscount_fails_the_calibration(path: &std::path::Path, store: &str) {
+    let lines = fs::read_to_string(path).expect("the outcomes");
+    let wrong = r#""ledger_differences":["lost on orders-0: 0 in the ledger, 2 in the recount"]"#;
+    fs::write(path, lines.replacen(r#""ledger_differences":[]"#, wrong, 1))
+        .expect("writable outcomes");
+    let failed = perjury(&["calibrate", "--resume", "--store", store]);
+    assert_eq!(failed.status.code(), Some(1), "{}", stderr(&failed));
+    assert!(stdout(&failed).contains("lost on orders-0: 0 in the ledger"), "{}", stdout(&failed));
+}
+
 #[test]
 fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where_it_was_cut_short()
 {
@@ -75,12 +86,7 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
     assert_eq!(lines.lines().count(), 10);
     assert!(kept.iter().all(|line| lines.lines().any(|now| now == *line)), "kept lines stay");
 
-    // A ledger that differs from the recount fails the calibration.
-    let wrong = r#""ledger_differences":["lost on orders-0: 0 in the ledger, 2 in the recount"]"#;
-    fs::write(&path, lines.replacen(r#""ledger_differences":[]"#, wrong, 1)).unwrap();
-    let failed = perjury(&["calibrate", "--resume", "--store", store]);
-    assert_eq!(failed.status.code(), Some(1), "{}", stderr(&failed));
-    assert!(stdout(&failed).contains("lost on orders-0: 0 in the ledger"), "{}", stdout(&failed));
+    a_miscount_fails_the_calibration(&path, store);
 
     // Its measurements appear next to the verdict of a run in this store that is long enough for such a trial.
     let run = support::run(
