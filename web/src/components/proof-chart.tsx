@@ -159,7 +159,8 @@ function Leaders({ leaders, of: { x }, y, about }: { leaders: Reign[]; of: Sizes
       </text>
       {leaders.map((l) => {
         const [from, to] = [x.at(l.from), x.at(l.to)];
-        const label = l.node === null ? "no leader" : `broker ${l.node}${l.epoch === null ? "" : ` · epoch ${l.epoch}`}`;
+        const label =
+          l.node === null ? "no leader" : `broker ${l.node}${l.epoch === null ? "" : ` · epoch ${l.epoch}`}`;
         const fits = label.length * 6.6 < to - from - 8 ? label : (l.node ?? "–");
         return (
           <g key={l.from}>

@@ -188,7 +188,10 @@ fn cases(report: &Report, name: &str) -> u64 {
 fn compared(truth: &Truth, report: &Report) -> Vec<String> {
     let mut wrong = Vec::new();
     for (name, least) in &truth.must {
-        let found = cases(report, name);
+        // A record that nobody read is listed as unseen only while the ledger does not know that it is lost.
+        let lost = report.ledger.as_ref().filter(|_| *name == "unseen").map(|ledger| ledger.fates);
+        let found =
+            cases(report, name) + lost.map_or(0, |fates| fates.lost - fates.lost_after_read);
         if found < *least {
             wrong.push(format!("{name} × {found}, not {least}"));
         }

@@ -82,7 +82,7 @@ fn drawn(report: &Report) -> Vec<String> {
             ));
         }
     }
-    all.iter().map(|text| text.replace(';', " ")).collect()
+    all.iter().map(|text| text.replace(';', ",")).collect()
 }
 
 /// Whether it only names a lane, and so is a part of other sentences too.
