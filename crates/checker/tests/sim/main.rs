@@ -177,21 +177,21 @@ fn a_part_of_a_clean_history_alone_is_not_invalid_and_keeps_its_numbers() {
     });
 }
 
-/// How many cases an anomaly of the established checker has here. It calls a wrong acknowledged offset a duplicate.
+/// How many cases an anomaly of the established checker has here. It calls a wrong acknowledged offset a duplicate, and a
+/// lost record that nobody read unseen.
 fn cases(report: &Report, name: &str) -> u64 {
     let ours = (name == "duplicate").then_some("wrong-acknowledged-offset");
     let names = [Some(name), ours].into_iter().flatten();
-    names.filter_map(|name| report.anomalies.get(name)).map(|a| a.count).sum()
+    let fates = report.ledger.as_ref().filter(|_| name == "unseen").map(|ledger| ledger.fates);
+    let lost = fates.map_or(0, |fates| fates.lost - fates.lost_after_read);
+    lost + names.filter_map(|name| report.anomalies.get(name)).map(|a| a.count).sum::<u64>()
 }
 
 /// What a report misses, and what it lists without a cause.
 fn compared(truth: &Truth, report: &Report) -> Vec<String> {
     let mut wrong = Vec::new();
     for (name, least) in &truth.must {
-        // A record that nobody read is listed as unseen only while the ledger does not know that it is lost.
-        let lost = report.ledger.as_ref().filter(|_| *name == "unseen").map(|ledger| ledger.fates);
-        let found =
-            cases(report, name) + lost.map_or(0, |fates| fates.lost - fates.lost_after_read);
+        let found = cases(report, name);
         if found < *least {
             wrong.push(format!("{name} × {found}, not {least}"));
         }
