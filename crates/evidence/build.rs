@@ -1,7 +1,4 @@
-//! Makes the crate compile before the pages are built: rust-embed wants the folder to exist. The page that is written then
-//! says how to build the right one, and still carries the data.
-//!
-//! Also names the checker by a hash of its sources. A version number would stay the same when a rule or a sentence changes.
+//! Names the checker by a hash of its sources. A version number would stay the same when a rule or a sentence changes.
 
 use sha2::{Digest, Sha256};
 use std::path::Path;
@@ -10,21 +7,7 @@ use std::{fs, io};
 /// The crates that decide what evidence says about a history.
 const JUDGES: [&str; 5] = ["history", "isolation", "linear", "checker", "evidence"];
 
-const NOT_BUILT: &str = "<!doctype html>\n<meta charset=\"utf-8\">\n<meta name=\"perjury-pages\" \
-content=\"not-built\">\n<title>Perjury</title>\n<p>The report page is not built into the program that made this file: run <code>cargo \
-xtask web</code>, then build it again. The data is still here, and <code>perjury verify</code> checks it.</p>\n<script \
-type=\"application/json\" id=\"perjury-data\">null</script>\n";
-
 fn main() -> io::Result<()> {
-    let dist = Path::new("../../web/dist-report");
-    let page = dist.join("report.html");
-    if !page.exists() {
-        let written = fs::create_dir_all(dist).and_then(|()| fs::write(&page, NOT_BUILT));
-        if let Err(e) = written {
-            println!("cargo::warning=cannot write {}: {e}", page.display());
-        }
-    }
-    println!("cargo::rerun-if-changed={}", dist.display());
     println!("cargo::rerun-if-changed=build.rs");
     let mut hash = Sha256::new();
     for name in JUDGES {

@@ -84,9 +84,8 @@ pub(crate) struct Page {
 /// # Errors
 /// [`EvidenceError::PageBroken`], or [`EvidenceError::TooLarge`] when not even the least fits.
 pub(crate) fn page(prepared: &Prepared, key: Option<&SecretKey>) -> Result<Page, EvidenceError> {
-    let template = page::template()?;
-    let parts = page::cut(&template).ok_or(EvidenceError::PageBroken)?;
-    let fits = |proof: &Proof| proof.jsonl.len() + template.len() < PAGE_BYTES_MAX;
+    let parts = page::cut(perjury_pages::REPORT).ok_or(EvidenceError::PageBroken)?;
+    let fits = |proof: &Proof| proof.jsonl.len() + perjury_pages::REPORT.len() < PAGE_BYTES_MAX;
     let (whole, part) = (Proof::whole(prepared).filter(fits), Proof::shrunk(prepared));
     let mut bytes = 0;
     for size in &SIZES {

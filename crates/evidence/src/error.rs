@@ -57,9 +57,7 @@ pub enum EvidenceError {
         why: String,
     },
     /// The page inside this binary has no place for data.
-    #[error(
-        "the report page inside this binary has no place for data: run cargo xtask web, then build perjury again"
-    )]
+    #[error("the report page inside this binary has no place for data")]
     PageBroken,
     /// A key is invalid.
     #[error("{name} is not an ed25519 key: {why}; create one with `perjury keygen`")]

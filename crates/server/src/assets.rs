@@ -2,12 +2,8 @@
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
-use axum::response::{IntoResponse, Response};
-use rust_embed::{EmbeddedFile, RustEmbed};
-
-#[derive(RustEmbed)]
-#[folder = "../../web/dist"]
-struct Pages;
+use axum::response::{IntoResponse, Redirect, Response};
+use perjury_pages::EmbeddedFile;
 
 const INDEX: &str = "index.html";
 
@@ -18,7 +14,13 @@ pub(crate) async fn page(method: Method, uri: Uri, headers: HeaderMap) -> Respon
         return crate::error::ApiError::method_not_allowed().into_response();
     }
     let path = uri.path().trim_start_matches('/');
-    if let Some(file) = Pages::get(path).filter(|_| !path.is_empty() && path != INDEX) {
+    // The manual's links are relative to its folder.
+    let path = match path {
+        "manual" => return Redirect::permanent("/manual/").into_response(),
+        "manual/" => "manual/index.html",
+        path => path,
+    };
+    if let Some(file) = perjury_pages::file(path).filter(|_| !path.is_empty() && path != INDEX) {
         return answer(StatusCode::OK, path, file, &headers);
     }
     let status = if is_page(path) { StatusCode::OK } else { StatusCode::NOT_FOUND };
@@ -27,11 +29,9 @@ pub(crate) async fn page(method: Method, uri: Uri, headers: HeaderMap) -> Respon
 
 /// The one page, with this status; its script draws what the path names.
 pub(crate) fn drawn(status: StatusCode, headers: &HeaderMap) -> Response {
-    match Pages::get(INDEX) {
+    match perjury_pages::file(INDEX) {
         Some(file) => answer(status, INDEX, file, headers),
-        None => {
-            (StatusCode::NOT_FOUND, "the pages are not built: run cargo xtask web").into_response()
-        }
+        None => StatusCode::NOT_FOUND.into_response(),
     }
 }
 
@@ -39,12 +39,6 @@ pub(crate) fn drawn(status: StatusCode, headers: &HeaderMap) -> Response {
 pub(crate) fn wants_page(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok());
     accept.is_some_and(|accept| accept.contains("text/html"))
-}
-
-/// Whether the pages are built into this binary.
-pub(crate) fn are_built() -> bool {
-    const MARK: &[u8] = b"content=\"not-built\"";
-    Pages::get(INDEX).is_some_and(|f| !f.data.windows(MARK.len()).any(|w| w == MARK))
 }
 
 /// Whether the script has a page for this path: those of `web/src/lib/routes.ts`.

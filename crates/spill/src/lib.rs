@@ -13,6 +13,8 @@
     reason = "installs jemalloc hooks that map memory, and a timer handler that releases it"
 )]
 
+mod tuning;
+
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate, open};
 use nix::libc;

@@ -5,8 +5,7 @@ use crate::output;
 use crate::stores;
 use anyhow::{Context, Result};
 use perjury_evidence::{
-    EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, page_is_built,
-    report_page,
+    EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, report_page,
 };
 use perjury_store::{RunId, Store};
 use std::fs;
@@ -116,11 +115,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         o.extension()
             .is_some_and(|e| e.eq_ignore_ascii_case("html") || e.eq_ignore_ascii_case("htm"))
     });
-    if !quiet && !page_is_built() {
-        eprintln!(
-            "this program was built without the report page, so report.html contains only data; build the page with `cargo xtask web`"
-        );
-    }
     let (bytes, name) = if page_alone {
         let (html, name) = report_page(source, &wanted, key.as_ref()).map_err(mended)?;
         (html.into_bytes(), name)

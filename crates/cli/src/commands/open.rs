@@ -3,7 +3,7 @@
 use crate::exit::usage;
 use crate::{output, progress, stores};
 use anyhow::{Result, anyhow};
-use perjury_evidence::{EvidenceOptions, Source, page_is_built, report_page};
+use perjury_evidence::{EvidenceOptions, Source, report_page};
 use perjury_store::{RunDir, Store, write_whole};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -47,11 +47,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         .map_err(|why| usage(format!("{why}; {serve} shows the run without making a file")))?;
     let link = Url::from_file_path(&page).map_err(|()| anyhow!("{} has no URL", page.display()))?;
     output::write(link.as_str())?;
-    if !quiet && !page_is_built() {
-        output::to_stderr(
-            "this program was built without the report page; build that with `cargo xtask web`",
-        );
-    }
     if !args.no_browser && !launch(&link) && !quiet {
         output::to_stderr(
             "no browser could be started: open the link yourself, or copy that one file",

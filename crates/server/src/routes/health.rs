@@ -1,6 +1,6 @@
 //! Liveness and readiness checks.
 
-use crate::{AppState, assets};
+use crate::AppState;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -12,7 +12,7 @@ use serde::Serialize;
 pub(crate) struct Health {
     /// `ok` or `not-ready`.
     status: &'static str,
-    /// Whether the pages are built in: `built` or `not-built`.
+    /// Always `built`: every build has the pages.
     pages: &'static str,
     /// Why it is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -23,7 +23,7 @@ impl Health {
     fn new(problem: Option<String>) -> Health {
         Health {
             status: if problem.is_none() { "ok" } else { "not-ready" },
-            pages: if assets::are_built() { "built" } else { "not-built" },
+            pages: "built",
             problem,
         }
     }
