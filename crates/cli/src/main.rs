@@ -14,6 +14,8 @@ mod known;
 mod memory;
 mod output;
 mod progress;
+#[cfg(test)]
+mod reference;
 mod signals;
 mod spark;
 mod stores;
@@ -26,7 +28,7 @@ use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
 /// glibc's allocator keeps a pool for each of the many threads that librdkafka starts with every client, and gives little of
-/// it back: a run of hours grows. jemalloc gives back what is free; `.cargo/config.toml` says how soon.
+/// it back: a run of hours grows. jemalloc gives back what is free; `crates/spill/src/tuning.rs` says how soon.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -96,6 +96,7 @@ function Pages() {
           {name}
         </Link>
       ))}
+      <a href="/manual/">Manual</a>
       <a href="/docs">API</a>
     </nav>
   );

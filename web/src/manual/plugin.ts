@@ -1,0 +1,26 @@
+// Adds the manual to the built pages, under manual/.
+
+import { readdirSync, readFileSync } from "node:fs";
+import type { Plugin } from "vite";
+import { render } from "./render.ts";
+
+export function manual(): Plugin {
+  return {
+    name: "perjury:manual",
+    // After the pages' own style sheet has its name.
+    enforce: "post",
+    generateBundle(_options, bundle): void {
+      const add = (name: string, source: string | Uint8Array): void => {
+        this.emitFile({ type: "asset", fileName: `manual/${name}`, source });
+      };
+      const sources = new Map<string, string>();
+      for (const file of readdirSync("manual")) {
+        if (file.endsWith(".md")) sources.set(file, readFileSync(`manual/${file}`, "utf8"));
+        else add(file, readFileSync(`manual/${file}`));
+      }
+      const styles = Object.keys(bundle).filter((name) => name.endsWith(".css"));
+      add("manual.css", readFileSync("src/manual/manual.css"));
+      for (const [name, page] of render(sources, [...styles.map((name) => `/${name}`), "manual.css"])) add(name, page);
+    },
+  };
+}
