@@ -1,4 +1,4 @@
-//! List-append: every anomaly by hand, each with a near miss.
+//! List-append: a small model-labelled history for every anomaly, each with a near miss.
 
 use crate::support::{
     Fail, Info, Okay, On::Lists, Txn, by_processes, finds, history, names, under,

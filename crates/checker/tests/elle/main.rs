@@ -1,4 +1,4 @@
-//! General transactional histories: every anomaly by hand, and simulated stores.
+//! General transactional histories: a small model-labelled history for every anomaly, and simulated stores.
 
 mod exact;
 mod lists;

@@ -1,4 +1,4 @@
-//! Registers under transactions: every anomaly by hand, each with a near miss.
+//! Registers under transactions: a small model-labelled history for every anomaly, each with a near miss.
 
 use crate::support::{
     Fail, Info, Okay, On::Registers, Txn, by_processes, finds, history, names, under,

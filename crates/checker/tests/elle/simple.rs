@@ -1,4 +1,4 @@
-//! The small workloads: each anomaly by hand, each with a near miss.
+//! The small workloads: a small model-labelled history for each anomaly, each with a near miss.
 
 use perjury_checker::elle::{GeneralVerdict, Options, Workload, check, recognise};
 use perjury_history::{Event, Header, History, HistoryBuilder};

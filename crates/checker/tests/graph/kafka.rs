@@ -1,4 +1,4 @@
-//! Cycles in Kafka histories: by hand, each with a near miss.
+//! Cycles in Kafka histories: small model-labelled ones, each with a near miss.
 
 use perjury_checker::graph::Findings;
 use perjury_checker::{KafkaOptions, find_kafka};

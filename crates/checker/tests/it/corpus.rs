@@ -1,4 +1,4 @@
-//! Every history of the golden corpus gives exactly its hand-written expectation; snapshots pin how violations look in the terminal.
+//! Every history of the golden corpus gives exactly its model-labelled expectation; snapshots pin how violations look in the terminal.
 
 use crate::support;
 
@@ -6,7 +6,7 @@ use perjury_checker::{Contract, Judgement, Report, Verdict, render};
 use std::collections::BTreeSet;
 
 #[test]
-fn every_history_is_judged_as_by_hand() {
+fn every_history_is_judged_as_labelled() {
     let mut wrong = Vec::new();
     for case in support::corpus() {
         assert!(!case.expected.because.is_empty(), "{} says no reason", case.name);

@@ -1,4 +1,4 @@
-//! Every format, read and written: by example, against hand-made files, and on damaged input.
+//! Every format, read and written: by example, against small model-labelled files, and on damaged input.
 
 mod cases;
 mod common;

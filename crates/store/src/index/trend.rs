@@ -207,7 +207,7 @@ fn judged<'l>(lines: impl Iterator<Item = &'l Line>) -> Estimate {
 mod tests {
     use super::*;
 
-    /// Expected values from the closed form, computed by hand to four digits.
+    /// Expected values from the closed form, to four digits.
     #[test]
     fn intervals_are_wilsons() {
         let close =

@@ -1,4 +1,4 @@
-//! What the tests of this crate share: the corpus, and small histories built by hand.
+//! What the tests of this crate share: the corpus, and a builder of small histories.
 
 use perjury_checker::{Contract, Options, Report, check};
 use perjury_history::{Event, History, HistoryBuilder, formats};
@@ -6,7 +6,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The hand-written expectation next to a history.
+/// The model-labelled expectation next to a history.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Expected {
@@ -46,7 +46,7 @@ pub(crate) struct Case {
     pub(crate) name: String,
     /// Where it is.
     pub(crate) path: PathBuf,
-    /// The hand-written expectation.
+    /// The model-labelled expectation.
     pub(crate) expected: Expected,
 }
 
