@@ -1,7 +1,6 @@
 //! `cargo xtask demo`: builds everything, then `perjury demo`.
 
 use crate::process::{cargo, sh, target};
-use crate::web;
 use anyhow::Result;
 
 /// The options of the demo.
@@ -23,7 +22,6 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     println!(
         "building the pages (npm, Vite) and the program (cargo); the first time takes some minutes"
     );
-    web::build()?;
     // Also builds a small test: cargo then selects the same features as for the tests, and nothing is compiled twice.
     sh(&cargo(), &["build", "--workspace", "--bin", "perjury", "--test", "files"])?;
     let binary = target("debug").join("perjury");

@@ -1,4 +1,4 @@
-//! Developer commands: `cargo xtask demo | test | web | wheel | tidy | bench | compare-porcupine | mutants | record`.
+//! Developer commands: `cargo xtask --help` lists them.
 //!
 //! Every command installs or builds what it needs through package managers and says so before it does.
 #![expect(
@@ -8,12 +8,16 @@
 )]
 
 mod bench;
+mod browser;
 mod demo;
+mod install;
 mod layers;
+mod lint;
 mod mutants;
 mod porcupine;
 mod process;
 mod purity;
+mod python;
 mod record;
 mod soak;
 mod test;
@@ -43,6 +47,10 @@ enum Command {
     Web,
     /// Build the wheel that pip installs: the program, and its checker for Python.
     Wheel,
+    /// Install from a git URL with cargo and with pip, and open the demo of each.
+    Install,
+    /// Run oxlint, ruff and mypy on the files that are not exempt.
+    Lint,
     /// Check the project's own rules, such as the code map and the length of files.
     Tidy,
     /// Measure the speed and memory of the checker, the recorder and the index.
@@ -71,6 +79,8 @@ fn run(command: Command) -> Result<()> {
         Command::Test(args) => test::run(&args),
         Command::Web => web::build(),
         Command::Wheel => wheel::build(),
+        Command::Install => install::run(),
+        Command::Lint => lint::run(),
         Command::Tidy => tidy::run(),
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),

@@ -1,12 +1,10 @@
 //! `cargo xtask test`: all tests, Rust, web and Python, and the report page in a real Chromium.
 
-use crate::process::{Ended, cargo, code, command, debian, exists, run as step, sh, target};
+use crate::process::{cargo, code, command, debian, exists, run as step, sh, target};
 use crate::web::{self, npm};
-use crate::wheel;
+use crate::{browser, wheel};
 use anyhow::{Context, Result, bail};
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::path::Path;
 
 /// What to skip during development. CI skips nothing.
 #[derive(clap::Args)]
@@ -18,7 +16,8 @@ pub(crate) struct Args {
 
 /// Runs all tests and stops at the first failure.
 pub(crate) fn run(args: &Args) -> Result<()> {
-    let chromium = if args.skip_browser { None } else { Some(chromium()?) };
+    let chromium = if args.skip_browser { None } else { Some(browser::chromium()?) };
+    java()?;
     web::build()?;
     step(&mut npm(&["run", "check"]))?;
     step(&mut npm(&["run", "test"]))?;
@@ -26,7 +25,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let program = target("debug").join("perjury");
     wheel::test(&program)?;
     if let Some(chromium) = chromium {
-        browser(&program, &chromium)?;
+        pages(&program, &chromium)?;
     }
     println!(
         "all tests passed: Rust, web, Python, {}",
@@ -35,38 +34,25 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// Finds Chromium, or installs Debian's package.
-fn chromium() -> Result<PathBuf> {
-    if let Some(path) = std::env::var_os("CHROMIUM") {
-        return Ok(path.into());
-    }
-    if !exists("chromium") {
-        let installed = debian("chromium");
-        if installed.is_err() {
-            bail!(
-                "Chromium could not be installed: install it by hand, or name one with CHROMIUM=/path, or give --skip-browser"
-            );
+/// Installs what starts Apache Kafka and fetches its jars, where it is missing.
+fn java() -> Result<()> {
+    for (program, package) in [("java", "default-jre-headless"), ("mvn", "maven")] {
+        if !exists(program) {
+            debian(package).context("the run on Apache Kafka needs Java 17 or newer, and Maven")?;
         }
     }
-    Ok("/usr/bin/chromium".into())
+    Ok(())
 }
 
 /// Makes a store with one valid and one invalid run on real processes, serves it and walks its pages.
-fn browser(binary: &Path, chromium: &Path) -> Result<()> {
+fn pages(binary: &Path, chromium: &Path) -> Result<()> {
     let store = tempfile::tempdir()?;
     let root = store.path().to_string_lossy().into_owned();
     let binary_name = binary.to_string_lossy();
     run_until(&binary_name, &root, "e2e-correct", &[], 0)?;
     run_until(&binary_name, &root, "e2e-broken", &["--bug", "ack-before-replication"], 1)?;
     let mut serve = command(&binary_name, &["serve", "--store", &root, "--bind", "127.0.0.1:0"]);
-    let mut server =
-        Ended(serve.stdout(Stdio::piped()).spawn().context("cannot start perjury serve")?);
-    let stdout = server.0.stdout.take().context("the server has no stdout")?;
-    let mut line = String::new();
-    BufReader::new(stdout).read_line(&mut line)?;
-    let url = line.split_whitespace().find(|word| word.starts_with("http://"));
-    let url = url.with_context(|| format!("the server did not print its address but {line:?}"))?;
-    step(npm(&["run", "e2e"]).env("PERJURY_URL", url).env("CHROMIUM", chromium))
+    browser::walk(&mut serve, chromium, &[])
 }
 
 /// Makes a run with this name that ends as expected. If a busy machine prevents a verdict, the run is removed from the store and

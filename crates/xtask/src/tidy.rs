@@ -62,7 +62,7 @@ pub(crate) fn run() -> Result<()> {
 }
 
 /// The files that git tracks or would track, relative to the root.
-fn tracked() -> Result<Vec<PathBuf>> {
+pub(crate) fn tracked() -> Result<Vec<PathBuf>> {
     let listed = Command::new("git")
         .args(["ls-files", "--cached", "--others", "--exclude-standard"])
         .current_dir(root())
@@ -93,7 +93,7 @@ fn dependencies() -> Result<Vec<String>> {
             continue;
         };
         let all = || member["dependencies"].as_array().into_iter().flatten();
-        let known = ours(all().filter(|dependency| dependency["kind"].is_null()));
+        let known = ours(all().filter(|dependency| dependency["kind"] != "dev"));
         breaches.extend(arrows(&folder, allowed, &known, &ours(all())));
     }
     Ok(breaches)
@@ -237,13 +237,12 @@ fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
     breaches
 }
 
-/// Checks that every history of the corpus has a hand-written verdict.
+/// Checks that every history of the corpus has an expected verdict.
 fn corpus(files: &[PathBuf]) -> Vec<String> {
     let mut breaches = Vec::new();
     for file in files.iter().filter(|f| f.starts_with("histories") && is_history(f)) {
         if !files.contains(&file.with_extension("expected.json")) {
-            breaches
-                .push(format!("{} has no hand-judged .expected.json next to it", file.display()));
+            breaches.push(format!("{} has no .expected.json next to it", file.display()));
         }
     }
     breaches
@@ -296,10 +295,7 @@ mod tests {
             "histories/b.edn",
         ]);
         assert_eq!(top_level(&files), ["notes.txt does not belong at the top level"]);
-        assert_eq!(
-            corpus(&files),
-            ["histories/b.edn has no hand-judged .expected.json next to it"]
-        );
+        assert_eq!(corpus(&files), ["histories/b.edn has no .expected.json next to it"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The pages: installed through npm, built by Vite into `web/dist`, which the server embeds.
+//! The pages in `web/` itself, for the type checker and the tests. The program embeds those that `crates/pages` builds.
 
 use crate::process::{exists, root, run};
 use anyhow::{Result, bail};

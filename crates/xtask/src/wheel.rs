@@ -1,22 +1,16 @@
-//! `cargo xtask wheel`: the program and its Python package in one file for pip. Hatchling packs the program as it is already built;
-//! maturin would compile it again, with different features from the tests.
+//! `cargo xtask wheel`: the program and its Python package in one file for pip. The tests pack the program as it is already built,
+//! which hatchling allows; maturin would compile it again, with different features.
 
-use crate::process::{cargo, command, debian, root, run as step, sh, target};
-use crate::web;
+use crate::process::{command, root, run as step, target};
+use crate::python::{PACKAGE, environment};
 use anyhow::{Context, Result};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-/// Where the Python package is.
-const PACKAGE: &str = "crates/cli/python";
-
 /// Builds the wheel that people install.
 pub(crate) fn build() -> Result<()> {
-    web::build()?;
-    // With TLS, because users of the wheel cannot compile missing features.
-    sh(&cargo(), &["build", "--release", "--package=perjury", "--features=tls-vendored"])?;
-    let wheel = pack(&target("release").join("perjury"), &target("wheel"))?;
+    let wheel = pack(None, &target("wheel"))?;
     println!("to install it: pip install {}", wheel.display());
     Ok(())
 }
@@ -24,10 +18,9 @@ pub(crate) fn build() -> Result<()> {
 /// Installs this program as users do, runs the installed demo, and tests the Python package.
 pub(crate) fn test(program: &Path) -> Result<()> {
     let place = tempfile::tempdir()?;
-    let wheel = pack(program, &place.path().join("wheel"))?;
+    let wheel = pack(Some(program), &place.path().join("wheel"))?;
     let with_spark = format!("{}[spark]", wheel.display());
-    let bin =
-        environment(&place.path().join("python"), &[with_spark.as_str(), "pytest"].map(Path::new))?;
+    let bin = environment(&place.path().join("python"), &[&with_spark, "pytest"])?;
     let mut demo = Command::new(bin.join("perjury"));
     // Without PATH it finds no other program, and in this folder it finds nothing of the repository.
     demo.args(["demo", "--no-serve"]).current_dir(place.path()).env_clear();
@@ -42,15 +35,16 @@ pub(crate) fn test(program: &Path) -> Result<()> {
     step(tests.env("PYTHONDONTWRITEBYTECODE", "1"))
 }
 
-/// Packs a program into a wheel, the only file in the folder `out`. The wheel's name says which Linux systems it runs on.
-fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
+/// Packs a program, or the one that the package compiles for itself, into a wheel: the only file in the folder `out`. The wheel's name
+/// says which Linux systems it runs on.
+fn pack(program: Option<&Path>, out: &Path) -> Result<PathBuf> {
     let place = tempfile::tempdir()?;
-    let tools = ["hatchling", "auditwheel"].map(Path::new);
-    let bin = environment(&place.path().join("python"), &tools)?;
+    let bin = environment(&place.path().join("python"), &["hatchling", "auditwheel"])?;
     let any = place.path().join("wheel");
-    let mut build = Command::new(bin.join("hatchling"));
+    let mut build = command(&bin.join("hatchling").to_string_lossy(), &[]);
     build.args(["build", "--target", "wheel", "--directory"]).arg(&any);
-    step(build.current_dir(root().join(PACKAGE)).env("PERJURY_PROGRAM", program))?;
+    build.envs(program.map(|program| ("PERJURY_PROGRAM", program)));
+    step(build.current_dir(root().join(PACKAGE)))?;
     if out.exists() {
         std::fs::remove_dir_all(out)?;
     }
@@ -58,19 +52,6 @@ fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
     name.args(["repair", "--patcher", "none", "--wheel-dir"]).args([out, &only_file(&any)?]);
     step(&mut name)?;
     only_file(out)
-}
-
-/// Creates a virtual environment with these packages and returns the folder of its programs.
-fn environment(at: &Path, packages: &[&Path]) -> Result<PathBuf> {
-    // Debian's Python comes without the modules that make environments.
-    let is_there = command("python3", &["-c", "import ensurepip, venv"]).output();
-    if !is_there.is_ok_and(|output| output.status.success()) {
-        debian("python3-venv").context("install Python 3.10 or newer with its module venv")?;
-    }
-    step(Command::new("python3").args(["-m", "venv"]).arg(at))?;
-    let bin = at.join("bin");
-    step(Command::new(bin.join("pip")).args(["install", "--quiet"]).args(packages))?;
-    Ok(bin)
 }
 
 fn only_file(folder: &Path) -> Result<PathBuf> {

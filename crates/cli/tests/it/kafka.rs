@@ -1,4 +1,5 @@
-//! What Apache Kafka loses and writes twice where its configuration allows that. Each run takes about a minute and a half.
+//! Apache Kafka: what it keeps, and what it loses and writes twice where its configuration allows that. The ignored runs take about a
+//! minute and a half each.
 
 use crate::support::{alone, binary, ended, processes_of, stderr};
 use serde_json::Value;
@@ -22,6 +23,25 @@ fn run(args: &[&str]) -> Value {
 
 fn count(report: &Value, anomaly: &str) -> u64 {
     report["anomalies"][anomaly]["count"].as_u64().unwrap_or(0)
+}
+
+#[test]
+fn it_keeps_every_acknowledged_record_when_a_leader_is_killed() {
+    // The schedule's one kill comes early, so that the broker is back before the time is up.
+    let fault = ["--schedule", "kill leader at 3s for 2s"];
+    let load = ["--rate", "100", "--concurrency", "4", "--partitions", "3"];
+    // On a busy machine, three virtual machines may not answer enough for a verdict in a short run.
+    let mut reports = ["15s", "45s", "90s"].into_iter().map(|limit| {
+        let report = run(&[&fault[..], &load, &["--time-limit", limit]].concat());
+        assert_ne!(report["verdict"], "invalid", "{report:#}");
+        assert_eq!(report["ledger"]["lost"], 0, "{report:#}");
+        report
+    });
+    let report = reports.find(|report| report["verdict"] == "valid").expect("a verdict");
+    assert_eq!(report["coverage"]["leader_kills"], 1, "{report:#}");
+    let ledger = &report["ledger"];
+    assert!(ledger["acknowledged"].as_u64() > Some(100), "{ledger}");
+    assert_eq!((&ledger["present"], &ledger["duplicated"]), (&ledger["acknowledged"], &0.into()));
 }
 
 #[test]

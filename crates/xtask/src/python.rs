@@ -1,0 +1,24 @@
+//! Virtual environments for the tools and packages that come from PyPI.
+
+use crate::process::{command, debian, run as step};
+use anyhow::{Context, Result};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Where the Python package is.
+pub(crate) const PACKAGE: &str = "crates/cli/python";
+
+/// Creates a virtual environment with these packages and returns the folder of its programs.
+pub(crate) fn environment(at: &Path, packages: &[&str]) -> Result<PathBuf> {
+    // Debian's Python comes without the modules that make environments.
+    let is_there = command("python3", &["-c", "import ensurepip, venv"]).output();
+    if !is_there.is_ok_and(|output| output.status.success()) {
+        debian("python3-venv").context("install Python 3.10 or newer with its module venv")?;
+    }
+    step(Command::new("python3").args(["-m", "venv"]).arg(at))?;
+    let bin = at.join("bin");
+    if !packages.is_empty() {
+        step(Command::new(bin.join("pip")).args(["install", "--quiet"]).args(packages))?;
+    }
+    Ok(bin)
+}
