@@ -4,7 +4,7 @@ use crate::console::Console;
 use bytesize::ByteSize;
 use perjury_cluster::doctor;
 
-/// About how many bytes a check takes for an event.
+/// How many bytes to allow for an event. That is generous: `web/manual/benchmarks.md` has what an operation, two events, takes.
 const BYTES_AN_EVENT: u64 = 150;
 
 /// Leaves half of the free memory to others when a history of this many events would take more: from now on, data beyond that

@@ -54,7 +54,7 @@ function None() {
   return (
     <div class="empty">
       <h2>No calibration yet</h2>
-      <p>It takes about ten minutes. Reports then say how likely a run like theirs finds each known bug.</p>
+      <p>It takes several hundred short runs. Reports then say how likely a run like theirs finds each known bug.</p>
       <pre>
         <code>perjury calibrate --quick --store STORE</code>
       </pre>

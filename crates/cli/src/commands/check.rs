@@ -353,7 +353,7 @@ pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History
     }
     for path in paths {
         std::fs::metadata(path).map_err(|e| {
-            // The link to the newest run is what README names first.
+            // The link to the newest run is what the manual names first.
             let newest = path.file_name().is_some_and(|name| name == "latest");
             let hint = if newest { "; `perjury run` makes a run" } else { "" };
             let shown = path.display();

@@ -84,7 +84,7 @@ pub(crate) async fn show(
     let calibration = found.await?.map_err(|error| match error {
         CalibrationError::NoSuchCalibration(_) => ApiError::not_found(
             error.to_string(),
-            "`perjury calibrate --quick --store STORE` makes one in about ten minutes.",
+            "`perjury calibrate --quick --store STORE` makes one.",
         ),
         CalibrationError::Store(error) => error.into(),
         other => ApiError::unprocessable(other.to_string(), "Make another calibration."),

@@ -1,35 +1,29 @@
 //! How often tests may miss a bug, derived from how often calibration finds one.
 //!
 //! One test has too few runs to tell a lower rate from bad luck: it fails only when all its tries miss. So the runs of all tests are also
-//! counted together, and compared with the calibrated rate by Wald's sequential probability ratio test.
+//! counted together, and compared with that rate by Wald's sequential probability ratio test.
 
 use parking_lot::Mutex;
 
-/// Runs with a bug in the calibration of `crates/campaign/README.md`, and how many of them found it.
-const RUNS: u64 = 175;
-const FOUND: u64 = 162;
-/// The maximum probability that each of the two bounds is broken while independent runs find bugs at the calibrated rate.
+/// The share of runs that must find their bug. The tests overload the machine, so it is below the calibrated rate.
+const RATE: f64 = 0.877;
+/// The maximum probability that each of the two bounds is broken while independent runs find bugs at [`RATE`].
 const FALSE_ALARM: f64 = 1e-4;
 
 /// How many runs of this program caught their bug, and the results of the others.
 static SO_FAR: Mutex<(usize, Vec<String>)> = Mutex::new((0, Vec::new()));
 
-/// The lower end of the calibrated rate's interval.
-fn rate() -> f64 {
-    perjury_store::wilson(FOUND, RUNS)[0]
-}
-
 /// How many misses in a row are less likely than [`FALSE_ALARM`].
 pub(super) fn tries() -> u64 {
-    (1..).find(|n| (1.0 - rate()).powf(*n as f64) <= FALSE_ALARM).unwrap()
+    (1..).find(|n| (1.0 - RATE).powf(*n as f64) <= FALSE_ALARM).unwrap()
 }
 
-/// Whether half the calibrated rate explains these runs better than the rate itself, by 1 / [`FALSE_ALARM`] or more. That may be
+/// Whether half of [`RATE`] explains these runs better than the rate itself, by 1 / [`FALSE_ALARM`] or more. That may be
 /// asked after every run without making a false alarm more likely.
 fn has_fallen(caught: usize, missed: usize) -> bool {
-    let (rate, half) = (rate(), rate() / 2.0);
+    let half = RATE / 2.0;
     let odds =
-        (half / rate).powf(caught as f64) * ((1.0 - half) / (1.0 - rate)).powf(missed as f64);
+        (half / RATE).powf(caught as f64) * ((1.0 - half) / (1.0 - RATE)).powf(missed as f64);
     odds >= 1.0 / FALSE_ALARM
 }
 
@@ -43,8 +37,7 @@ pub(super) fn count(bug: &str, outcome: &Result<(), String>) {
     missed.push(format!("{bug}: {why}"));
     assert!(
         !has_fallen(*caught, missed.len()),
-        "bugs are found less often than the calibrated {:.2}: {caught} runs caught theirs, and these did not: {missed:#?}",
-        rate()
+        "bugs are found less often than {RATE}: {caught} runs caught theirs, and these did not: {missed:#?}"
     );
 }
 
@@ -52,9 +45,12 @@ pub(super) fn count(bug: &str, outcome: &Result<(), String>) {
 fn the_bounds_are_those_that_the_readme_states() {
     let first_too_many = |caught| (0..).find(|missed| has_fallen(caught, *missed)).unwrap();
     assert_eq!((tries(), first_too_many(0), first_too_many(14)), (5, 7, 13));
-    let readme = include_str!("../../../../campaign/README.md");
-    assert!(
-        readme.contains(&format!("{FOUND} of {RUNS} runs")),
-        "the tests use another calibration"
-    );
+}
+
+#[test]
+fn the_tests_ask_for_no_more_than_calibration_measured() {
+    let benchmarks = include_str!("../../../../../web/manual/benchmarks.md");
+    let (before, _) = benchmarks.split_once(" runs with a bug found it").unwrap();
+    let (found, runs) = before.rsplit_once("- ").unwrap().1.split_once(" of ").unwrap();
+    assert!(RATE <= perjury_store::wilson(found.parse().unwrap(), runs.parse().unwrap())[0]);
 }
