@@ -18,7 +18,7 @@ use std::process::{Command, ExitCode};
 /// Arguments of `perjury shard`.
 #[derive(clap::Args)]
 pub(crate) struct ShardArgs {
-    /// A history, or a segment of one.
+    /// A history, or a segment of one: the task's own copy, even if its name reads as a URL.
     file: PathBuf,
     /// Directory for the shards, each a file that is named by its number.
     into: PathBuf,
@@ -31,7 +31,7 @@ pub(crate) struct ShardArgs {
 }
 
 pub(crate) fn shard(args: &ShardArgs) -> Result<ExitCode> {
-    let (history, _) = check::read(std::slice::from_ref(&args.file), args.format)?;
+    let (history, _) = check::read_local(std::slice::from_ref(&args.file), args.format)?;
     for (number, shard) in history.shards(args.of).iter().enumerate() {
         Form::Parquet.save(shard, &args.into.join(number.to_string()))?;
     }

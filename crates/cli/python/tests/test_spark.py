@@ -95,6 +95,20 @@ def test_a_history_has_the_same_report_in_shards(spark, tmp_path, seed):
     assert without_place(perjury.spark.check(spark, str(run), shards=2)) == expected
 
 
+def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spark, tmp_path):
+    # Like hdfs:// and s3a://, viewfs:// has a host, but Hadoop serves it from local files.
+    spark.conf.set("fs.viewfs.mounttable.lake.link./runs", tmp_path.as_uri())
+    whole = simulated(0, tmp_path)
+    expected, run = without_place(perjury.check(whole)), in_segments(whole, tmp_path / "run")
+    for name, file, shards in [("whole.jsonl", "whole.jsonl", 1), ("run", "run/history.parquet", 2)]:
+        report = perjury.spark.check(spark, f"viewfs://lake/runs/{name}", shards=shards)
+        assert report.data["path"] == f"viewfs://lake/runs/{file}"
+        assert without_place(report) == expected
+    (run / "segments/000001.parquet").write_bytes(b"PAR1")
+    with pytest.raises(perjury.InputError, match="viewfs://lake/runs/run/segments/000001.parquet"):
+        perjury.spark.check(spark, "viewfs://lake/runs/run")
+
+
 def test_shards_say_more_than_fits_into_one_message(spark, monkeypatch):
     monkeypatch.setattr(perjury._tasks, "_GATHERED", 2_000)
     assert without_place(perjury.spark.check(spark, str(LOST), shards=2)) == without_place(perjury.check(LOST))

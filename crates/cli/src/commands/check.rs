@@ -76,6 +76,9 @@ pub(crate) struct Args {
     /// Treat the history as one shard, and communicate with the other shards over stdout and stdin.
     #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
     exchange: bool,
+    /// PATH is on this machine even if it reads as a URL: a Spark task keeps its copy under the name of the original.
+    #[arg(long, hide = true, conflicts_with = "keep")]
+    local_copy: bool,
 }
 
 /// How a history is checked.
@@ -194,6 +197,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     };
     let paths = kept.as_ref().map_or(&args.paths[..], |run| &run[..]);
     let format = args.format.filter(|_| kept.is_none());
+    let read = if args.local_copy { read_local } else { read };
     let (history, path) = progress::during("reading", quiet, || read(paths, format))?;
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
@@ -340,6 +344,14 @@ fn from_bucket(paths: &[PathBuf], format: Option<Format>) -> Result<Option<Histo
 
 /// Reads the history that these paths refer to, and returns the file that holds it.
 pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
+    match from_bucket(paths, format)? {
+        Some(history) => Ok((history, paths[0].clone())),
+        None => read_local(paths, format),
+    }
+}
+
+/// The same for paths on this machine, whatever they look like.
+pub(crate) fn read_local(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
     let scratch = std::env::temp_dir();
     if let [path] = paths
         && path == Path::new("-")
@@ -347,9 +359,6 @@ pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History
         let stdin = std::io::stdin().lock();
         let history = perjury_intake::read_stream(stdin, "standard input", format, &scratch);
         return Ok((history.map_err(|e| usage(e.to_string()))?, path.clone()));
-    }
-    if let Some(history) = from_bucket(paths, format)? {
-        return Ok((history, paths[0].clone()));
     }
     for path in paths {
         std::fs::metadata(path).map_err(|e| {

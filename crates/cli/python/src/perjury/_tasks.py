@@ -51,7 +51,7 @@ def judge(history: str, shards: int, arguments: list[str], files: Batches) -> Ba
             yield _row(shard=shard, code=flaw["code"], stdout="", stderr=flaw["content"].decode())
             return
         together = ["--exchange"] if shards > 1 else []
-        with _start(place, ["check", *together, *arguments, "--", history], stderr) as program:
+        with _start(place, ["check", "--local-copy", *together, *arguments, "--", history], stderr) as program:
             # A program that has ended, or has its report, yields an empty line.
             while together and all(lines := _all_gather(program.stdout.readline().removesuffix("\n"), shards)):
                 print(*lines, "", sep="\n", file=program.stdin, flush=True)
@@ -83,7 +83,7 @@ def _scratch() -> tempfile.TemporaryDirectory[str]:
 
 
 def _keep(place: str, file: dict[str, Any]) -> None:
-    """Copies a file into this directory: a Spark path begins with its scheme."""
+    """Copies a file into this directory, where its URI is its relative path, so that reports and errors name the original."""
     copy = Path(place, file["path"])
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_bytes(file["content"])
