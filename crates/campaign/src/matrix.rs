@@ -4,7 +4,7 @@
 //! seeds, so that a campaign that is cancelled half-way has tried every cell.
 
 use crate::nearest;
-use perjury_run::{Author, ResolveContext, RunPlan, Settings};
+use perjury_run::{Author, Overrides, ResolveContext, RunPlan, Settings};
 use perjury_store::{BadId, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
@@ -288,6 +288,14 @@ impl CampaignPlan {
             }
         }
         Ok(runs)
+    }
+
+    /// One line for each deprecated key in this plan, which names its successor.
+    #[must_use]
+    pub fn deprecations(&self) -> BTreeSet<String> {
+        let Matrix { cluster, faults, client, .. } = &self.matrix;
+        let tables = [cluster, faults, client].into_iter().flatten().chain([&self.run]);
+        tables.filter_map(|table| table.plan.as_ref()).flat_map(Overrides::deprecations).collect()
     }
 
     fn basics(&self) -> Vec<PlanError> {

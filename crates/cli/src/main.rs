@@ -7,12 +7,15 @@
 
 mod commands;
 mod consent;
+mod deprecated;
 mod exit;
 mod fail_on;
 mod help;
 mod known;
 mod memory;
 mod output;
+#[cfg(test)]
+mod pins;
 mod progress;
 mod signals;
 mod spark;
@@ -110,8 +113,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let parsed = help::command().try_get_matches().and_then(|found| Args::from_arg_matches(&found));
-    let args = match parsed {
+    let args = match parse() {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
@@ -162,6 +164,14 @@ fn main() -> ExitCode {
             ExitCode::from(exit::CRASH)
         }
     }
+}
+
+/// Reads the command line, and names the successors of its deprecated options.
+fn parse() -> Result<Args, clap::Error> {
+    let (mut command, words) = (help::command(), std::env::args_os().collect::<Vec<_>>());
+    let found = command.try_get_matches_from_mut(&words)?;
+    deprecated::options(&command, &found, &words).iter().for_each(|line| deprecated::say(line));
+    Args::from_arg_matches(&found)
 }
 
 /// Ends this process when its standard input does.

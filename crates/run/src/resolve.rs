@@ -2,6 +2,7 @@
 
 use crate::clusters::{Author, ResolveContext};
 use crate::defaults::{Timing, placement};
+use crate::overrides::Overrides;
 use crate::plan::{ClusterPlan, DRIVERS, RunPlan};
 use crate::scenarios::NamedRun;
 use crate::settings::{Network, Settings};
@@ -47,7 +48,9 @@ impl Settings {
     ) -> Result<RunPlan, String> {
         let (mut plan, settings) = self.settled(name, seed, asked)?;
         // A scenario may have chosen other faults, and they say where nodes live.
-        plan.cluster.placement = settings.placement(&plan.cluster.driver, &plan.worker.nemesis);
+        if !settings.plan.as_ref().is_some_and(Overrides::has_placement) {
+            plan.cluster.placement = settings.placement(&plan.cluster.driver, &plan.worker.nemesis);
+        }
         plan.cluster.validate()?;
         Ok(plan)
     }
@@ -75,6 +78,9 @@ impl Settings {
         }
         let mut settings = described.map_or_else(|| self.clone(), |described| described.with(self));
         settings.cluster = Some(driver.to_owned());
+        if let Some(overrides) = &settings.plan {
+            settings = settings.with(&overrides.as_settings(driver)?);
+        }
         let run = settings.named_plan.as_deref().map(|run| {
             let known = || {
                 format!(
@@ -95,11 +101,15 @@ impl Settings {
             of_machine.map(|(field, by)| (field, format!("{by} in clusters.toml"))).collect();
         plan.sources.extend(self.sources());
         plan.name = format!("{named}-{}", plan.worker.workload.as_str());
-        if let Some(run) = run {
-            run.apply_to(&mut plan);
-        }
         if let Some(name) = name {
             name.clone_into(&mut plan.name);
+        }
+        if let Some(overrides) = &settings.plan {
+            let is_decided = |setting: &str| run.is_some_and(|run| run.decides(setting));
+            overrides.apply(&mut plan, settings.schedule.is_none(), is_decided)?;
+        }
+        if let Some(run) = run {
+            run.apply_to(&mut plan, name);
         }
         plan.name_topic("");
         plan.validate()?;

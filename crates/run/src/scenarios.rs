@@ -74,21 +74,25 @@ impl NamedRun {
     /// # Errors
     /// When one is given that this run decides itself.
     pub(crate) fn settings(&self, given: &Settings) -> Result<Settings, String> {
-        let own = (self.settings)();
-        let decides = |name: &&String| {
-            let of_faults = own.schedule.is_some() && OF_FAULTS.contains(&name.as_str());
-            of_faults || own.names().contains(name) && !FREE.contains(&name.as_str())
-        };
-        if let Some(name) = given.names().iter().find(decides) {
+        if let Some(name) = given.names().iter().find(|name| self.decides(name)) {
             let (option, run) = (name.replace('_', "-"), self.name);
             return Err(format!("{option} cannot be given with the plan {run}, which sets it"));
         }
-        Ok(own.with(given))
+        Ok((self.settings)().with(given))
     }
 
-    /// Makes the plan that was resolved from the settings into this run.
-    pub(crate) fn apply_to(&self, plan: &mut RunPlan) {
-        plan.name = format!("{}-{}", plan.cluster.driver, self.name);
+    /// Whether this run decides the setting of this name.
+    pub(crate) fn decides(&self, name: &str) -> bool {
+        let own = (self.settings)();
+        let of_faults = own.schedule.is_some() && OF_FAULTS.contains(&name);
+        of_faults || own.given().contains_key(name) && !FREE.contains(&name)
+    }
+
+    /// Makes the plan that was resolved from the settings into this run. Without a `name` it is named after this run.
+    pub(crate) fn apply_to(&self, plan: &mut RunPlan, name: Option<&str>) {
+        if name.is_none() {
+            plan.name = format!("{}-{}", plan.cluster.driver, self.name);
+        }
         if self.name == RAFT_FAILOVER {
             raft_failover(plan);
         }

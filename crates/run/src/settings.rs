@@ -1,6 +1,7 @@
 //! The explicit settings of a run: the options of `perjury run`, and the tables of a plan file with the same names.
 //! [`crate::resolve`] turns them into a plan.
 
+use crate::overrides::{Overrides, merge};
 use crate::values::{Clients, Pair, Span, table};
 use perjury_history::{Acks, IsolationLevel};
 use perjury_worker::plan::{KeyDist, Shape, Target, Workload};
@@ -229,29 +230,27 @@ pub struct Settings {
     /// How long a send may take; after that its outcome is unknown [default: 10s].
     #[arg(long, value_name = "DURATION", help_heading = CLIENTS)]
     pub send_timeout: Option<Span>,
+
+    /// Deprecated: fields of a run's `plan.json`, which override the settings. None may name a program, a file or an address.
+    #[arg(skip)]
+    #[schemars(extend("deprecated" = true))]
+    pub plan: Option<Overrides>,
 }
 
 impl Settings {
     /// The cluster that is meant: the one that is named, else a running one whose address is given, else the embedded one.
     pub(crate) fn cluster_meant(&self) -> &str {
         let usual = if self.bootstrap_server.is_some() { "attach" } else { "testbed" };
-        self.cluster.as_deref().unwrap_or(usual)
+        self.plan.as_ref().and_then(Overrides::driver).or(self.cluster.as_deref()).unwrap_or(usual)
     }
 
     /// These settings, overridden by those that `over` sets. Tables are merged.
     #[must_use]
     pub fn with(&self, over: &Settings) -> Settings {
-        let mut both = self.given();
-        for (key, value) in over.given() {
-            match (both.get_mut(&key), value) {
-                (Some(Value::Object(table)), Value::Object(more)) => table.extend(more),
-                (_, value) => {
-                    both.insert(key, value);
-                }
-            }
-        }
+        let mut both = Value::Object(self.given());
+        merge(&mut both, Value::Object(over.given()));
         // Serialised settings always deserialise: a test checks that for every option.
-        serde_json::from_value(Value::Object(both)).unwrap_or_default()
+        serde_json::from_value(both).unwrap_or_default()
     }
 
     /// The names of the settings that are given.

@@ -96,6 +96,7 @@ answers![
     Ticket,
     TimelineAnswer,
     TrendAnswer,
+    crate::webhook::Message,
 ];
 
 /// Says of each property that may be left out that it is never null. What only readers need goes: defaults, and the titles

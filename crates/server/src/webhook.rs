@@ -26,8 +26,9 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// What is sent, as JSON. Chat services show `text`.
-#[derive(Debug, Serialize)]
-struct Message {
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "WebhookMessage")]
+pub(crate) struct Message {
     /// `violation` while the run is in progress, `verdict` at its end.
     event: &'static str,
     /// `<name>/<time>`.

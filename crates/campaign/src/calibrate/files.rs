@@ -96,7 +96,10 @@ impl Calibrations {
     /// # Errors
     /// [`CalibrationError::NoSuchCalibration`], or [`CalibrationError::Json`] for a file that is damaged.
     pub fn load(&self, id: &str) -> Result<Calibration, CalibrationError> {
-        self.read(id, CALIBRATION)
+        let stored: Calibration = self.read(id, CALIBRATION)?;
+        // Release 0.1.0 stored only `pace`, and 0.2.0 only `time_scale`.
+        let time_scale = stored.time_scale.max(stored.pace);
+        Ok(Calibration { time_scale, pace: time_scale, ..stored })
     }
 
     /// Loads the design of a calibration.

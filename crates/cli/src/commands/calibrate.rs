@@ -49,7 +49,7 @@ pub(crate) struct Args {
     #[arg(long)]
     parallel: Option<NonZeroUsize>,
     /// Stretch all times by this factor, in percent, on a slow or busy machine.
-    #[arg(long, default_value_t = 100, value_name = "PERCENT")]
+    #[arg(long, alias = "pace", default_value_t = 100, value_name = "PERCENT")]
     time_scale: u32,
     /// Keep all runs [default: only those with an unexpected verdict, cause or ledger].
     #[arg(long)]

@@ -131,6 +131,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
                 campaigns.store(),
             )
             .map_err(to_usage_error)?;
+            plan.deprecations().iter().for_each(|line| crate::deprecated::say(line));
             if dry_run || !quiet {
                 warn(&runs);
             }

@@ -140,6 +140,9 @@ async fn submit(state: &AppState, text: PlanText) -> Result<Campaign, ApiError> 
     let resolver = state.clone();
     let campaign = on_campaigns(state, move |campaigns| {
         let (plan, runs) = resolve(&resolver, &text).map_err(refused)?;
+        for line in plan.deprecations() {
+            tracing::warn!(campaign = plan.name, "{line}");
+        }
         Ok(campaigns.create(&plan.name, &text.toml, plan.rerun_interrupted, &runs, Utc::now())?)
     });
     let campaign = campaign.await?;

@@ -131,6 +131,28 @@ pub(crate) async fn ticket(
     InRun(run): InRun,
     QueryParams(query): QueryParams<TicketQuery>,
 ) -> Result<Json<Ticket>, ApiError> {
+    drawn(&state, &caller, &run, query).await.map(Json)
+}
+
+/// Deprecated: the `text` of `…/ticket`.
+#[utoipa::path(get, path = "/runs/{name}/{time}/markdown", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), TicketQuery),
+    responses((status = 200, description = "text", content_type = "text/plain")))]
+#[deprecated = "use `ticket`"]
+pub(crate) async fn markdown(
+    State(state): State<AppState>,
+    Extension(caller): Extension<Caller>,
+    InRun(run): InRun,
+    QueryParams(query): QueryParams<TicketQuery>,
+) -> Result<String, ApiError> {
+    Ok(drawn(&state, &caller, &run, query).await?.text)
+}
+
+async fn drawn(
+    state: &AppState,
+    caller: &Caller,
+    run: &RunDir,
+    query: TicketQuery,
+) -> Result<Ticket, ApiError> {
     let draw = match given(query.flavor).as_deref() {
         None | Some("github") => render::markdown_from,
         Some("jira") => render::jira,
@@ -145,7 +167,7 @@ pub(crate) async fn ticket(
     let report = match report {
         Some(report) => report,
         // No report was saved for it.
-        None => state.judge.report(&caller, &state.store, &run).await?,
+        None => state.judge.report(caller, &state.store, run).await?,
     };
     let header = loaded.header.and_then(|header| serde_json::from_value(header).ok());
     let header = header.unwrap_or_default();
@@ -153,5 +175,5 @@ pub(crate) async fn ticket(
     let attachment = bundle_name(&id, &report);
     let origin = Origin { run: Some(id), bundle: Some(attachment.clone()), ..Origin::of(&header) };
     let text = draw(&report, &origin);
-    Ok(Json(Ticket { title: render::title(&report), text, attachment }))
+    Ok(Ticket { title: render::title(&report), text, attachment })
 }

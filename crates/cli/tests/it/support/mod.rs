@@ -1,5 +1,6 @@
 //! Runs the real binary against real processes, in a store of its own.
 
+pub(crate) mod pinned;
 mod recall;
 pub(crate) mod service;
 
