@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::Arc;
 
-const KEY_ID: &str = "the-key-id";
+pub(crate) const KEY_ID: &str = "the-key-id";
 const TOKEN: &str = "the-session-token";
 /// So few that every listing of a run has several pages.
 const KEYS_PER_PAGE: usize = 3;
@@ -60,14 +60,14 @@ async fn answer(
         .into_response()
 }
 
-struct Server {
+pub(crate) struct Server {
     bucket: Arc<Bucket>,
-    endpoint: String,
+    pub(crate) endpoint: String,
     _runtime: tokio::runtime::Runtime,
 }
 
 impl Server {
-    fn start(objects: BTreeMap<String, Vec<u8>>) -> Server {
+    pub(crate) fn start(objects: BTreeMap<String, Vec<u8>>) -> Server {
         let bucket = Arc::new(Bucket { objects, downloaded: Mutex::default() });
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();

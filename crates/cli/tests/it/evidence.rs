@@ -101,7 +101,7 @@ struct Asked {
 }
 
 #[derive(Clone, Default)]
-struct Mock {
+pub(crate) struct Mock {
     asked: Arc<Mutex<Vec<Asked>>>,
     /// Answers with this status and nothing useful.
     refuse: Option<StatusCode>,
@@ -110,7 +110,7 @@ struct Mock {
 }
 
 /// Answers as the trackers do: GitHub and Gitea with number and address, Jira with a key.
-async fn tracker(
+pub(crate) async fn tracker(
     State(mock): State<Mock>,
     method: Method,
     uri: Uri,

@@ -18,6 +18,7 @@ mod input;
 mod kafka;
 mod leftovers;
 mod login;
+mod manual;
 mod memory;
 mod pins;
 mod real;

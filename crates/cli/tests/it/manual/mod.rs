@@ -1,0 +1,116 @@
+//! The README and the manual's guides say what happens: their commands are run, and their links followed.
+//!
+//! `crates/cli/README.md` says how a page writes commands, exit codes, output and files.
+
+mod links;
+mod page;
+mod reader;
+
+use crate::support::{left_out, perjury, stderr};
+use page::{Page, Step};
+use reader::Reader;
+use std::path::{Path, PathBuf};
+
+/// The only commands that are not run here, because they build the program. `cargo xtask install` runs both installs and the demo, and
+/// `cargo xtask test` is what runs this test.
+const BUILDS: [&str; 4] = [
+    "cargo install --locked --git URL perjury",
+    "pip install \"git+URL#subdirectory=crates/cli/python\"",
+    "cargo xtask demo",
+    "cargo xtask test",
+];
+
+/// How often a run is tried. On a busy machine it may miss a bug, or do too little for a verdict.
+const TRIES: usize = 5;
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
+/// Does what a page says, from top to bottom. If a command shows something else, the last run before it is tried again.
+fn follow(path: &str) {
+    let page = Page::parse(&std::fs::read_to_string(root().join(path)).unwrap());
+    for mention in &page.mentions {
+        let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
+        let help = perjury(&words);
+        assert!(help.status.success(), "{path} mentions `{mention}`: {}", stderr(&help));
+    }
+
+    let reader = Reader::new();
+    let (mut next, mut last_run, mut followed) = (0, None, 0);
+    let mut misses = vec![0; page.steps.len()];
+    while let Some(step) = page.steps.get(next) {
+        match step {
+            Step::Save { name, text } => reader.save(name, text),
+            Step::Type(typed) if BUILDS.contains(&typed.line.as_str()) => {}
+            Step::Type(typed) if typed.starts_kafka() && !reader.has(&["java", "mvn"]) => {
+                left_out(&format!("`{}` needs java and mvn", typed.line));
+            }
+            Step::Type(typed) => {
+                last_run = typed.needs_cluster().then_some(next).or(last_run);
+                let (code, output) = reader.enter(typed);
+                if let Err(why) = typed.agrees_with(code, &output) {
+                    let miss = format!("{path}: `{}` {why}:\n{output}", typed.line);
+                    let is_violation = code == Some(1) && !typed.line.starts_with("perjury doctor");
+                    assert!(
+                        !is_violation || typed.code == 1,
+                        "a violation is not bad luck: {miss}"
+                    );
+                    next = last_run.unwrap_or_else(|| panic!("{miss}"));
+                    eprintln!("{miss}");
+                    misses[next] += 1;
+                    assert!(misses[next] < TRIES, "{path} is wrong in {TRIES} tries");
+                    continue;
+                }
+                followed += 1;
+            }
+        }
+        next += 1;
+    }
+    assert!(followed > 0, "{path} has no commands");
+}
+
+#[test]
+fn readme() {
+    follow("README.md");
+}
+
+#[test]
+fn getting_started() {
+    follow("web/manual/getting-started.md");
+}
+
+#[test]
+fn test_my_cluster() {
+    follow("web/manual/test-my-cluster.md");
+}
+
+#[test]
+fn run_a_campaign() {
+    follow("web/manual/run-a-campaign.md");
+}
+
+#[test]
+fn read_a_report() {
+    follow("web/manual/read-a-report.md");
+}
+
+#[test]
+fn file_a_ticket() {
+    follow("web/manual/file-a-ticket.md");
+}
+
+#[test]
+fn check_files() {
+    follow("web/manual/check-files.md");
+}
+
+#[test]
+fn run_in_ci() {
+    follow("web/manual/run-in-ci.md");
+}
+
+#[test]
+fn history_format() {
+    follow("web/manual/history-format.md");
+}
