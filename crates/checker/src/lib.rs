@@ -64,6 +64,7 @@ mod calls;
 mod catalogue;
 mod causes;
 mod check;
+mod deprecated;
 pub mod elle;
 mod facts;
 pub mod finding;
@@ -85,6 +86,9 @@ mod words;
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
 pub use check::{check, check_shard, check_within};
+pub use deprecated::glossary::FormerGlossaryFields;
+#[expect(deprecated, reason = "the paths of earlier releases")]
+pub use deprecated::{linear, slices};
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use judged::CheckArguments;
 pub use options::{Budgets, Contract, Model, Options};

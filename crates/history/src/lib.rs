@@ -28,6 +28,7 @@ pub mod note;
 pub mod parts;
 pub mod wellformed;
 
+mod deprecated;
 mod event_json;
 mod extras;
 mod formation;

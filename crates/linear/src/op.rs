@@ -37,6 +37,7 @@ impl<C> Op<C> {
 
 /// Identifies an operation by its events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct OpRef {
     /// The event at which it was invoked.
     pub invoke: u64,

@@ -5,6 +5,7 @@ use crate::op::{Op, OpRef};
 
 /// The algorithm that decided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "kebab-case"))]
 pub enum Method {
     /// One window per offset of an append log.
     LogWindows,
@@ -18,6 +19,7 @@ pub enum Method {
 
 /// A three-valued answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "kebab-case"))]
 pub enum Decision {
     /// There is a linearization.
     Linearizable,
@@ -29,6 +31,7 @@ pub enum Decision {
 
 /// Why a check is undecided.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Unknown {
     /// A stable code: `budget-time`, `budget-memory`, `too-many-open`, `values-not-unique`, `batch-holes`,
     /// `no-invocations`, `no-successful-operation`, `unrecognised`, `malformed-operation`.
@@ -61,6 +64,7 @@ impl Unknown {
 
 /// One of the longest linearizations of the events before the violation, and why it cannot be extended.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Attempt {
     /// The last operations of this linearization, in order.
     pub tail: Vec<OpRef>,
@@ -72,6 +76,7 @@ pub struct Attempt {
 
 /// Why a history is not linearizable.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Violation {
     /// A stable code of the broken rule, for instance `stale`, `phantom-value`, `cannot-be-placed`.
     pub rule: &'static str,
@@ -113,6 +118,11 @@ impl Violation {
 
 /// The answer for one object with its certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize),
+    serde(rename_all = "kebab-case", tag = "decision")
+)]
 pub enum Answer {
     /// Linearizable.
     Linearizable {

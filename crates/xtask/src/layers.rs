@@ -10,7 +10,7 @@ const WITHOUT_CYCLES: [&str; 4] = ["cluster", "sim", "store", "testbed"];
 const SOURCES: &str = "crates/checker/src";
 
 /// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
-const LAYERS: [(&str, &[&str]); 8] = [
+const LAYERS: [(&str, &[&str]); 9] = [
     ("the catalogue", &["catalogue", "finding", "ledger", "report", "par", "peers", "words"]),
     ("the algorithms", &["calls", "elle", "graph", "linearizable"]),
     ("the options", &["options"]),
@@ -19,6 +19,7 @@ const LAYERS: [(&str, &[&str]); 8] = [
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
     ("the checks", &["check", "general", "judged", "render", "shrink", "stream"]),
+    ("the deprecated aliases", &["deprecated"]),
 ];
 
 /// The forbidden imports of this file. Files outside the checker have none, nor has its root, which names all modules.
@@ -105,14 +106,15 @@ fn layer(module: &str) -> Option<usize> {
     LAYERS.iter().position(|(_, modules)| modules.contains(&module))
 }
 
-/// Every path into the crate with the number of its line, one for each name of a group (`crate::{a, b::c}`). Comments and
-/// the tests at the end of a file are left out.
+/// Every path into the crate with the number of its line, one for each name of a group (`crate::{a, b::c}`). Comments, the
+/// tests at the end of a file, and the re-export that keeps a deprecated alias at its old path are left out.
 fn imports(text: &str) -> Vec<(usize, String)> {
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-    let code: Vec<&str> = code
-        .lines()
-        .map(|line| if line.trim_start().starts_with("//") { "" } else { line })
-        .collect();
+    let is_left_out = |line: &str| {
+        line.trim_start().starts_with("//") || line.starts_with("pub use crate::deprecated::")
+    };
+    let code: Vec<&str> =
+        code.lines().map(|line| if is_left_out(line) { "" } else { line }).collect();
     let code = code.join("\n");
     let mut found = Vec::new();
     let mut from = 0;
@@ -186,6 +188,12 @@ mod tests {
                 "crates/checker/src/facts/losses.rs:3: crate::rules is part of the rules, which the facts may not import"
             ]
         );
+    }
+
+    #[test]
+    fn a_deprecated_alias_may_be_exported_but_not_used() {
+        assert_eq!(of("graph/mod.rs", "pub use crate::deprecated::graph::find_kafka;\n").len(), 0);
+        assert_eq!(of("check.rs", "use crate::deprecated::graph::find_kafka;\n").len(), 1);
     }
 
     #[test]

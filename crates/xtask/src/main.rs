@@ -11,6 +11,7 @@ mod bench;
 mod demo;
 mod layers;
 mod mutants;
+mod pins;
 mod porcupine;
 mod process;
 mod purity;
@@ -45,6 +46,8 @@ enum Command {
     Wheel,
     /// Check the project's own rules, such as the code map and the length of files.
     Tidy,
+    /// Pin the public items that the libraries have gained since the last release.
+    PinLibraries,
     /// Measure the speed and memory of the checker, the recorder and the index.
     Bench(bench::Args),
     /// Compare the linearizability checker with Porcupine and others.
@@ -72,6 +75,7 @@ fn run(command: Command) -> Result<()> {
         Command::Web => web::build(),
         Command::Wheel => wheel::build(),
         Command::Tidy => tidy::run(),
+        Command::PinLibraries => pins::extend(),
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),

@@ -35,6 +35,8 @@ mod explain;
 mod scope;
 mod search;
 
+#[expect(deprecated, reason = "the paths of earlier releases")]
+pub use crate::deprecated::graph::{KafkaOptions, find_kafka};
 pub use classes::{ALL_NAMES, Class, Variant};
 pub use explain::{Cycle, CycleExists, Findings, GivenUp, Reason, Rel, Step, classify};
 pub(crate) use explain::{ends, join, sentence};

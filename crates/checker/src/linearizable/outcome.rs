@@ -2,9 +2,11 @@
 
 use perjury_history::Scalar;
 use perjury_linear::outcome::{Answer, Decision, Method, Unknown, Violation};
+use serde::Serialize;
 
 /// The sequential object that a history is checked against.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum ModelName {
     /// An append-only log whose server assigns offsets: one topic-partition.
     Log,
@@ -65,7 +67,7 @@ impl std::str::FromStr for ModelName {
 }
 
 /// The decision for one object: one key, one topic-partition, or the whole history when it has no keys.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ObjectOutcome {
     /// The key, when the history has keys.
     pub key: Option<Scalar>,
@@ -96,7 +98,7 @@ impl ObjectOutcome {
 }
 
 /// The decision for a history: linearizable when each of its objects is (Herlihy and Wing 1990, locality).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Outcome {
     /// The model that the history was checked against; `None` if none fits.
     pub model: Option<ModelName>,

@@ -12,6 +12,7 @@ use crate::header::{Header, PROCESSES, TORN};
 use crate::intern::{KeyId, ValueId};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
+use std::borrow::Borrow;
 
 /// Builds a [`History`] row by row, either from whole [`Event`]s or from single micro-operations, which needs no allocation per
 /// row: `mop_*` calls first, then [`HistoryBuilder::finish_row`]. Readers of columns end each row with [`HistoryBuilder::end_mops`]
@@ -367,13 +368,13 @@ impl HistoryBuilder {
         time: Option<i64>,
         process: Option<Process>,
         kind: Kind,
-        f: &F,
+        f: impl Borrow<F>,
         extra: Option<ExtraId>,
     ) -> usize {
         self.end_mops();
         let process = process.map_or(Some(ProcessCode::NONE), ProcessCode::new);
         self.full |= process.is_none();
-        let f = self.function(f);
+        let f = self.function(f.borrow());
         self.finish_rows(Heads {
             times: &[time.unwrap_or(NONE)],
             processes: &[process.unwrap_or(ProcessCode::NONE)],

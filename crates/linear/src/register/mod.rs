@@ -78,7 +78,7 @@ impl Register {
     }
 
     /// The same history without failed compare-and-sets. If it is not linearizable, neither is the original.
-    fn without_failed_cas(&self) -> Register {
+    pub fn without_failed_cas(&self) -> Register {
         let keep = |op: &&Op<RegisterCall>| !matches!(op.call, RegisterCall::Differs(_));
         Register { ops: self.ops.iter().filter(keep).cloned().collect(), ..self.clone() }
     }
