@@ -14,6 +14,7 @@ use crate::signal::{self, Delivery, ProcessSignal};
 pub use crate::undo_action::UndoAction;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -34,6 +35,17 @@ const AFTERMATH: Duration = Duration::from_secs(1);
 enum Line {
     Entry(UndoEntry),
     Undone { undone: u64 },
+}
+
+impl Line {
+    /// Release 0.1.0 named the kind of an entry `deed`. Its kinds and their fields are today's.
+    fn parse(bytes: &[u8]) -> serde_json::Result<Line> {
+        let mut fields: Map<String, Value> = serde_json::from_slice(bytes)?;
+        if let Some(kind) = fields.remove("deed") {
+            fields.insert("action".into(), kind);
+        }
+        serde_json::from_value(fields.into())
+    }
 }
 
 /// A change that must be undone.
@@ -78,6 +90,17 @@ pub enum UndoOutcome {
     InUse,
     /// It could not be undone; the entry stays open.
     Failed(String),
+}
+
+/// What a journal showed to be left on the machine.
+#[derive(Debug)]
+pub struct Left {
+    /// The journal.
+    pub journal: PathBuf,
+    /// Its open entries, with what was done.
+    pub undone: Vec<Undone>,
+    /// Why more may be left: the journal, or a line of it, cannot be read.
+    pub doubt: Option<String>,
 }
 
 #[derive(Debug)]
@@ -160,46 +183,45 @@ impl UndoJournal {
     }
 }
 
+#[derive(Default)]
 struct Contents {
     open: Vec<UndoEntry>,
     last: u64,
     torn: bool,
+    /// The number of the first line that is not understood.
+    unknown: Option<u64>,
 }
 
 fn read(path: &Path) -> io::Result<Contents> {
     let failed = about(format!("undo journal {}", path.display()));
     let file = match File::open(path) {
         Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return Ok(Contents { open: Vec::new(), last: 0, torn: false });
-        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Contents::default()),
         Err(error) => return Err(failed(error)),
     };
     let mut reader = BufReader::new(file);
-    let (mut open, mut last, mut torn) = (BTreeMap::new(), 0, false);
+    let (mut contents, mut open) = (Contents::default(), BTreeMap::new());
     let mut line = Vec::new();
-    loop {
+    for number in 1.. {
         line.clear();
         if reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).map_err(&failed)? == 0
         {
             break;
         }
-        torn = line.last() != Some(&b'\n');
-        match serde_json::from_slice(&line) {
+        contents.torn = line.last() != Some(&b'\n');
+        match Line::parse(&line) {
             Ok(Line::Entry(entry)) => {
-                last = last.max(entry.seq);
+                contents.last = contents.last.max(entry.seq);
                 open.insert(entry.seq, entry);
             }
             Ok(Line::Undone { undone }) => {
                 open.remove(&undone);
             }
-            Err(error) if line.trim_ascii().is_empty() => drop(error),
-            Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "skipping a line of the undo journal");
-            }
+            Err(_) if line.trim_ascii().is_empty() => {}
+            Err(_) => contents.unknown = contents.unknown.or(Some(number)),
         }
     }
-    Ok(Contents { open: open.into_values().collect(), last, torn })
+    Ok(Contents { open: open.into_values().collect(), ..contents })
 }
 
 /// The entries of the journal at `path` that have not been undone; none when there is no journal.
@@ -314,7 +336,8 @@ fn undo_entry(entry: &UndoEntry, journal: &UndoJournal) -> UndoOutcome {
         }
         UndoAction::Started { process } => (*process, ProcessSignal::Kill, UndoOutcome::Killed),
         thing => {
-            return match thing.undo_resource() {
+            // A concurrent replay may remove it between the look and the removal: the second attempt then finds nothing left.
+            return match thing.undo_resource().or_else(|_| thing.undo_resource()) {
                 Ok(true) => UndoOutcome::Removed,
                 Ok(false) => UndoOutcome::NothingLeft,
                 Err(error) => UndoOutcome::Failed(error.to_string()),
@@ -332,10 +355,10 @@ fn undo_entry(entry: &UndoEntry, journal: &UndoJournal) -> UndoOutcome {
 }
 
 /// Undoes what this user's killed processes have left on this machine. Replays the journal of every run in a store,
-/// `<store>/<name>/<time>/undo.jsonl`, and every other registered journal. An unreadable journal is skipped with a warning,
-/// since its run may be in the middle of being removed. Returns each journal that had open entries, with what was done.
+/// `<store>/<name>/<time>/undo.jsonl`, and every other registered journal. Returns each journal that had open entries, or
+/// that cannot be read in full.
 #[must_use]
-pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
+pub fn replay_left(store: &Path) -> Vec<Left> {
     let folders = |dir: &Path| {
         let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
         let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
@@ -346,19 +369,33 @@ pub fn replay_left(store: &Path) -> Vec<(PathBuf, Vec<Undone>)> {
     let entered = journals::entered();
     let mut journals: BTreeSet<PathBuf> = runs.map(|run| run.join(FILE_NAME)).collect();
     journals.extend(entered.iter().map(|one| one.journal.clone()));
+    // The last line of such a journal may be half written.
+    let written: BTreeSet<&PathBuf> =
+        entered.iter().filter(|one| one.is_in_use()).map(|one| &one.journal).collect();
     let mut all = Vec::new();
     for journal in journals.into_iter().filter(|journal| journals::is_own(journal)) {
         // This process's own concurrent changes are in use too.
-        match replay_unless(&journal, |entry, _| entry.by.is_alive()) {
-            Ok(undone) if undone.is_empty() => {}
-            Ok(undone) => all.push((journal, undone)),
-            Err(error) => tracing::warn!(%error, "cannot tell what a run left behind"),
+        let (undone, doubt) = match replay_unless(&journal, |entry, _| entry.by.is_alive()) {
+            Ok(undone) if written.contains(&journal) => (undone, None),
+            Ok(undone) => (undone, unknown_line(&journal)),
+            // Its run has just been removed.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            Err(error) => (Vec::new(), Some(error.to_string())),
+        };
+        if !undone.is_empty() || doubt.is_some() {
+            all.push(Left { journal, undone, doubt });
         }
     }
-    let is_done = |journal: &Path| pending(journal).is_ok_and(|open| open.is_empty());
+    let is_done =
+        |journal: &Path| read(journal).is_ok_and(|it| it.open.is_empty() && it.unknown.is_none());
     let over = entered.iter().filter(|one| !one.is_in_use() && is_done(&one.journal));
     over.for_each(journals::Entered::forget);
     all
+}
+
+fn unknown_line(journal: &Path) -> Option<String> {
+    let line = read(journal).ok()?.unknown?;
+    Some(format!("line {line} of {} is damaged, or from a later release", journal.display()))
 }
 
 #[cfg(test)]
@@ -467,13 +504,39 @@ mod tests {
         std::fs::write(&path, serde_json::to_string(&Line::Entry(entry)).unwrap() + "\n").unwrap();
         std::fs::write(&file, "x").unwrap();
         let store = tempfile::tempdir().unwrap();
-        let here = |(journal, _): &(PathBuf, _)| *journal == path;
+        let here = |left: &Left| left.journal == path;
         assert!(replay_left(store.path()).iter().any(here) && file.exists());
         drop(owner);
         let left = replay_left(store.path());
-        let (_, undone) = left.into_iter().find(here).unwrap();
+        let undone = left.into_iter().find(here).unwrap().undone;
         assert_eq!(undone[0].outcome, UndoOutcome::Removed);
         assert!(!file.exists());
+    }
+
+    #[test]
+    fn every_kind_of_entry_of_the_first_release_is_read() {
+        let process = ProcessIdentity { pid: 7, start_ticks: 8 };
+        let (path, name) = (|| PathBuf::from("/p"), || "n".to_owned());
+        for (fields, action) in [
+            (r#""stopped","process":{"pid":7,"start_ticks":8}"#, UndoAction::Stopped { process }),
+            (r#""started","process":{"pid":7,"start_ticks":8}"#, UndoAction::Started { process }),
+            (r#""frozen","path":"/p""#, UndoAction::Frozen { path: path() }),
+            (r#""mounted","path":"/p""#, UndoAction::Mounted { path: path() }),
+            (r#""file","path":"/p""#, UndoAction::File { path: path() }),
+            (r#""rules","namespace":"n""#, UndoAction::Rules { namespace: name() }),
+            (r#""device","name":"n""#, UndoAction::Device { name: name() }),
+            (r#""namespace","name":"n""#, UndoAction::Namespace { name: name() }),
+            (
+                r#""shaped","namespace":null,"device":"n""#,
+                UndoAction::Shaped { namespace: None, device: name() },
+            ),
+        ] {
+            let by = r#""by":{"pid":7,"start_ticks":8}"#;
+            let line = format!(r#"{{"seq":1,"boot":"n","deed":{fields},"node":2,{by}}}"#);
+            let node = Some(NodeId(2));
+            let entry = UndoEntry { seq: 1, boot: name(), action, node, by: process };
+            assert_eq!(Line::parse(line.as_bytes()).unwrap(), Line::Entry(entry));
+        }
     }
 
     #[test]

@@ -5,12 +5,10 @@ use crate::exit::{self, usage};
 use crate::output;
 use crate::signals::stop_on_signal;
 use anyhow::Result;
-use parking_lot::Mutex;
 use perjury_cluster::doctor::{self, Finding, Severity};
 use perjury_cluster::privileges::privileges_anywhere;
 use perjury_cluster::{
-    Cluster, Driver, FaultKind, FormationError, GuardCommand, LikelyCause, RunContext, Scratch,
-    compare,
+    Cluster, Driver, FaultKind, FormationError, GuardCommand, RunContext, Scratch, compare,
 };
 use perjury_run::{Author, Clusters, Console, RunError, RunPlan, Settings};
 use serde_json::{Value, json};
@@ -111,7 +109,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let this = std::env::current_exe()?;
     let console = Stderr { quiet };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let left_behind = leftovers(&args.store);
+    let left_behind = super::leftovers::clean_up(&args.store);
     let folder = Scratch::new("doctor")?;
     let diagnosis = runtime.block_on(async {
         let stop = CancellationToken::new();
@@ -217,26 +215,6 @@ async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
     }
     let signals = [FaultKind::Kill, FaultKind::Stop, FaultKind::Pause, FaultKind::Restart];
     signals.into_iter().map(|fault| (fault, driver.supports(fault))).collect()
-}
-
-/// Collects the printed lines.
-#[derive(Default)]
-struct CollectedLines(Mutex<Vec<String>>);
-
-impl Console for CollectedLines {
-    fn print(&self, text: &str) {
-        self.0.lock().push(text.to_owned());
-    }
-}
-
-/// Undoes what killed runs of this store have left on the machine, and reports it.
-fn leftovers(store: &std::path::Path) -> Vec<Finding> {
-    let kept = CollectedLines::default();
-    super::leftovers::undo(store, &kept);
-    let collected = kept.0.into_inner();
-    let fix = "nothing to do, unless the cleanup failed or topics are left";
-    let finding = |text| Finding::new(Severity::Warning, LikelyCause::known("leftover", text, fix));
-    collected.into_iter().map(finding).collect()
 }
 
 fn compare_two(left: &std::path::Path, right: &std::path::Path, as_json: bool) -> Result<ExitCode> {
