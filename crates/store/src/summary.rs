@@ -67,6 +67,28 @@ pub struct ReportView {
     pub findings: Vec<RunFinding>,
 }
 
+impl ReportView {
+    /// Its findings. A report of release 0.1.0 has none, so each of its violations is one, the most frequent first. The
+    /// signature is then the anomaly's name, as it is today wherever no cause is proved.
+    fn findings(&self) -> Vec<RunFinding> {
+        let mut findings = self.findings.clone();
+        if !findings.iter().any(RunFinding::is_violation) {
+            let broken = self.anomalies.iter().filter(|(_, anomaly)| anomaly.prohibited() > 0);
+            let mut broken: Vec<_> = broken.collect();
+            broken.sort_by_key(|(_, anomaly)| std::cmp::Reverse(anomaly.prohibited()));
+            let finding = |(name, anomaly): (&String, &AnomalyView)| RunFinding {
+                signature: name.clone(),
+                anomaly: name.clone(),
+                judgement: "violation".into(),
+                count: anomaly.prohibited(),
+                why: "The release that wrote this report did not look for the cause.".into(),
+            };
+            findings.splice(0..0, broken.into_iter().map(finding));
+        }
+        findings
+    }
+}
+
 /// The part of an anomaly that a list needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
@@ -292,7 +314,7 @@ impl Look {
             violations,
             anomalies: counts(false),
             observations: counts(true),
-            findings: report.findings,
+            findings: report.findings(),
             reasons: report.reasons,
             headline: (!report.headline.is_empty()).then_some(report.headline),
             answer: report.answer,

@@ -53,7 +53,9 @@ function Form() {
   const { id, report } = useRun();
   const mayAsk = session.value !== null && !session.value.only;
   const known = useFetch(mayAsk ? `findings ${id}` : null, (signal) => service.findings(id, signal));
-  const finding = known.data?.findings.find(({ signature }) => signature === report?.findings?.[0]?.signature);
+  // A report of release 0.1.0 names no findings; the store derives them from its violations.
+  const worst = report?.findings?.[0] ?? known.data?.findings[0];
+  const finding = known.data?.findings.find(({ signature }) => signature === worst?.signature);
   const filed = finding?.status === "open" ? null : finding?.ticket;
   const [{ tracker: name, project }, setPlace] = useState(last);
   const tracker = TRACKERS[name];
