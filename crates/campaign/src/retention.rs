@@ -2,10 +2,16 @@
 
 use crate::campaign_store::CampaignStore;
 use crate::deleted_runs::note;
-use crate::matrix::parse;
 use chrono::{DateTime, Utc};
 use perjury_store::{Index, IndexError, Policy, Retention, RunId, RunSummary};
+use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// What retention needs of a stored plan file. Its rules hold even if a later release refuses other keys of that file.
+#[derive(Deserialize)]
+struct Keeping {
+    keep: Option<Retention>,
+}
 
 /// The current policy: `rules` for all runs, except that the newest campaign's plan (`[keep]` in the file) governs the runs of
 /// its name. Runs of an unfinished campaign are held, since it may be resumed.
@@ -21,8 +27,8 @@ pub fn policy(campaigns: &CampaignStore, rules: Retention) -> Policy {
         if !seen.insert(campaign.name.clone()) {
             continue;
         }
-        let plan = campaigns.toml(&campaign.id).ok().and_then(|toml| parse(&toml).ok());
-        if let Some(keep) = plan.and_then(|p| p.keep) {
+        let plan = campaigns.toml(&campaign.id).ok().and_then(|text| toml::from_str(&text).ok());
+        if let Some(Keeping { keep: Some(keep) }) = plan {
             policy.of_names.insert(campaign.name, keep);
         }
     }

@@ -51,7 +51,9 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
         .unwrap()
         .expand(Clusters::default().for_author(Author::User), &|_| Err("none".into()))
         .unwrap();
-    let campaign = campaigns.create("release", toml, false, &runs, now).unwrap();
+    // The rules of a stored plan file hold even if today's release would refuse the file.
+    let stored = format!("{toml}[run]\nof_an_earlier_release = 1\n");
+    let campaign = campaigns.create("release", &stored, false, &runs, now).unwrap();
     let kept = policy(&campaigns, rules);
     assert_eq!(kept.of_names["release"], Retention { days: None, newest: Some(3) });
     assert_eq!(prune(&index, &campaigns, &kept, now).unwrap(), std::slice::from_ref(&gone));
