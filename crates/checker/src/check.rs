@@ -366,6 +366,8 @@ fn analyse(
     repeated_values(ctx, gate);
     let superseded = guarded(gate, "compaction", || coverage::superseded(ctx)).flatten();
     superseded.into_iter().for_each(|why| gate.reason("superseded-or-lost", why));
+    let unstated = guarded(gate, "starts", || coverage::unstated_start(ctx)).flatten();
+    unstated.into_iter().for_each(|why| gate.reason("start-not-stated", why));
     if coverage::is_native(ctx.history) {
         guarded(gate, "final-reads", || coverage::whole_reads(ctx))
             .flatten()

@@ -4,10 +4,11 @@
 use super::Context;
 use super::faults::FinalRead;
 use super::index::{KeyIndex, NONE, Sign, Slot};
-use super::observed::{Ends, HIGH_WATERMARK};
+use super::observed::{Ends, GROUPS, HIGH_WATERMARK, extension};
 use super::passed_over::cover;
+use super::positions::STARTS;
 use super::promises::is_printed;
-use super::walk::Gap;
+use super::walk::{Gap, Start};
 use crate::options::Contract;
 use perjury_history::{IsolationLevel, KeyId, Kind, MopRef, Process};
 use std::cell::OnceCell;
@@ -230,6 +231,52 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
         lost.collect()
     });
     per_key.into_iter().flatten().collect()
+}
+
+/// How many records were read by nobody, and are lost unless a consumer started beyond them, which the history leaves open.
+pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
+    let from_beginning = ctx.promises.config.from_beginning;
+    // What Kafka's tools print may begin anywhere.
+    if from_beginning == Some(false) || is_printed(ctx.history) {
+        return 0;
+    }
+    let says_where = |row: usize| {
+        GROUPS.iter().chain(&STARTS).any(|name| extension(ctx.history, row, name).is_some())
+    };
+    // An assigned consumer may resume at a committed offset.
+    let is_open = |start: &&Start| {
+        !says_where(start.gap.row as usize)
+            && start
+                .assigned
+                .is_none_or(|row| !says_where(row) && ctx.observed().commits.is_empty())
+    };
+    // By default it starts at the end of the log, beyond what was sent before its assignment.
+    let owed_from = |start: &Start| start.assigned.filter(|_| from_beginning.is_none());
+    let mut count = 0;
+    for (id, key) in ctx.index.keys() {
+        let starts = ctx.walk.starts.get(id.index()).into_iter().flatten();
+        let mut starts: Vec<&Start> = starts.filter(is_open).collect();
+        if starts.is_empty() {
+            continue;
+        }
+        starts.sort_by_key(|start| owed_from(start));
+        let numbered = (0..).zip(&starts).map(|(row, start)| Gap { row, ..start.gap });
+        let passed_by = cover(key.len(), numbered);
+        let is_doubtful = |slot: &Slot| {
+            let Some(((_, last), writer)) = key.first_and_last(*slot).zip(key.writer(*slot)) else {
+                return false;
+            };
+            starts.get(passed_by[last as usize] as usize).is_some_and(|start| {
+                owed_from(start) <= key.sent_at(*slot)
+                    && wrote_all(ctx, writer)
+                    && ctx.promises.durable(ctx.acks(writer))
+                    && !ctx.may_be_gone(id, *slot, Some(start.gap.row as usize))
+                    && ctx.lost().binary_search_by_key(&(id, *slot), |l| (l.key, l.slot)).is_err()
+            })
+        };
+        count += key.slots_with(Sign::Unread).filter(is_doubtful).count() as u64;
+    }
+    count
 }
 
 /// What the final read showed of one topic-partition.

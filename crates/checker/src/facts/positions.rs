@@ -18,7 +18,7 @@ const NAMES: [&str; 7] =
     ["member", "consumer", "consumer_id", "client_id", "client-id", "client.id", "clientId"];
 
 /// The fields in which an assign or a poll says from which offset it asked to read.
-const STARTS: [&str; 4] = ["offset", "fetch_offset", "start_offset", "from_offset"];
+pub(super) const STARTS: [&str; 4] = ["offset", "fetch_offset", "start_offset", "from_offset"];
 
 /// All fields by which a poll may show that it need not continue after the one before.
 pub(crate) fn fields() -> impl Iterator<Item = &'static str> {

@@ -23,6 +23,7 @@ use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::faults::FaultTimeline;
 use crate::facts::index::{Slot, reads_count};
+use crate::facts::losses;
 use crate::facts::promises::is_used;
 use crate::options::{Contract, Options};
 use crate::report::{Coverage, ReasonDetail};
@@ -390,6 +391,25 @@ pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
         "{} read by nobody, and later records have the same keys: compaction removed them, or they are lost. Say which applies: --config \
          cleanup.policy=compact, or delete.",
         words::counted(count, "acknowledged record was", "acknowledged records were")
+    );
+    (count > 0).then_some(message)
+}
+
+/// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
+pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
+    let is_asked =
+        ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for("lost-write");
+    if !is_asked || is_native(ctx.history) {
+        return None;
+    }
+    let count: u64 = ctx.peers.gather(losses::before_starts(ctx)).into_iter().sum();
+    let remedy = match ctx.promises.config.from_beginning {
+        None => "Say where consumers start: --config auto.offset.reset=earliest, or latest",
+        Some(_) => "Record where it started: give its assign seek_to_beginning, or an offset",
+    };
+    let message = format!(
+        "{} read by nobody, and a consumer's first record has a higher offset: either it started there, or data is lost. {remedy}.",
+        words::counted(count, "written record was", "written records were")
     );
     (count > 0).then_some(message)
 }

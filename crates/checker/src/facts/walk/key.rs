@@ -2,7 +2,7 @@
 
 use super::answers::{delta, goes_back, is_overtaken, moved, passed_over, place, run};
 use super::lag::{Lag, Reach};
-use super::{Gap, Jump, Keep, Walk};
+use super::{Gap, Jump, Keep, Start, Walk};
 use crate::facts::index::{KeyIndex, NONE, Slot};
 use perjury_history::{History, KeyId, Kind, RecordsRef};
 
@@ -50,6 +50,7 @@ pub(super) struct KeyState {
     pub(super) sends: Run,
     gaps: Vec<Gap>,
     passages: Vec<Gap>,
+    starts: Vec<Start>,
     bridges: Vec<bool>,
     /// The last operation that polled the key out of order: it may have returned skipped records later.
     disordered: u32,
@@ -69,6 +70,7 @@ impl KeyState {
             sends: Run::EMPTY,
             gaps: Vec::new(),
             passages: Vec::new(),
+            starts: Vec::new(),
             bridges: Vec::new(),
             disordered: NONE,
             reach: Reach::default(),
@@ -80,6 +82,7 @@ impl KeyState {
         Walk {
             gaps: vec![self.gaps],
             passages: vec![self.passages],
+            starts: vec![self.starts],
             bridges: vec![self.bridges],
             lag,
             ..self.walk
@@ -258,6 +261,13 @@ impl KeyState {
             None => {}
             Some(0) => self.bridge(table, self.polls.first),
             Some(end) => self.passages.push(Gap { row: self.polls.row, first: 0, end }),
+        }
+    }
+
+    /// The operation in progress is its consumer's first on the key, and nothing says where that consumer started.
+    pub(super) fn begin_anywhere(&mut self, table: &KeyIndex, assigned: Option<usize>) {
+        if let Some(end) = place(table, self.polls.first).filter(|end| *end > 0) {
+            self.starts.push(Start { gap: Gap { row: self.polls.row, first: 0, end }, assigned });
         }
     }
 

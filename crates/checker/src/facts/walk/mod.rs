@@ -63,6 +63,15 @@ pub(crate) struct Gap {
     pub(crate) end: u32,
 }
 
+/// A consumer's first record of a key, where the history does not record where the consumer started.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Start {
+    /// The places before that record.
+    pub(crate) gap: Gap,
+    /// The completion of its assign; absent if the history does not say how it got the key.
+    pub(crate) assigned: Option<usize>,
+}
+
 /// The settings of the walk.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Keep {
@@ -111,6 +120,8 @@ pub(crate) struct Walk {
     /// What consumers skipped as they read the log, by key: within a poll, between two polls, or between their start and their
     /// first record.
     pub(crate) passages: Vec<Vec<Gap>>,
+    /// Where consumers were first seen beyond the first place, by key.
+    pub(crate) starts: Vec<Vec<Start>>,
     /// By key and place, whether a consumer reached it directly from the previous place, or from the beginning of the log, across
     /// offsets at which it saw nothing. Empty if no consumer did.
     pub(crate) bridges: Vec<Vec<bool>>,
@@ -131,6 +142,7 @@ impl Walk {
             send_back: tally(),
             gaps: Vec::new(),
             passages: Vec::new(),
+            starts: Vec::new(),
             bridges: Vec::new(),
             lag: None,
         }
@@ -152,6 +164,7 @@ impl Walk {
             all.send_back.merge(part.send_back);
             all.gaps.push(part.gaps.pop().unwrap_or_default());
             all.passages.push(part.passages.pop().unwrap_or_default());
+            all.starts.push(part.starts.pop().unwrap_or_default());
             all.bridges.push(part.bridges.pop().unwrap_or_default());
             all.lag = Lag::longer(all.lag, part.lag);
         }

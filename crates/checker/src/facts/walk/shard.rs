@@ -30,6 +30,8 @@ struct Client {
     came: bool,
     /// Whether it was assigned what it reads, and is in no group.
     alone: bool,
+    /// The completion of its last assign, unless it has been moved since.
+    assigned: Option<usize>,
     /// Whether it records its own rebalances, whether or not other clients do.
     tells: bool,
     /// The keys in which it was moved to the beginning and has read nothing since.
@@ -210,6 +212,8 @@ impl Shard<'_, '_> {
                         && extension(self.history, i, "group").is_none();
                     if sought || began_there {
                         state.begin_polls(table);
+                    } else if stand.is_none() && (!client.came || client.assigned.is_some()) {
+                        state.begin_anywhere(table, client.assigned);
                     }
                 }
                 if kind == Kind::Ok {
@@ -273,7 +277,7 @@ impl Shard<'_, '_> {
         let Some(Process::Client(process)) = self.history.process(i) else { return };
         let client =
             self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
-        client.came = true;
+        (client.came, client.assigned) = (true, None);
         let name = |local: u32| self.history.key(self.keys[local as usize].id).to_string();
         for (local, stand) in client.polled() {
             stand.moved |= is_moved(&name(local));
@@ -298,6 +302,7 @@ impl Shard<'_, '_> {
             client.sought.extend(&locals);
             client.waited = false;
         }
+        client.assigned = (is_ok && is_assign && !is_sought).then_some(i);
         if is_ok {
             client.alone = is_assign;
         }
