@@ -4,6 +4,7 @@
 
 use crate::matrix::{Resolved, setting_of};
 use chrono::{DateTime, Utc};
+use perjury_run::RunPlan;
 use perjury_store::{Estimate, RunId, Store, StoreError, free_name, write_json, write_whole};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,8 @@ use std::sync::Arc;
 pub const UNFINISHED_MAX: usize = 64;
 /// The most runs that may wait at a time, across all campaigns.
 pub const QUEUED_RUNS_MAX: usize = 20_000;
+/// The file that the executor keeps locked.
+const EXECUTOR_LOCK: &str = "executor.lock";
 
 /// Why an operation on campaigns failed.
 #[derive(Debug, thiserror::Error)]
@@ -290,7 +293,7 @@ impl CampaignStore {
     /// # Errors
     /// [`CampaignStoreError::Store`] when the lock file cannot be opened.
     pub fn lock(&self) -> Result<Option<ExecutorLock>, CampaignStoreError> {
-        let path = self.root.join("executor.lock");
+        let path = self.root.join(EXECUTOR_LOCK);
         let file = File::options()
             .create(true)
             .truncate(false)
@@ -302,6 +305,28 @@ impl CampaignStore {
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(e)) => Err(StoreError::io("lock", &path)(e).into()),
         }
+    }
+
+    /// Whether a process executes the campaigns of this store. Writes nothing.
+    pub fn has_executor(&self) -> bool {
+        let file = File::open(self.root.join(EXECUTOR_LOCK));
+        file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    }
+
+    /// The campaign as users should see it. A killed executor cannot record its own end, so without an executor nothing is
+    /// running: it is interrupted until it is resumed.
+    pub fn as_it_stands(&self, mut campaign: Campaign) -> Campaign {
+        if campaign.state.is_over() || self.has_executor() {
+            return campaign;
+        }
+        for run in campaign.runs.iter_mut().filter(|run| run.state == RunState::Running) {
+            run.state = RunState::Interrupted;
+        }
+        campaign.update_state(self.requested_state(&campaign.id));
+        if campaign.state == CampaignState::Running {
+            campaign.state = CampaignState::Interrupted;
+        }
+        campaign
     }
 
     /// Submits a campaign atomically; it then waits for the executor.
@@ -436,6 +461,14 @@ impl CampaignStore {
     /// [`CampaignStoreError::NoSuchCampaign`] for an impossible identifier.
     pub fn plan_file(&self, id: &str) -> Result<PathBuf, CampaignStoreError> {
         Ok(self.path(id)?.join("plan.toml"))
+    }
+
+    /// The resolved plans of its runs.
+    ///
+    /// # Errors
+    /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Json`].
+    pub fn plans(&self, id: &str) -> Result<Vec<RunPlan>, CampaignStoreError> {
+        self.read(id, "plans.json")
     }
 
     /// The resolved plan of one of its runs.

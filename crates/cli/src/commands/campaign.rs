@@ -81,11 +81,11 @@ enum Command {
         /// Identifier of the campaign.
         id: String,
     },
-    /// Resume a paused campaign. A cancelled one cannot be resumed.
-    Resume {
-        /// Identifier of the campaign.
-        id: String,
-    },
+    /// Resume a paused or interrupted campaign. A cancelled one cannot be resumed.
+    ///
+    /// If the campaign has begun and no `perjury serve` uses the store, this command executes the remaining runs, and its exit
+    /// code is that of the worst verdict.
+    Resume(ResumeArgs),
     /// Cancel a campaign for good. A run in progress is stopped early and checked.
     Cancel {
         /// Identifier of the campaign.
@@ -98,6 +98,22 @@ enum Command {
     },
     /// Print the JSON Schema of plan files.
     Schema,
+}
+
+#[derive(clap::Args)]
+struct ResumeArgs {
+    /// Identifier of the campaign.
+    id: String,
+    /// Leave the remaining runs to a `perjury serve` on the same store, and exit.
+    #[arg(long, conflicts_with = "fail_on")]
+    detach: bool,
+    /// Do not ask before using the programs, files, variables and addresses that the plan names.
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    known: KnownArgs,
+    #[command(flatten)]
+    fail_on: FailOn,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -117,7 +133,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
         Command::List => list(&campaigns()?, quiet)?,
         Command::Show { id, output } => show(&campaigns()?, &id, output)?,
         Command::Pause { id } => steer(&campaigns()?, &id, RequestedState::Pause)?,
-        Command::Resume { id } => resume(&campaigns()?, &id, quiet)?,
+        Command::Resume(args) => return resume(&campaigns()?, &args, quiet),
         Command::Cancel { id } => steer(&campaigns()?, &id, RequestedState::Cancel)?,
         Command::Run { plan, name, dry_run, detach, yes, known, fail_on } => {
             let known = known.read()?;
@@ -155,10 +171,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
                 .map_err(|e| usage(e.to_string()))?;
             output::write(&campaign.id)?;
             if !detach {
-                super::leftovers::undo(&args.store, &super::run::Stderr { quiet });
-                let executor =
-                    executor(&args.store, Arc::new(MachineClusters::new(clusters)), agreed)?;
-                wait(&campaigns, &campaign.id, executor, quiet)?;
+                wait(&campaigns, &campaign.id, (clusters, agreed), quiet)?;
                 return conclude(&campaigns, &campaign.id, (&known, &fail_on), quiet);
             }
         }
@@ -181,7 +194,7 @@ fn list(campaigns: &CampaignStore, quiet: bool) -> Result<()> {
     if all.is_empty() && !quiet {
         eprintln!("there are no campaigns yet; start one with `perjury campaign run PLAN`");
     }
-    for c in all {
+    for c in all.into_iter().map(|campaign| campaigns.as_it_stands(campaign)) {
         let n = c.counts();
         output::write(&format!(
             "{}\t{}\t{} of {} made\t{} invalid, {} valid, {} unknown",
@@ -202,7 +215,7 @@ fn print(value: &Value) -> Result<()> {
 }
 
 fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
-    let campaign = campaigns.load(id).map_err(unknown)?;
+    let campaign = campaigns.as_it_stands(campaigns.load(id).map_err(unknown)?);
     if form.map_or(!std::io::stdout().is_terminal(), |form| form == Form::Json) {
         let mut value = json!(campaign);
         value["counts"] = json!(campaign.counts());
@@ -233,7 +246,13 @@ fn conclusion(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> 
         .map(|ms| format!(", about {} left", style::span(Duration::from_millis(ms))));
     let text = textwrap::fill(&style::printable(&overview.conclusion), style::wrapped(COLUMNS));
     let (state, colour) = (campaign.state.as_str(), style::of(overview.tone).bold());
-    Ok(format!("{}: {state}{}\n{colour}{text}{colour:#}", campaign.id, left.unwrap_or_default()))
+    let (id, left) = (&campaign.id, left.unwrap_or_default());
+    let mut all = format!("{id}: {state}{left}\n{colour}{text}{colour:#}");
+    if campaign.state == CampaignState::Interrupted && !campaigns.load(id)?.state.is_over() {
+        let store = stores::typed(campaigns.store().root());
+        all += &format!("\nTo execute the rest: perjury campaign resume {id} --store {store}");
+    }
+    Ok(all)
 }
 
 /// What a run of a campaign left in the store.
@@ -287,12 +306,13 @@ fn unknown(error: CampaignStoreError) -> anyhow::Error {
 
 /// Requests a state. If no executor is running, it takes effect here.
 fn steer(campaigns: &CampaignStore, id: &str, wanted: RequestedState) -> Result<()> {
-    let campaign = campaigns.request(id, wanted).map_err(unknown)?;
+    let campaign = campaigns.as_it_stands(campaigns.request(id, wanted).map_err(unknown)?);
     output::write(&format!("{}\t{}", campaign.id, campaign.state.as_str()))
 }
 
-/// Resumes a campaign, and says so if that makes no run start.
-fn resume(campaigns: &CampaignStore, id: &str, quiet: bool) -> Result<()> {
+/// Resumes a campaign. Executes the rest of one that has begun if no other process does, and says so if no run starts.
+fn resume(campaigns: &CampaignStore, args: &ResumeArgs, quiet: bool) -> Result<ExitCode> {
+    let (id, known) = (args.id.as_str(), args.known.read()?);
     let campaign = campaigns.load(id).map_err(unknown)?;
     let store = stores::typed(campaigns.store().root());
     if campaign.state.is_over() || campaigns.requested_state(id) == RequestedState::Cancel {
@@ -306,17 +326,35 @@ fn resume(campaigns: &CampaignStore, id: &str, quiet: bool) -> Result<()> {
             campaign.name
         )));
     }
+    let is_served = campaigns.has_executor();
+    if !args.detach && !is_served && campaign.counts().queued < campaign.runs.len() {
+        let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
+        let plans = campaigns.plans(id).map_err(unknown)?;
+        let agreed = consent::agreed(plans.iter(), &clusters, &BTreeSet::new(), args.yes)?;
+        let campaign = campaigns.request(id, RequestedState::Run)?;
+        output::write(&format!("{id}\t{}", campaign.state.as_str()))?;
+        wait(campaigns, id, (clusters, agreed), quiet)?;
+        return conclude(campaigns, id, (&known, &args.fail_on), quiet);
+    }
     steer(campaigns, id, RequestedState::Run)?;
-    if !quiet && campaigns.lock()?.is_some() {
+    if !quiet && !is_served {
         output::to_stderr(&format!(
             "its runs wait until `perjury serve --store {store}` executes them"
         ));
     }
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Waits for a campaign. Where no service executes the campaigns of this store, this process does.
-fn wait(campaigns: &CampaignStore, id: &str, executor: ProcessExecutor, quiet: bool) -> Result<()> {
+fn wait(
+    campaigns: &CampaignStore,
+    id: &str,
+    (clusters, agreed): (Clusters, BTreeSet<Access>),
+    quiet: bool,
+) -> Result<()> {
+    let store = campaigns.store().root();
+    super::leftovers::undo(store, &super::run::Stderr { quiet });
+    let executor = executor(store, Arc::new(MachineClusters::new(clusters)), agreed)?;
     let queue = Queue::new(campaigns.clone(), Arc::new(executor), CheckConfig::default());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -387,7 +425,7 @@ fn conclude(
     (known, fail_on): (&Known, &FailOn),
     quiet: bool,
 ) -> Result<ExitCode> {
-    let campaign = campaigns.load(id)?;
+    let campaign = campaigns.as_it_stands(campaigns.load(id)?);
     if !quiet {
         // The exit code does not depend on the index.
         match conclusion(campaigns, &campaign) {

@@ -1,9 +1,10 @@
 //! Campaigns through the binary: from the plan file over the service to the runs on disk.
 
 use crate::support::service::Service;
-use crate::support::{perjury, processes_of, stderr, stdout, turn};
+use crate::support::{binary, perjury, processes_of, stderr, stdout, turn};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::time::Duration;
 
 fn plan(dir: &Path, text: &str) -> PathBuf {
@@ -148,5 +149,31 @@ fn a_service_that_is_killed_leaves_no_process_and_its_successor_ends_what_it_beg
         Some(0),
         "a service ends well when it is asked to"
     );
+    assert_eq!(processes_of(&store), Vec::<i32>::new());
+}
+
+#[test]
+fn a_campaign_whose_command_was_killed_is_interrupted_and_resuming_executes_the_rest() {
+    let _turn = turn();
+    let dir = tempfile::tempdir().unwrap();
+    let store = dir.path().join("store");
+    let text =
+        "name = \"a\"\nseeds = [1, 2]\n[run]\ntime_limit = \"2s\"\nrate = 40\nnemesis = []\n";
+    let mut command = binary();
+    command.args(["campaign", "run"]).arg(plan(dir.path(), text)).arg("--store").arg(&store);
+    let mut first = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    eventually("a run", || store.join("latest/history.jsonl").exists());
+    first.kill().unwrap();
+    first.wait().unwrap();
+
+    let listed = stdout(&campaign(&store, &["list"]));
+    let id = listed.split('\t').next().unwrap();
+    assert!(listed.contains("\tinterrupted\t"), "{listed}");
+    assert_eq!(show(&store, id)["counts"]["running"], 0);
+    assert!(stdout(&campaign(&store, &["show", id, "-o", "text"])).contains("campaign resume"));
+    let resumed = campaign(&store, &["resume", id]);
+    assert_eq!(resumed.status.code(), Some(2), "{}", stderr(&resumed));
+    assert_eq!(show(&store, id)["runs"][1]["state"], "done");
+    assert_eq!(campaign(&store, &["resume", id]).status.code(), Some(254), "nothing is left");
     assert_eq!(processes_of(&store), Vec::<i32>::new());
 }
