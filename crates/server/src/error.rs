@@ -282,6 +282,12 @@ impl From<StoreError> for ApiError {
             StoreError::Running { .. } | StoreError::Taken { .. } => {
                 ApiError::conflict(e.to_string(), "Wait until it is over, or cancel its campaign.")
             }
+            StoreError::Full { .. } => ApiError::new(
+                StatusCode::INSUFFICIENT_STORAGE,
+                "disk-full",
+                e.to_string(),
+                "Ask again when there is room.",
+            ),
             StoreError::BadTicket { .. } => {
                 ApiError::bad_request(e.to_string(), "Copy the address from the tracker's page.")
             }

@@ -338,16 +338,7 @@ impl Server {
         tracing::info!(address = %self.local, "serving");
         let state = self.state;
         let stop = state.stop.clone();
-        let working = {
-            let (queue, stop) = (Arc::clone(&state.queue), stop.clone());
-            tokio::spawn(async move {
-                let worked = queue.work(&stop, &Until::Stopped).await;
-                if let Err(error) = &worked {
-                    tracing::error!(%error, "the campaign queue has stopped");
-                }
-                worked
-            })
-        };
+        let working = tokio::spawn(work(Arc::clone(&state.queue), stop.clone()));
         let looking = tokio::spawn(look_at_all(Arc::clone(&state.index)));
         let keeping = tokio::spawn(routes::retention::keep(state.clone(), stop.clone()));
         let reporter = state.webhook.clone();
@@ -371,6 +362,25 @@ impl Server {
             worked?;
         }
         Ok(())
+    }
+}
+
+/// Executes campaigns until it is stopped. A full disk holds them up only until there is room again.
+async fn work(queue: Arc<Queue>, stop: CancellationToken) -> Result<(), CampaignStoreError> {
+    let store = queue.campaigns().store();
+    loop {
+        let Err(error) = queue.work(&stop, &Until::Stopped).await else { return Ok(()) };
+        let Err(full) = store.room() else {
+            tracing::error!(%error, "the campaign queue has stopped");
+            return Err(error);
+        };
+        tracing::error!(error = %full, "campaigns wait until there is room");
+        while store.room().is_err() {
+            tokio::select! {
+                () = stop.cancelled() => return Err(full.into()),
+                () = tokio::time::sleep(Duration::from_secs(1)) => {}
+            }
+        }
     }
 }
 

@@ -35,6 +35,12 @@ pub enum StoreError {
         /// The bound in bytes.
         max: u64,
     },
+    /// The disk of the store has no room left.
+    #[error("the disk of the store {} is full; free some space, for instance by deleting runs", root.display())]
+    Full {
+        /// The store.
+        root: PathBuf,
+    },
     /// An invalid run identifier.
     #[error(transparent)]
     BadId(#[from] BadId),

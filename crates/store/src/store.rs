@@ -13,6 +13,8 @@ use std::time::{Duration, SystemTime};
 
 /// Runs of one name that start within the same millisecond move on by one each; more than this many never do.
 const NAME_ATTEMPTS_MAX: u32 = 1000;
+/// With less free space than this, the index cannot even create its journal and take one change.
+const ROOM_BYTES_MIN: u64 = 256 << 10;
 
 /// All run directories under one root.
 #[derive(Debug)]
@@ -93,6 +95,19 @@ impl Store {
     /// The directory that holds everything.
     pub fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// Checks that its disk has room for more.
+    ///
+    /// # Errors
+    /// [`StoreError::Full`] when it has run out of blocks or inodes.
+    pub fn room(&self) -> Result<(), StoreError> {
+        let Ok(disk) = nix::sys::statvfs::statvfs(&self.root) else { return Ok(()) };
+        let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
+        // A file system that does not count blocks or inodes reports a total of 0.
+        let is_full = (disk.blocks() > 0 && free < ROOM_BYTES_MIN.into())
+            || (disk.files() > 0 && disk.files_available() == 0);
+        if is_full { Err(StoreError::Full { root: self.root.clone() }) } else { Ok(()) }
     }
 
     /// Creates the directory of a new run, records this process as its writer, and points both `latest` links at it. Two

@@ -174,10 +174,10 @@ struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
     /// `None` if this user may not mount anything.
-    fn new() -> Option<SmallDisk> {
+    fn new(mib: u32) -> Option<SmallDisk> {
         let disk = SmallDisk(tempfile::tempdir().unwrap());
         let mut mount = std::process::Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", "size=300m", "tmpfs"]).arg(disk.0.path());
+        mount.args(["-t", "tmpfs", "-o", &format!("size={mib}m"), "tmpfs"]).arg(disk.0.path());
         mount.stderr(Stdio::null()).status().is_ok_and(|status| status.success()).then_some(disk)
     }
 }
@@ -191,7 +191,7 @@ impl Drop for SmallDisk {
 #[test]
 fn a_disk_that_fills_up_ends_a_run_and_not_its_verdict() {
     let _turn = turn();
-    let Some(disk) = SmallDisk::new() else { return support::left_out("mounting needs root") };
+    let Some(disk) = SmallDisk::new(300) else { return support::left_out("mounting needs root") };
     let store = disk.0.path().join("store");
     let mut command = support::binary();
     command.args(["run", "--time-limit", "120s", "--store", store.to_str().unwrap()]).args(LOAD);
@@ -216,4 +216,22 @@ fn a_disk_that_fills_up_ends_a_run_and_not_its_verdict() {
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(report.contains("UNKNOWN") && said.contains("is the disk full?"), "{said}\n{report}");
     assert!(said.contains("No space left on device"), "{said}");
+}
+
+#[test]
+fn a_server_says_that_its_disk_is_full_and_is_not_ready_until_there_is_room() {
+    let Some(disk) = SmallDisk::new(8) else { return support::left_out("mounting needs root") };
+    let (store, other) = (disk.0.path().join("store"), disk.0.path().join("other"));
+    let service = support::service::Service::start(&store, &[]);
+    std::fs::create_dir(&other).unwrap();
+    let ballast = disk.0.path().join("ballast");
+    let _ = std::io::copy(&mut std::io::repeat(1), &mut std::fs::File::create(&ballast).unwrap());
+    let (status, health) = service.get("/readyz");
+    assert!(status == 503 && health.to_string().contains("is full"), "{health}");
+    let refused =
+        support::perjury(&["serve", "--bind", "127.0.0.1:0", "--store", other.to_str().unwrap()]);
+    let said = support::stderr(&refused);
+    assert!(said.contains("is full") && !said.contains("reindex"), "{said}");
+    std::fs::remove_file(ballast).unwrap();
+    assert_eq!(service.get("/readyz").0, 200);
 }

@@ -36,16 +36,15 @@ pub(crate) async fn healthz() -> Json<Health> {
     Json(Health::new(None))
 }
 
-/// Readiness check: the store can be read. Also reports whether the pages are built in.
+/// Readiness check: the store can be read, and its disk has room. Also reports whether the pages are built in.
 #[utoipa::path(get, path = "/readyz", tag = "service",
-    responses((status = 200, description = "the store can be read", body = Health), (status = 503, description = "the store cannot be read", body = Health)))]
+    responses((status = 200, description = "the store can be read", body = Health), (status = 503, description = "the store cannot be read, or its disk is full", body = Health)))]
 pub(crate) async fn readyz(State(state): State<AppState>) -> (StatusCode, Json<Health>) {
     let root = state.store.root();
-    match std::fs::read_dir(root) {
-        Ok(_) => (StatusCode::OK, Json(Health::new(None))),
-        Err(e) => {
-            let problem = format!("cannot read the store {}: {e}", root.display());
-            (StatusCode::SERVICE_UNAVAILABLE, Json(Health::new(Some(problem))))
-        }
-    }
+    let problem = match std::fs::read_dir(root) {
+        Ok(_) => state.store.room().err().map(|full| full.to_string()),
+        Err(e) => Some(format!("cannot read the store {}: {e}", root.display())),
+    };
+    let status = if problem.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, Json(Health::new(problem)))
 }

@@ -37,7 +37,7 @@ const FRESH: Duration = Duration::from_secs(2);
 #[non_exhaustive]
 pub enum IndexError {
     /// SQLite failed.
-    #[error("the index of the runs failed: {0}; `perjury reindex` rebuilds it")]
+    #[error("the index of the runs failed: {0}{advice}", advice = advice(.0))]
     Sqlite(#[from] rusqlite::Error),
     /// A row holds no summary.
     #[error("a row of the index is not readable: {0}; `perjury reindex` rebuilds it")]
@@ -84,18 +84,7 @@ impl Index {
     /// # Errors
     /// [`IndexError::Store`] when the folder cannot be made, [`IndexError::Sqlite`] when the file cannot be used.
     pub fn open(store: Arc<Store>) -> Result<Index, IndexError> {
-        let path = path_of(&store);
-        let folder = path.parent().unwrap_or(store.root());
-        fs::create_dir_all(folder).map_err(StoreError::io("create", folder))?;
-        let db = match connect(&path) {
-            Ok(Some(db)) => db,
-            Ok(None) => rebuilt(&path)?,
-            Err(IndexError::Sqlite(error)) if is_damage(&error) => {
-                tracing::warn!(%error, path = %path.display(), "the index is damaged; rebuilding it");
-                rebuilt(&path)?
-            }
-            Err(error) => return Err(error),
-        };
+        let db = opened(&path_of(&store)).map_err(|error| explained(&store, error))?;
         Ok(Index { store, db: Mutex::new(db) })
     }
 
@@ -125,7 +114,8 @@ impl Index {
     /// # Errors
     /// As [`Index::refresh`].
     pub fn reindex(&self) -> Result<Refreshed, IndexError> {
-        self.db.lock().execute_batch("BEGIN; DELETE FROM runs; DELETE FROM names; COMMIT;")?;
+        let sql = "BEGIN; DELETE FROM runs; DELETE FROM names; COMMIT;";
+        self.db.lock().execute_batch(sql).map_err(|error| explained(&self.store, error.into()))?;
         self.update(true)
     }
 
@@ -157,7 +147,7 @@ impl Index {
         if !all {
             self.unsettled(&db, &mut changes)?;
         }
-        changes.write(&mut db)
+        changes.write(&mut db).map_err(|error| explained(&self.store, error))
     }
 
     /// Compares the runs of one name with what the index holds of them.
@@ -365,6 +355,30 @@ fn path_of(store: &Store) -> PathBuf {
     store.root().join(".index").join("index.sqlite")
 }
 
+fn opened(path: &Path) -> Result<Connection, IndexError> {
+    if let Some(folder) = path.parent() {
+        fs::create_dir_all(folder).map_err(StoreError::io("create", folder))?;
+    }
+    match connect(path) {
+        Ok(Some(db)) => Ok(db),
+        Ok(None) => rebuilt(path),
+        Err(IndexError::Sqlite(error)) if is_damage(&error) => {
+            tracing::warn!(%error, path = %path.display(), "the index is damaged; rebuilding it");
+            rebuilt(path)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Why a write failed. SQLite reports a full disk as an I/O error, too, or as a file that it cannot open.
+fn explained(store: &Store, error: IndexError) -> IndexError {
+    let full = Some(rusqlite::ErrorCode::DiskFull);
+    if matches!(&error, IndexError::Sqlite(error) if error.sqlite_error_code() == full) {
+        return StoreError::Full { root: store.root().to_owned() }.into();
+    }
+    store.room().err().map_or(error, IndexError::from)
+}
+
 /// The connection; none when the file was written by another version.
 fn connect(path: &Path) -> Result<Option<Connection>, IndexError> {
     let mut db = Connection::open(path)?;
@@ -383,6 +397,11 @@ fn rebuilt(path: &Path) -> Result<Connection, IndexError> {
         }
     }
     connect(path)?.ok_or_else(|| IndexError::Sqlite(rusqlite::Error::InvalidQuery))
+}
+
+/// Rebuilding helps only if the file is damaged.
+fn advice(error: &rusqlite::Error) -> &'static str {
+    if is_damage(error) { "; `perjury reindex` rebuilds it" } else { "" }
 }
 
 fn is_damage(error: &rusqlite::Error) -> bool {
