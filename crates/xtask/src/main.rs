@@ -16,6 +16,7 @@ mod porcupine;
 mod process;
 mod purity;
 mod record;
+mod release;
 mod soak;
 mod test;
 mod tidy;
@@ -56,6 +57,8 @@ enum Command {
     Mutants(mutants::Args),
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
+    /// Keep a store, a bundle and the corpus of this version, which every later release must open.
+    Release(release::Args),
 }
 
 fn main() -> ExitCode {
@@ -80,5 +83,6 @@ fn run(command: Command) -> Result<()> {
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Release(args) => release::run(&args),
     }
 }

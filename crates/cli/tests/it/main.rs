@@ -22,6 +22,7 @@ mod manual;
 mod memory;
 mod pins;
 mod real;
+mod releases;
 mod schedule;
 mod secured;
 mod segments;

@@ -8,9 +8,11 @@ use sha2::{Digest, Sha256};
 use std::io::{Cursor, Write};
 use zip::CompressionMethod;
 
-/// Bundles as the commits of these names wrote them. The page of the first has no ticket.
-const RELEASES: [&[u8]; 2] =
-    [include_bytes!("../releases/0298ec0.zip"), include_bytes!("../releases/83b7596.zip")];
+/// Bundles as these releases wrote them. The page of the first has no ticket.
+const RELEASES: [&[u8]; 2] = [
+    include_bytes!("../../../cli/tests/releases/0.1.0/evidence.zip"),
+    include_bytes!("../../../cli/tests/releases/0.2.0/evidence.zip"),
+];
 const DATA: &str = "id=\"perjury-data\">";
 
 fn today() -> Vec<u8> {

@@ -25,11 +25,16 @@ impl Drop for Service {
 impl Service {
     /// A running service for this store.
     pub(crate) fn start(store: &Path, args: &[&str]) -> Service {
+        Service::logging(store, args, Stdio::null())
+    }
+
+    /// The same with a place for its log.
+    pub(crate) fn logging(store: &Path, args: &[&str], log: Stdio) -> Service {
         let mut child = binary()
             .args(["serve", "--bind", "127.0.0.1:0", "--store", store.to_str().unwrap()])
             .args(args)
             .stdout(Stdio::piped())
-            .stderr(Stdio::null())
+            .stderr(log)
             .spawn()
             .unwrap();
         let mut line = String::new();
