@@ -169,11 +169,18 @@ fn stores_are_served() {
             release.says(&["campaign", "pause", name(&campaign)]);
         }
         let log = release.copy.path().join("log");
-        let service = Service::logging(
-            &release.store(),
-            &["--no-token"],
-            fs::File::create(&log).unwrap().into(),
-        );
+        let store = release.store();
+        let token = stdout(&perjury(&[
+            "token",
+            "create",
+            "new",
+            "--role",
+            "read",
+            "--store",
+            text(&store),
+        ]));
+        let mut service = Service::logging(&store, &[], fs::File::create(&log).unwrap().into());
+        service.login_url = service.at(&format!("/login?token={}", token.trim()));
         let get = |path: &str| {
             let (status, body) = service.get(&format!("/api/v1/{path}"));
             assert_eq!(status, 200, "{path} of {:?}: {body}", release.folder);
