@@ -20,12 +20,18 @@
 //! An integer key or value is stored in `key` or `value`, text in `key_text` or `value_text`. The header of the native form is the
 //! file's metadata entry `perjury`, and `perjury.torn` counts the bytes of a torn last line that was dropped.
 //!
+//! # Files that other programs have rewritten
+//! Columns are found by name, `item` may be a standard three-level list, and any field may be declared optional. Pages may be
+//! compressed with snappy, gzip or zstd. The metadata entries must have been kept: pyarrow does that, DuckDB only on request.
+//!
 //! # Bounds
-//! Files are written without compression, and only uncompressed files are read. The size of a file limits its number of rows and
-//! items ([`room`]), so a hostile file costs memory in proportion to its size, whatever it declares.
+//! Files are written without compression. The size of a file limits its number of rows and items ([`room`]) and the size of its
+//! pages after decompression, so a hostile file costs memory in proportion to its size, whatever it declares.
 
 mod columns;
 mod items;
+mod layout;
+mod pages;
 mod read;
 mod schema;
 mod words;
@@ -38,6 +44,11 @@ pub use write::write;
 const FREE: u64 = 1 << 21;
 /// How many more it may have for each of its bytes. Files of recorded runs have one for every five bytes.
 const PER_BYTE: u64 = 4;
+
+/// Any file may decompress to this many bytes, whatever its size.
+const FREE_BYTES: u64 = 64 << 20;
+/// Beyond that, it may decompress to this many times its size.
+const RATIO_MAX: u64 = 400;
 
 /// This many records repeated from earlier rows cost as much as one item.
 const AGAIN_PER_ITEM: u64 = 16;

@@ -1,17 +1,21 @@
 //! Reading a history in batches of rows.
 
 use crate::columns::{Column, try_map};
-use crate::items;
+use crate::layout::{self, Layout};
 use crate::schema::{CLUSTER, HEADER, NEMESIS, TORN, column, message};
 use crate::words::{Name, Words};
 use crate::write::ROWS;
-use crate::{AGAIN_PER_ITEM, room};
+use crate::{AGAIN_PER_ITEM, FREE_BYTES, RATIO_MAX, items, pages, room};
 use parquet::basic::{Compression, Encoding};
-use parquet::column::reader::{ColumnReaderImpl, get_typed_column_reader};
+use parquet::column::page::PageReader;
+use parquet::column::reader::ColumnReaderImpl;
 use parquet::data_type::{ByteArrayType, DataType, Int32Type, Int64Type};
 use parquet::errors::ParquetError;
-use parquet::file::metadata::RowGroupMetaData;
-use parquet::file::reader::{ChunkReader, FileReader, RowGroupReader, SerializedFileReader};
+use parquet::file::metadata::{
+    ColumnChunkMetaData, FileMetaData, ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData,
+};
+use parquet::file::reader::ChunkReader;
+use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor};
 use perjury_history::{
     Extra, ExtraCache, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, NO_TIME,
     OpError, Payload, Process, ProcessCode, ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
@@ -19,14 +23,15 @@ use perjury_history::{
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
 /// How many rows are decoded at a time.
 const BATCH: usize = 4096;
 
-/// Reads a history that [`write`](crate::write) wrote. `name` is only for messages. The source is a file, or bytes in memory. Only
-/// a few decoded batches are held at a time.
+/// Reads a history that [`write`](crate::write) wrote, also after another program has rewritten it. `name` is only for messages. The
+/// source is a file, or bytes in memory. Only a few decoded batches are held at a time.
 ///
 /// # Errors
 /// Names the row at which the content breaks the schema or the operation model, counted from 1; 0 when no row is to blame.
@@ -70,13 +75,21 @@ fn flaw(row: u64, item: u64, message: impl Into<String>) -> Bad {
 
 fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result<History, Bad> {
     let size = source.len();
-    let file = SerializedFileReader::new(source)?;
-    let mut state = begin(&file)?;
+    let file = ParquetMetaDataReader::new().parse_and_finish(&source)?;
+    let ours = SchemaDescriptor::new(Arc::new(message()?));
+    let layouts = layout::find(&ours, file.file_metadata().schema_descr());
+    let layouts = &layouts.map_err(|why| flaw(0, 0, why))?;
+    let mut state = begin(file.file_metadata())?;
     state.again_left = fits(&file, size)?.saturating_mul(AGAIN_PER_ITEM);
-    let sizes = || file.metadata().row_groups().iter().map(rows_of);
+    let sizes = || file.row_groups().iter().map(rows_of);
     let rows: usize = sizes().sum();
     state.builder.reserve(rows);
-    let open = |at, batch| Group::open(file.get_row_group(at)?.as_ref(), batch);
+    let source = Arc::new(source);
+    let open = |at, batch| {
+        let group = file.row_group(at);
+        let pages = |chunk: &_| pages::open(Arc::clone(&source), chunk, rows_of(group));
+        Group::open(&Chunks { group, layouts, pages: &pages }, batch)
+    };
     // Only one thread may read the file, so the one that decodes ahead must finish each row group.
     if rows as u64 >= options.ahead_from && sizes().all(|rows| rows <= ROWS) {
         thread::scope(|scope| {
@@ -97,14 +110,14 @@ fn rows_of(group: &RowGroupMetaData) -> usize {
 
 /// Checks the metadata against the size of the file, before any memory is reserved. Returns how many more rows and items the file
 /// could have.
-fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
-    let (mut bytes, mut levels) = (0u64, 0u64);
-    for group in file.metadata().row_groups() {
+fn fits(file: &ParquetMetaData, size: u64) -> Result<u64, Bad> {
+    let (mut bytes, mut decompressed, mut levels) = (0u64, 0u64, 0u64);
+    for group in file.row_groups() {
         let mut most = group.num_rows();
         for chunk in group.columns() {
             if chunk.compression() != Compression::UNCOMPRESSED {
-                let message = "its pages are compressed, and only uncompressed ones are read";
-                return Err(flaw(0, 0, message));
+                let bytes = chunk.uncompressed_size().cast_unsigned();
+                decompressed = decompressed.saturating_add(bytes);
             }
             let places = [chunk.data_page_offset(), chunk.compressed_size(), chunk.num_values()];
             if places.into_iter().chain(chunk.dictionary_page_offset()).any(|n| n < 0) {
@@ -125,6 +138,13 @@ fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
         let message = format!("its columns declare {bytes} bytes, but the file has {size}");
         return Err(flaw(0, 0, message));
     }
+    let most = size.saturating_mul(RATIO_MAX).max(FREE_BYTES);
+    if decompressed > most {
+        let message = format!(
+            "it decompresses to {decompressed} bytes, but a file of {size} bytes may have {most} at most"
+        );
+        return Err(flaw(0, 0, message));
+    }
     if levels > room(size) {
         let message = format!(
             "it declares {levels} rows and items, but a file of {size} bytes may have {} at most",
@@ -135,19 +155,37 @@ fn fits(file: &dyn FileReader, size: u64) -> Result<u64, Bad> {
     Ok(room(size) - levels)
 }
 
-/// Checks that the pages of each column hold no more values than the column declares, and a dictionary no more than fit into its
-/// bytes: the decoder reserves memory for as many as a page declares. Returns for each column whether its dictionary is empty,
-/// which means that it has no values.
-fn check_pages(group: &dyn RowGroupReader) -> Result<Vec<bool>, Bad> {
-    let mut are_void = Vec::new();
-    for (at, chunk) in group.metadata().columns().iter().enumerate() {
-        let mut left = chunk.num_values().cast_unsigned();
+type Pages = Box<dyn PageReader>;
+
+/// The columns of a row group, as they are stored.
+pub(crate) struct Chunks<'a> {
+    group: &'a RowGroupMetaData,
+    layouts: &'a [Layout],
+    pages: &'a dyn Fn(&ColumnChunkMetaData) -> Result<Pages, ParquetError>,
+}
+
+impl Chunks<'_> {
+    /// How the file describes the column with this number in our schema.
+    pub(crate) fn described(&self, at: usize) -> &ColumnDescPtr {
+        &self.layouts[at].found
+    }
+
+    /// The pages of that column.
+    pub(crate) fn pages(&self, at: usize) -> Result<Pages, ParquetError> {
+        (self.pages)(self.group.column(self.layouts[at].at))
+    }
+
+    /// Checks that the pages of a column hold no more values than the column declares, and a dictionary no more than fit into its
+    /// bytes: the decoder reserves memory for as many as a page declares. Returns whether its dictionary is empty, which means that
+    /// it has no values.
+    fn check_pages(&self, at: usize) -> Result<bool, Bad> {
+        let mut left = self.group.column(self.layouts[at].at).num_values().cast_unsigned();
         let (mut is_empty, mut is_coded) = (false, true);
-        for page in group.get_column_page_reader(at)? {
+        for page in self.pages(at)? {
             let page = page?;
             let known = match page.encoding() {
                 Encoding::RLE_DICTIONARY | Encoding::DELTA_BINARY_PACKED => page.is_data_page(),
-                other => other == Encoding::PLAIN,
+                other => matches!(other, Encoding::PLAIN | Encoding::PLAIN_DICTIONARY),
             };
             if !known {
                 let message =
@@ -168,33 +206,22 @@ fn check_pages(group: &dyn RowGroupReader) -> Result<Vec<bool>, Bad> {
                 is_empty = page.buffer().is_empty();
             }
         }
-        are_void.push(is_empty && is_coded);
+        Ok(is_empty && is_coded)
     }
-    Ok(are_void)
 }
 
-/// Checks schema and metadata.
-fn begin(file: &dyn FileReader) -> Result<State, Bad> {
-    let metadata = file.metadata().file_metadata();
-    let known = message()?;
-    let found = metadata.schema_descr();
-    let expected = parquet::schema::types::SchemaDescriptor::new(std::sync::Arc::new(known));
-    let same = found.num_columns() == column::COUNT
-        && (0..column::COUNT).all(|i| {
-            let (a, b) = (found.column(i), expected.column(i));
-            a.path() == b.path()
-                && a.physical_type() == b.physical_type()
-                && a.max_def_level() == b.max_def_level()
-                && a.max_rep_level() == b.max_rep_level()
-        });
-    if !same {
-        return Err(flaw(0, 0, "its columns are not those of a Perjury history"));
-    }
+/// Guessing the header could convict a cluster of what its settings allow, or take a part of a history for all of it.
+const NO_HEADER: &str = "its events are there, but its metadata entry perjury is missing: the header, with the settings that the \
+    verdict depends on. DuckDB, Polars and Spark drop it. In DuckDB, read it from the original with parquet_kv_metadata() and give \
+    it to COPY as (KV_METADATA {perjury: '…'})";
+
+/// Reads the header.
+fn begin(metadata: &FileMetaData) -> Result<State, Bad> {
     let entry = |key: &str| {
         let entries = metadata.key_value_metadata()?;
         entries.iter().find(|e| e.key == key)?.value.as_deref()
     };
-    let header = entry(HEADER).ok_or_else(|| flaw(0, 0, "its metadata has no entry perjury"))?;
+    let header = entry(HEADER).ok_or_else(|| flaw(0, 0, NO_HEADER))?;
     let header = jsonl::read_header(header.as_bytes(), HEADER, &ReadOptions::default())
         .map_err(|error| Bad { row: 0, item: 0, kind: error.kind })?;
     let mut builder = HistoryBuilder::new(header);
@@ -208,17 +235,24 @@ fn begin(file: &dyn FileReader) -> Result<State, Bad> {
 /// A column of a row group, with some of its rows in memory.
 pub(crate) struct Field<T: DataType> {
     reader: ColumnReaderImpl<T>,
+    layout: Layout,
     is_void: bool,
     rows: Column<T::T>,
 }
 
 impl<T: DataType> Field<T> {
-    fn open(group: &dyn RowGroupReader, are_void: &[bool], at: usize) -> Result<Self, Bad> {
-        Ok(Field::new(get_typed_column_reader(group.get_column_reader(at)?), are_void[at]))
+    fn open(chunks: &Chunks<'_>, at: usize) -> Result<Self, Bad> {
+        let described = Arc::clone(chunks.described(at));
+        Field::new(ColumnReaderImpl::new(described, chunks.pages(at)?), chunks, at)
     }
 
-    pub(crate) fn new(reader: ColumnReaderImpl<T>, is_void: bool) -> Self {
-        Field { reader, is_void, rows: Column::default() }
+    pub(crate) fn new(
+        reader: ColumnReaderImpl<T>,
+        chunks: &Chunks<'_>,
+        at: usize,
+    ) -> Result<Self, Bad> {
+        let (layout, is_void) = (chunks.layouts[at].clone(), chunks.check_pages(at)?);
+        Ok(Field { reader, layout, is_void, rows: Column::default() })
     }
 
     /// Replaces the current batch with the next rows.
@@ -226,7 +260,10 @@ impl<T: DataType> Field<T> {
         self.rows.clear();
         let Column { values, def, rep } = &mut self.rows;
         let (read, ..) = self.reader.read_records(count, Some(def), Some(rep), values)?;
-        if read < count { Err(flaw(0, 0, "a column ends before the others")) } else { Ok(()) }
+        if read < count {
+            return Err(flaw(0, 0, "a column ends before the others"));
+        }
+        self.layout.translate(&mut self.rows).map_err(|why| flaw(0, 0, why))
     }
 
     /// Reads the next rows of an item field. They must begin at the same items as in the column `what`. A field that no item has
@@ -268,22 +305,21 @@ pub(crate) struct Group {
 
 impl Group {
     /// Opens the columns, and decodes a first batch of at most this many rows.
-    fn open(group: &dyn RowGroupReader, batch: usize) -> Result<Self, Bad> {
-        let are_void = &check_pages(group)?;
+    fn open(chunks: &Chunks<'_>, batch: usize) -> Result<Self, Bad> {
         let mut columns = Group {
-            left: rows_of(group.metadata()),
-            time: Field::open(group, are_void, column::TIME)?,
-            process: Field::open(group, are_void, column::PROCESS)?,
-            kind: Words::open(group, are_void, column::TYPE, kind_of)?,
-            f: Words::open(group, are_void, column::F, Name::new)?,
-            extra: Field::open(group, are_void, column::EXTRA)?,
-            what: Field::open(group, are_void, column::WHAT)?,
-            key: Field::open(group, are_void, column::KEY)?,
-            key_text: Words::open(group, are_void, column::KEY_TEXT, Name::new)?,
-            offset: Field::open(group, are_void, column::OFFSET)?,
-            value: Field::open(group, are_void, column::VALUE)?,
-            value_text: Field::open(group, are_void, column::VALUE_TEXT)?,
-            meta: Field::open(group, are_void, column::META)?,
+            left: rows_of(chunks.group),
+            time: Field::open(chunks, column::TIME)?,
+            process: Field::open(chunks, column::PROCESS)?,
+            kind: Words::open(chunks, column::TYPE, kind_of)?,
+            f: Words::open(chunks, column::F, Name::new)?,
+            extra: Field::open(chunks, column::EXTRA)?,
+            what: Field::open(chunks, column::WHAT)?,
+            key: Field::open(chunks, column::KEY)?,
+            key_text: Words::open(chunks, column::KEY_TEXT, Name::new)?,
+            offset: Field::open(chunks, column::OFFSET)?,
+            value: Field::open(chunks, column::VALUE)?,
+            value_text: Field::open(chunks, column::VALUE_TEXT)?,
+            meta: Field::open(chunks, column::META)?,
         };
         columns.next(batch)?;
         Ok(columns)

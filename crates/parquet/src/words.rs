@@ -4,14 +4,13 @@
 //! dictionary and in pages that hold texts directly.
 
 use crate::columns::Column;
-use crate::read::{Bad, Field};
+use crate::read::{Bad, Chunks, Field};
 use bytes::Bytes;
 use parquet::basic::{Encoding, Type as PhysicalType};
 use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::column::reader::ColumnReaderImpl;
 use parquet::data_type::Int32Type;
 use parquet::errors::{ParquetError, Result};
-use parquet::file::reader::RowGroupReader;
 use parquet::schema::types::{ColumnDescriptor, Type};
 use rustc_hash::FxHashMap;
 use std::cell::Cell;
@@ -28,21 +27,20 @@ pub(crate) struct Words<T> {
 
 impl<T> Words<T> {
     pub(crate) fn open(
-        group: &dyn RowGroupReader,
-        are_void: &[bool],
+        chunks: &Chunks<'_>,
         at: usize,
         meaning: fn(&[u8]) -> T,
     ) -> std::result::Result<Self, Bad> {
-        let column = group.metadata().column(at).column_descr();
+        let column = chunks.described(at);
         let (def, rep) = (column.max_def_level(), column.max_rep_level());
         let number = Type::primitive_type_builder(column.name(), PhysicalType::INT32).build()?;
         let descriptor = ColumnDescriptor::new(Arc::new(number), def, rep, column.path().clone());
         let (words, new) = channel();
-        let pages = group.get_column_page_reader(at)?;
-        let levels = usize::from(def > 0) + usize::from(rep > 0);
+        let pages = chunks.pages(at)?;
+        let levels = [def > 0, rep > 0];
         let pages = Numbered { pages, levels, numbers: FxHashMap::default(), words };
         let reader = ColumnReaderImpl::new(Arc::new(descriptor), Box::new(pages));
-        let numbers = Field::new(reader, are_void[at]);
+        let numbers = Field::new(reader, chunks, at)?;
         Ok(Words { numbers, new, meaning, meanings: Vec::new() })
     }
 
@@ -96,8 +94,8 @@ impl<T: Copy> Name<T> {
 /// Pages with numbers in place of texts.
 struct Numbered {
     pages: Box<dyn PageReader>,
-    /// How many kinds of levels precede the values of a page.
-    levels: usize,
+    /// Whether definition levels, and whether repetition levels, precede the values of a page.
+    levels: [bool; 2],
     numbers: FxHashMap<Bytes, i32>,
     /// Receives each text when it is numbered.
     words: Sender<Bytes>,
@@ -136,7 +134,7 @@ impl Numbered {
 
     /// The size in bytes of the levels at the start of a version 1 page, where their length precedes them.
     fn levels_of(&self, page: &Bytes) -> Result<usize> {
-        (0..self.levels).try_fold(0usize, |at, _| {
+        self.levels.iter().filter(|has| **has).try_fold(0usize, |at, _| {
             let len =
                 page.get(at..).and_then(<[u8]>::first_chunk).ok_or_else(|| ends("a level"))?;
             let len = usize::try_from(u32::from_le_bytes(*len)).unwrap_or(usize::MAX);
@@ -161,7 +159,8 @@ impl PageReader for Numbered {
                 rep_level_encoding: rep,
                 ..
             }) => {
-                if self.levels > 0 && [*def, *rep] != [Encoding::RLE; 2] {
+                let mut encodings = self.levels.into_iter().zip([*def, *rep]);
+                if encodings.any(|(has, encoding)| has && encoding != Encoding::RLE) {
                     let message = "the levels of a page use an unsupported encoding";
                     return Err(ParquetError::General(message.into()));
                 }

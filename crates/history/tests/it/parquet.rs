@@ -7,7 +7,8 @@ use crate::common;
 use bytes::Bytes;
 use common::events;
 use parquet::file::metadata::{
-    FileMetaData, ParquetMetaData, ParquetMetaDataReader, ParquetMetaDataWriter, RowGroupMetaData,
+    ColumnChunkMetaData, FileMetaData, ParquetMetaData, ParquetMetaDataReader,
+    ParquetMetaDataWriter, RowGroupMetaData,
 };
 use perjury_history::formats::{self, Format};
 use perjury_history::{
@@ -307,4 +308,48 @@ fn damage_is_an_error_or_shows_nowhere() {
         }
     }
     assert!(read_all > 0 && refused > 0, "{read_all} read, {refused} refused");
+}
+
+/// A file that pyarrow 27.0.0 or DuckDB 2.0.1 made of `original`: by `write_table(read_table(…), …)` or `COPY (FROM …) TO …`, with their
+/// defaults except for what the name says. DuckDB was given the header as `KV_METADATA`.
+fn rewritten(name: &str) -> Vec<u8> {
+    std::fs::read(format!("{}/tests/rewritten/{name}.parquet", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+const COMPRESSED: [&str; 4] = ["pyarrow", "pyarrow-gzip", "pyarrow-zstd-v2", "duckdb"];
+
+#[test]
+fn what_other_programs_have_rewritten_is_the_same_history() {
+    let original = native(&read(rewritten("original")).unwrap());
+    for name in COMPRESSED {
+        assert_eq!(native(&read(rewritten(name)).expect(name)), original, "{name}");
+    }
+}
+
+#[test]
+fn what_other_programs_have_dropped_is_named() {
+    for (name, why) in [
+        ("duckdb-without-header", "metadata entry perjury is missing"),
+        ("duckdb-with-null", "column f has a null"),
+    ] {
+        let error = read(rewritten(name)).unwrap_err().to_string();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn pages_decompress_to_no_more_than_the_size_of_the_file_allows() {
+    for name in COMPRESSED {
+        for (declared, why) in [(9, "more than 9 bytes"), (6 << 20, "may have 67108864 at most")] {
+            let declare = |chunk: &ColumnChunkMetaData| {
+                chunk.clone().into_builder().set_total_uncompressed_size(declared).build().unwrap()
+            };
+            let changed = with_groups(&rewritten(name), |groups| {
+                let chunks = groups[0].columns().iter().map(declare).collect();
+                vec![groups[0].clone().into_builder().set_column_metadata(chunks).build().unwrap()]
+            });
+            let error = read(changed).unwrap_err().to_string();
+            assert!(error.contains(why), "{name}: {error}");
+        }
+    }
 }
