@@ -217,6 +217,12 @@ impl Fault {
     }
 }
 
+/// The byte of a JSON text at which this error shows; 0 if that is not known.
+pub(crate) fn position(text: &str, error: &serde_json::Error) -> usize {
+    let before = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len);
+    before.sum::<usize>() + error.column().saturating_sub(1)
+}
+
 /// The first characters of a text, for messages.
 pub(crate) fn excerpt(text: &str) -> impl fmt::Display + '_ {
     struct Excerpt<'a>(&'a str);

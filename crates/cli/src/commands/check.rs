@@ -303,14 +303,15 @@ fn fits_pages(history: &History) -> Result<()> {
     )))
 }
 
-/// The same file, if it is a native history.
+/// The same file, if it is a native history with one event to a line.
 fn native(file: &File) -> std::io::Result<Option<File>> {
     let mut again = file.try_clone()?;
     let mut first = Vec::new();
     again.rewind()?;
     Read::by_ref(&mut again).take(4096).read_to_end(&mut first)?;
     again.rewind()?;
-    Ok((formats::detect(&first, "the history") == Some(Format::Jsonl)).then_some(again))
+    let is_native = formats::detect(&first, "the history") == Some(Format::Jsonl);
+    Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
 }
 
 /// Writes the report, and what the pages keep of a long history, into the run directory.

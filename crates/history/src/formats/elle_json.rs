@@ -7,7 +7,7 @@ use crate::event::{Event, F, Kind, Process};
 use crate::event_json;
 use crate::jsonl::ReadOptions;
 use crate::numbering::Numbering;
-use crate::read_error::{Fault, ReadError};
+use crate::read_error::{Fault, ReadError, position};
 use serde_json::{Map, Value};
 use std::io::BufRead;
 
@@ -43,8 +43,7 @@ fn operation(
     builder: &mut HistoryBuilder,
 ) -> Result<Option<Event>, Fault> {
     let value: Value = serde_json::from_str(text).map_err(|e| {
-        let before = text.split_inclusive('\n').take(e.line().saturating_sub(1)).map(str::len);
-        let at = before.sum::<usize>() + e.column().saturating_sub(1);
+        let at = position(text, &e);
         let message = e.to_string();
         Fault::json(at, message.split(" at line ").next().unwrap_or_default())
     })?;

@@ -153,7 +153,9 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         // What Python prints of a dictionary is neither JSON nor EDN.
         return None;
     }
-    if is_json_object(begins) && json_format(begins) == Format::Jsonl {
+    if (is_json_object(begins) && json_format(begins) == Format::Jsonl)
+        || (jsonl::is_spread(first) && jsonl::spread::begins_with_header(inside))
+    {
         Some(Format::Jsonl)
     } else if kafka_tools::is_spread(text) {
         Some(Format::Verifiable)
@@ -383,10 +385,12 @@ fn read_format(
     let Some(format) = format.or_else(|| detect(first, name)) else {
         return Err(unrecognised(first, name));
     };
+    let is_spread = jsonl::is_spread(first);
     if first.starts_with(BYTE_ORDER_MARK) {
         source.consume(BYTE_ORDER_MARK.len());
     }
     match format {
+        Format::Jsonl if is_spread => jsonl::spread::read(source, name, options),
         Format::Jsonl => jsonl::read(source, name, options),
         Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn => {
             crate::edn::read_numbered(source, name, options).map(|read| recorded(read, format))

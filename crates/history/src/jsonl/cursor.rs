@@ -1,6 +1,6 @@
 //! A position in one line of JSON, and the few steps that reading an event needs.
 
-use crate::read_error::{Fault, excerpt};
+use crate::read_error::{Fault, excerpt, position};
 use std::borrow::Cow;
 
 /// A position in one line of JSON. All methods advance it past what they read.
@@ -196,8 +196,7 @@ impl<'a> Cursor<'a> {
 /// The fault at its place in the line.
 pub(super) fn decode<T: serde::de::DeserializeOwned>(text: &str, start: usize) -> Result<T, Fault> {
     serde_json::from_str(text).map_err(|e| {
-        // The text is within one line, so the column is the position; 0 means that none is known.
-        let at = start + e.column().saturating_sub(1);
+        let at = start + position(text, &e);
         let message = e.to_string();
         let message = message.split(" at line ").next().unwrap_or_default().to_owned();
         if e.is_data() { Fault::field(at, message) } else { Fault::json(at, message) }

@@ -6,8 +6,10 @@
 
 mod cursor;
 mod row;
+pub(crate) mod spread;
 mod write;
 
+pub use spread::is_spread;
 pub use write::{write, write_event, write_header, write_row};
 
 use crate::columns::{History, HistoryBuilder};
@@ -15,7 +17,7 @@ use crate::event::Event;
 use crate::formats::SOURCE;
 use crate::header::{FORMAT, Header};
 use crate::lines::{LINE_BYTES_MAX, Line, Lines, as_text};
-use crate::read_error::{Fault, ReadError, ReadErrorKind};
+use crate::read_error::{Fault, ReadError, ReadErrorKind, position};
 use row::RowReader;
 use std::io::BufRead;
 
@@ -105,8 +107,7 @@ fn read_rows(
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
     let mut reader = RowReader::default();
-    let mut last_time = place.time;
-    let mut first = place.index;
+    let mut order = Order { first: place.index, last_time: place.time };
     loop {
         let number = place.line + lines.number;
         let line = match lines.next_line() {
@@ -126,18 +127,41 @@ fn read_rows(
             }
             Err(f) => return Err(fault(f)),
         };
+        order.append(&parsed, &mut builder, options).map_err(fault)?;
+    }
+}
+
+/// What the next event must follow.
+struct Order {
+    /// The index of the first event.
+    first: u64,
+    /// The latest time so far.
+    last_time: i64,
+}
+
+impl Order {
+    /// Finishes the row that was parsed, if it is the next one.
+    fn append(
+        &mut self,
+        parsed: &row::Parsed,
+        builder: &mut HistoryBuilder,
+        options: &ReadOptions,
+    ) -> Result<(), Fault> {
         if builder.is_empty() && builder.so_far().header.part.is_some() {
-            first = parsed.index.map_or(first, |(index, _)| index);
-            builder.begins_at(first);
+            self.first = parsed.index.map_or(self.first, |(index, _)| index);
+            builder.begins_at(self.first);
         }
-        check_order(&parsed, first, &builder, last_time, options).map_err(fault)?;
+        check_order(parsed, self.first, builder, self.last_time, options)?;
         let time = parsed.time.map(|(time, _)| time);
-        last_time = time.map_or(last_time, |time| last_time.max(time));
+        self.last_time = time.map_or(self.last_time, |time| self.last_time.max(time));
         builder.finish_row_shared(time, parsed.process, parsed.kind, &parsed.f, parsed.extra);
         if builder.is_full() {
-            let kind = ReadErrorKind::TooMany { limit: options.events_max };
-            return Err(fault(Fault { at: 0, kind }));
+            return Err(Fault {
+                at: 0,
+                kind: ReadErrorKind::TooMany { limit: options.events_max },
+            });
         }
+        Ok(())
     }
 }
 
@@ -220,7 +244,7 @@ pub(crate) fn parse_header(bytes: &[u8]) -> Result<Header, Fault> {
     let text = as_text(bytes).map_err(|(at, kind)| Fault { at, kind })?;
     let skipped = text.len() - text.trim_start_matches('\u{feff}').len();
     let text = &text[skipped..];
-    let at = |e: &serde_json::Error| skipped + e.column().saturating_sub(1);
+    let at = |e: &serde_json::Error| skipped + position(text, e);
     // The version comes first: a newer major may have changed everything else.
     let mut raw: serde_json::Value =
         serde_json::from_str(text).map_err(|e| bad(at(&e), format!("it is not JSON ({e})")))?;

@@ -3,6 +3,7 @@
 use crate::common;
 
 use common::events;
+use perjury_history::formats::read_any;
 use perjury_history::{
     Event, Header, History, HistoryBuilder, ReadError, ReadErrorKind, ReadOptions, jsonl,
 };
@@ -93,6 +94,24 @@ proptest! {
     }
 
     #[test]
+    fn what_jq_has_laid_out_is_the_same_history(events in events(), is_sorted in any::<bool>()) {
+        let header = Header { seed: Some(4), nemesis: vec!["kill".into()], ..Header::default() };
+        let mut values = vec![serde_json::to_value(&header).unwrap()];
+        if is_sorted {
+            values[0].sort_all_objects();
+        }
+        values.extend(events.iter().map(|event| serde_json::to_value(event).unwrap()));
+        let lines: String = values.iter().map(|value| format!("{value}\n")).collect();
+        let pretty: String = values.iter().map(|value| format!("{value:#}\n")).collect();
+        let (expected, array) = (read(lines.as_bytes()).unwrap(), Value::Array(values));
+        for text in [lines, pretty, format!("{array:#}\n"), format!("\u{feff}{array}")] {
+            let history = read_any(text.as_bytes(), "x", None).unwrap();
+            prop_assert_eq!((&history.header, history.torn), (&header, false));
+            prop_assert!(history.events().eq(expected.events()));
+        }
+    }
+
+    #[test]
     fn a_cut_anywhere_keeps_every_whole_line(events in events(), cut in any::<prop::sample::Index>()) {
         let mut text = Vec::new();
         jsonl::write_header(&mut text, &Header::default()).unwrap();
@@ -164,4 +183,16 @@ fn a_line_beyond_the_limit_is_refused_without_being_held() {
     assert!(matches!(error.kind, ReadErrorKind::LineTooLong { limit: 1048576 }));
     assert_eq!(error.line, 2);
     assert!(source.0 < (1 << 20) + 10_000, "{} bytes were taken", source.0);
+}
+
+#[test]
+fn a_history_that_is_spread_over_lines_is_held_to_the_same_rules() {
+    let event = |index| format!("{:#}\n", json!({"index": index, "type": "invoke", "f": "poll"}));
+    let begin = format!("{:#}\n{}", json!({"perjury": "history", "format": "1.0"}), event(0));
+    let with = |rest: &str| read_any(format!("{begin}{rest}").as_bytes(), "x", None);
+    let error = with(&event(2)).unwrap_err();
+    assert!(matches!(error.kind, ReadErrorKind::Index { expected: 1, found: 2 }), "{error}");
+    assert_eq!((error.line, error.column), (11, 12));
+    let torn = with(&event(1)[..20]).unwrap();
+    assert_eq!((torn.len(), torn.torn_bytes), (1, 20));
 }

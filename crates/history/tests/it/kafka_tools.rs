@@ -179,3 +179,38 @@ fn several_files_are_clients_of_one_run() {
     assert_eq!(rows, [(&F::Send, Kind::Ok), (&F::Poll, Kind::Ok)]);
     assert_ne!(history.process(0), history.process(1));
 }
+
+#[test]
+fn messages_of_kcat_may_interrupt_its_records_anywhere() {
+    let json: fn(u8, u8) -> String = |partition, offset| {
+        format!(
+            "{{\"topic\":\"t\",\"partition\":{partition},\"offset\":{offset},\"payload\":\"é 5% Off {partition}{offset}\"}}\n"
+        )
+    };
+    let text: fn(u8, u8) -> String = |partition, offset| {
+        format!("Topic t [{partition}] at offset {offset}: key : é 5% Off {partition}{offset}\n")
+    };
+    let first = "% Reached end of topic t [0] at offset 2\n";
+    let last = "% Reached end of topic t [1] at offset 2: exiting\n";
+    let warned = format!("%3|1700000000.000|FAIL|rdkafka#consumer-1| Disconnected\n{first}");
+    let left = format!("{last}% Group g rebalanced (memberid m): revoked: t [0], t [1]\n");
+    for (record, first, last) in [(json, warned.as_str(), left.as_str()), (text, first, last)] {
+        let records = [record(0, 0), record(0, 1), record(1, 0), record(1, 1)].concat();
+        // A second kcat reads the same.
+        let clean = read(&format!("{records}{first}{last}").repeat(2));
+        assert_eq!(clean.len(), 2);
+        let records = records.as_bytes();
+        for one in 0..=records.len() {
+            for two in [one, (one + 9).min(records.len()), records.len()] {
+                let (a, b, c) = (&records[..one], &records[one..two], &records[two..]);
+                let log = [a, first.as_bytes(), b, last.as_bytes(), c].concat().repeat(2);
+                let shown = String::from_utf8_lossy(&log);
+                let history = read_any(log.as_slice(), "x", None).expect(&shown);
+                assert!(history.events().eq(clean.events()) && !history.torn, "{shown}");
+                assert_eq!(history.header, clean.header, "{shown}");
+            }
+        }
+    }
+    let killed = read(&format!("{}{}{first}", json(0, 0), &json(0, 1)[..20]));
+    assert_eq!((killed.len(), killed.torn_bytes), (1, 20));
+}

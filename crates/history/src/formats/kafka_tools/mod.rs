@@ -17,6 +17,7 @@ mod open;
 mod prefix;
 mod readers;
 mod records;
+mod spliced;
 mod spread;
 mod text;
 
@@ -31,6 +32,7 @@ use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use commits::Commits;
 use line::{Entry, Printed, Span};
 use rustc_hash::{FxHashMap, FxHashSet};
+use spliced::Spliced;
 use spread::Spread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
@@ -137,6 +139,10 @@ struct Stream {
     stands: FxHashMap<(Side, Scalar), i64>,
     stood: FxHashMap<(Side, Scalar), i64>,
     commits: Commits,
+    /// The ends of partitions that kcat has reached.
+    reached: FxHashMap<Scalar, i64>,
+    /// Whether kcat said that it exits.
+    is_exiting: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -161,8 +167,19 @@ impl Stream {
         self.sides.clear();
     }
 
+    /// Whether this is a record that kcat had read but not yet written when it reported the end of its partition.
+    fn was_buffered(&self, said: &Entry) -> bool {
+        let Entry::Read { key, offset, .. } = said else { return false };
+        self.stands.get(&(Side::Reads, key.clone())) < Some(offset)
+            && Some(offset) < self.reached.get(key)
+    }
+
     /// Records which client printed this. It may be one that began earlier and did not end, unless that one had read further.
     fn hear(&mut self, said: &Entry) {
+        if self.is_exiting && *said != Entry::Rebalanced && !self.was_buffered(said) {
+            *self = Stream::default();
+        }
+        self.is_new &= *said == Entry::Began;
         let (side, may_be_former) = match said {
             Entry::Acknowledged { .. } | Entry::GivenUp { .. } => (Side::Sends, true),
             Entry::Read { key, offset, .. } => {
@@ -212,15 +229,19 @@ pub(super) fn read(
     for (name, source) in sources.iter_mut() {
         let mut streams = Streams::default();
         let mut lines = Lines::new(&mut **source, options.line_bytes_max);
-        let mut spread = Spread::default();
+        let (mut spliced, mut spread) = (Spliced::default(), Spread::default());
         let begin = logs.rows.len();
         loop {
             let number = lines.number + 1;
             let at = |kind| ReadError { name: (*name).into(), line: number, column: 1, kind };
             let Some(line) = lines.next_line().map_err(at)? else { break };
             any = true;
+            if spliced.waiting() > options.line_bytes_max {
+                return Err(at(ReadErrorKind::LineTooLong { limit: options.line_bytes_max }));
+            }
+            let bytes = spliced.join(line.bytes);
             // Messages and values may be in any encoding. Zero bytes are what a crash leaves of records.
-            let text = String::from_utf8_lossy(line.bytes);
+            let text = String::from_utf8_lossy(bytes);
             let text = as_text(text.as_bytes()).map_err(|(at, kind)| Fault { at, kind });
             if let Some(name) = text.as_ref().ok().and_then(|text| prefix::heading(text)) {
                 streams.turn_to(name);
@@ -232,14 +253,15 @@ pub(super) fn read(
             {
                 Ok(()) => {}
                 Err(_) if !line.ended && !logs.rows.is_empty() => {
-                    logs.torn += line.bytes.len() as u64;
+                    logs.torn += bytes.len() as u64;
                 }
-                Err(fault) => return Err(fault.in_line(name, number, line.bytes)),
+                Err(fault) => return Err(fault.in_line(name, number, bytes)),
             }
             if logs.rows.len() as u64 > options.events_max {
                 return Err(at(ReadErrorKind::TooMany { limit: options.events_max }));
             }
         }
+        logs.torn += spliced.waiting() as u64;
         oldest_first(&mut logs.rows[begin..]);
     }
     if !any {
@@ -272,11 +294,14 @@ impl Logs {
         let stream = streams.of(process);
         stream.hear(&said);
         let polling = stream.polling.take();
-        stream.is_new &= said == Entry::Began;
         match said {
             Entry::Began => stream.begin(),
             Entry::Ended => stream.end(),
-            Entry::End { is_last: true, .. } => *stream = Stream::default(),
+            Entry::End { key, offset, is_last } => {
+                stream.reached.insert(key, offset);
+                // Where this message falls among the records depends on buffering, so it ends no poll.
+                (stream.is_exiting, stream.polling) = (is_last, polling);
+            }
             Entry::Acknowledged { key, value, offset, record_key } => {
                 self.keyed.extend(offset.zip(record_key).map(|(o, name)| ((key.clone(), o), name)));
                 stream.separate(Side::Sends, &key, offset.unwrap_or(i64::MAX));
@@ -317,6 +342,8 @@ impl Logs {
                 stream.assigned.retain(|key| !keys.contains(key));
                 self.subscribe(stream, time);
             }
+            // kcat leaves its group before it writes its last records.
+            Entry::Rebalanced if stream.is_exiting => stream.polling = polling,
             // A client whose other lines report its assignments continues with those.
             Entry::Rebalanced if stream.assigned.is_empty() => stream.consumer = None,
             Entry::Reset(key) => drop(self.reset.insert(key)),
@@ -330,7 +357,7 @@ impl Logs {
             Entry::Dumping { folder, key } => self.dumping(stream, folder, key),
             Entry::Batch { is_valid } => stream.is_corrupt = !is_valid,
             Entry::Dumped { offset, value } => self.dumped(stream, polling, offset, value),
-            Entry::Other | Entry::Rebalanced | Entry::End { .. } => {}
+            Entry::Other | Entry::Rebalanced => {}
         }
     }
 

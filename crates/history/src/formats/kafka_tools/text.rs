@@ -17,9 +17,9 @@ const FIELDS: [&str; 7] = [
 const LISTED: [&str; 4] = ["Dumping ", "baseOffset: ", "| offset: ", "offset: "];
 
 /// The prefix of kcat's message that it reached the end of a partition.
-const END: &str = "% Reached end of topic ";
+pub(super) const END: &str = "% Reached end of topic ";
 /// How a record begins in the format that the help of kcat shows.
-const RECORD: &str = "Topic ";
+pub(super) const RECORD: &str = "Topic ";
 /// How a record of a client in Python or Java begins where a program prints it.
 const OBJECT: &str = "ConsumerRecord(";
 /// Clients' human-readable messages about a rebalance.
