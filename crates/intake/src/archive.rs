@@ -76,6 +76,10 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
             "is a run that recorded no history; {status} in it says how the run ended, and the cluster's logs are in nodes/"
         )));
     }
+    // A Jepsen test that did not finish has its history only there. Opening the file says how to get it out.
+    if let Some(at) = names.iter().position(|name| name.rsplit('/').next() == Some("test.jepsen")) {
+        return Ok(vec![at]);
+    }
     // ducktape keeps one such file for each test, next to the logs of its clients.
     let mut tests = names.iter().filter(|name| name.ends_with("/test_log.info"));
     if let (Some(one), Some(other)) = (tests.next(), tests.next()) {

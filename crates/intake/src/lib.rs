@@ -44,7 +44,13 @@ pub enum IntakeError {
         why: String,
     },
     /// It unpacks to far more than a history can hold.
-    #[error("{name} unpacks to far more than a history should. If it is one, unpack it yourself")]
+    #[error(
+        "{name} unpacks to far more than a history should: over {} times its size, {} GiB, or {} MiB of white space in a row. If it \
+         is one, unpack it yourself",
+        unpack::RATIO_MAX,
+        UNPACKED_BYTES_MAX >> 30,
+        unpack::BLANK_BYTES_MAX >> 20
+    )]
     TooLarge {
         /// The file, or the archive and its member.
         name: String,

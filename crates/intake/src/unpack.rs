@@ -6,16 +6,27 @@ use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Seek};
+use std::io::{self, BufRead, BufReader, Read, Seek, Write};
 use std::path::Path;
 
 /// How often a file may be packed: an archive in gzip whose members are packed is three times.
 const LAYERS_MAX: usize = 4;
 /// Histories compress about tenfold, and a member of a compressed archive is unpacked twice. A file that expands by more than this
 /// factor is a decompression bomb.
-const RATIO_MAX: u64 = 400;
+pub(crate) const RATIO_MAX: u64 = 400;
+/// Beyond this many bytes, the ratio also holds for each beginning of a file, so that a bomb is refused long before its end.
+const HEAD_START_BYTES: u64 = 32 << 20;
+/// The longest run of white space, in bytes. Fast compression keeps gigabytes of blank lines below the ratio.
+pub(crate) const BLANK_BYTES_MAX: usize = 16 << 20;
+/// How much is unpacked at a time, in bytes.
+const BLOCK_BYTES: u64 = 1 << 16;
 /// Where the first block of a tar archive has its checksum.
 const TAR_CHECKSUM: std::ops::Range<usize> = 148..156;
+
+/// `lein run analyze` would not help: it writes only the results.
+const JEPSEN: &str = "is Jepsen's binary store file, which only Jepsen reads. To get history.edn out of it, start `lein repl` in \
+    the test's project and evaluate (require 'jepsen.store) and then \
+    (jepsen.store/write-history! (jepsen.store/test \"store/NAME/TIME\")) with the directory of the run";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Packing {
@@ -25,6 +36,8 @@ pub(crate) enum Packing {
     Tar,
     /// UTF-16 with a byte-order mark, as PowerShell saves a program's output.
     Utf16,
+    /// Jepsen's `test.jepsen`, which only Jepsen can unpack.
+    Jepsen,
 }
 
 impl Packing {
@@ -37,6 +50,8 @@ impl Packing {
             }
             [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Some(Packing::Zip),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Packing::Utf16),
+            // The version follows, in 32 bits.
+            [b'J', b'E', b'P', b'S', b'E', b'N', 0, ..] => Some(Packing::Jepsen),
             _ => is_tar(first).then_some(Packing::Tar),
         }
     }
@@ -66,7 +81,7 @@ pub(crate) fn plain(file: InputFile, scratch: &Path) -> Result<Vec<InputFile>, I
     // The segments of a long run are larger together than any one file may be.
     let most = size.saturating_mul(10).max(2 * UNPACKED_BYTES_MAX);
     let bytes = size.saturating_mul(RATIO_MAX).clamp(4 << 20, most);
-    let mut room = Room { scratch, bytes, files: 2 * archive::MEMBERS_MAX };
+    let mut room = Room { scratch, bytes, files: 2 * archive::MEMBERS_MAX, packed: None };
     layer(file, &mut room, LAYERS_MAX)
 }
 
@@ -81,13 +96,14 @@ fn layer(
         return Ok(vec![packed]);
     }
     let mut first = Vec::new();
-    packed.file.by_ref().take(512).read_to_end(&mut first).map_err(io)?;
+    (&packed.file).take(512).read_to_end(&mut first).map_err(io)?;
     packed.file.rewind().map_err(io)?;
     let Some(packing) = Packing::of(&first) else { return Ok(vec![packed]) };
     if layers == 0 {
         let why = "it has too many layers of compression".into();
         return Err(IntakeError::Damaged { name: packed.name, why });
     }
+    room.packed = Some(packed.file.try_clone().map_err(io)?);
     let name = packed.name;
     let inner = match packing {
         Packing::Gzip => {
@@ -105,6 +121,7 @@ fn layer(
             let decoder = DecodeReaderBytes::new(BufReader::new(packed.file));
             vec![room.keep(decoder, name)?]
         }
+        Packing::Jepsen => return Err(IntakeError::NoHistory { name, what: JEPSEN.into() }),
     };
     let mut plain = Vec::new();
     for file in inner {
@@ -127,28 +144,51 @@ pub(crate) struct Room<'a> {
     scratch: &'a Path,
     bytes: u64,
     files: usize,
+    /// The file that is being unpacked. It shares its position with the decoder's handle.
+    packed: Option<File>,
 }
 
 impl Room<'_> {
     /// Writes what comes out of a decoder into a file without a name.
     pub(crate) fn keep(
         &mut self,
-        source: impl Read,
+        mut source: impl Read,
         name: String,
     ) -> Result<InputFile, IntakeError> {
         let most = self.bytes.min(UNPACKED_BYTES_MAX);
         let io = |source| IntakeError::Io { name: name.clone(), source };
         let mut file = tempfile::tempfile_in(self.scratch).map_err(io)?;
-        match io::copy(&mut source.take(most + 1), &mut file) {
-            Ok(written) if written > most || self.files == 0 => Err(IntakeError::TooLarge { name }),
-            Ok(written) => {
-                self.bytes -= written;
-                self.files -= 1;
-                file.rewind().map_err(io)?;
-                Ok(InputFile { name, file })
+        let (mut block, mut written, mut blank, mut is_archive) = (Vec::new(), 0, 0, false);
+        loop {
+            block.clear();
+            if let Err(e) = source.by_ref().take(BLOCK_BYTES).read_to_end(&mut block) {
+                return Err(IntakeError::Damaged { name, why: e.to_string() });
             }
-            Err(e) => Err(IntakeError::Damaged { name, why: e.to_string() }),
+            // An archive may begin with a broker's preallocated files, which are all zeros.
+            is_archive |= written == 0 && is_tar(&block);
+            written += block.len() as u64;
+            let text = block.trim_ascii_end().len();
+            blank = if text == 0 { blank } else { 0 } + block.len() - text;
+            let is_bomb =
+                blank > BLANK_BYTES_MAX || !is_archive && self.outruns(written).map_err(io)?;
+            if is_bomb || written > most || self.files == 0 {
+                return Err(IntakeError::TooLarge { name });
+            }
+            if block.is_empty() {
+                break;
+            }
+            file.write_all(&block).map_err(io)?;
         }
+        self.bytes -= written;
+        self.files -= 1;
+        file.rewind().map_err(io)?;
+        Ok(InputFile { name, file })
+    }
+
+    /// Whether this many bytes are too many for as much of the packed file as has been read.
+    fn outruns(&mut self, written: u64) -> io::Result<bool> {
+        let read = self.packed.as_mut().map_or(Ok(u64::MAX), File::stream_position)?;
+        Ok(written.saturating_sub(HEAD_START_BYTES) > read.saturating_mul(RATIO_MAX))
     }
 }
 

@@ -227,11 +227,11 @@ fn a_header_that_is_not_recognised_is_never_dropped_with_its_settings() {
     let event = r#"{"index":0,"process":0,"type":"ok","f":"send","value":[["send","t-0",[0,1]]]}"#;
     let rest = r#""perjury":"history","format":"1.0","config":{"acks":"1"}}"#;
     let late = format!(r#"{{"name":"{}","#, "x".repeat(1 << 20));
-    for begins in [&late, "{\n"] {
-        let refused = taken("a.jsonl", format!("{begins}{rest}\n{event}\n").as_bytes());
-        let refused = refused.unwrap_err().to_string();
-        assert!(refused.contains("header of a native history"), "{refused:.300}");
-    }
+    let refused = taken("a.jsonl", format!("{late}{rest}\n{event}\n").as_bytes());
+    let refused = refused.unwrap_err().to_string();
+    assert!(refused.contains("header of a native history"), "{refused:.300}");
+    let spread = taken("a.jsonl", format!("{{\n{rest}\n{event}\n").as_bytes()).unwrap();
+    assert_eq!(spread.header.config.acks, Some(perjury_history::Acks::Leader));
 }
 
 #[test]
@@ -248,4 +248,51 @@ fn a_run_without_a_history_says_so() {
     written(folder.path(), "plan.json", b"{}\n");
     let refused = read(&[folder.path().into()], None, folder.path()).unwrap_err().to_string();
     assert!(refused.contains("recorded no history; status.json"), "{refused}");
+}
+
+#[test]
+fn a_bomb_is_refused_long_before_its_end() {
+    // The end is damaged, which shows if it is reached. It is so long that the file as a whole keeps the ratio.
+    let end = vec![1; 1 << 20];
+    let (blank, zeros) = (b"\r\n".repeat(1 << 19), vec![0; 1 << 20]);
+    for (pack, megabyte, count) in
+        [(gzip as fn(&[u8]) -> Vec<u8>, &blank, 17), (gzip, &zeros, 100), (zstd, &zeros, 100)]
+    {
+        let bomb = [pack(megabyte).repeat(count), end.clone()].concat();
+        assert!(matches!(taken("bomb", &bomb), Err(IntakeError::TooLarge { .. })), "{count}");
+        let short = [pack(megabyte), end.clone()].concat();
+        assert!(matches!(taken("short", &short), Err(IntakeError::Damaged { .. })));
+    }
+}
+
+#[test]
+fn an_archive_may_begin_with_preallocated_files() {
+    let mut index = tar::Header::new_gnu();
+    index.set_path("run/nodes/1/0.index").unwrap();
+    index.set_size(100 << 20);
+    index.set_cksum();
+    let noise: Vec<u8> =
+        (0..100_000u32).flat_map(|n| n.wrapping_mul(0x9E37_79B9).to_le_bytes()).collect();
+    let rest = tar(&[("run/nodes/1/0.log", &noise), ("run/history.edn", HISTORY.as_bytes())]);
+    let archive = [gzip(index.as_bytes()), gzip(&vec![0; 1 << 20]).repeat(100), gzip(&rest)];
+    assert_eq!(taken("run.tgz", &archive.concat()).unwrap().len(), 2);
+}
+
+#[test]
+fn the_store_file_of_jepsen_says_how_to_get_its_history() {
+    let store = &b"JEPSEN\0\0\0\x01\0\0\0\0\0\0\0\x12"[..];
+    let folder = tempfile::tempdir().unwrap();
+    written(folder.path(), "n1.log", b"started\n");
+    written(folder.path(), "test.jepsen", store);
+    for refused in [
+        taken("renamed.bin", store),
+        taken("run.zip", &zip(&[("run/test.jepsen", store)])),
+        read_stream(store, "standard input", None, folder.path()),
+        read(&[folder.path().into()], None, folder.path()).map(|(history, _)| history),
+    ] {
+        let refused = refused.unwrap_err().to_string();
+        assert!(refused.contains("jepsen.store/write-history!"), "{refused}");
+    }
+    written(folder.path(), "history.edn", HISTORY.as_bytes());
+    assert_eq!(read(&[folder.path().into()], None, folder.path()).unwrap().0.len(), 2);
 }
