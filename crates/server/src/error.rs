@@ -60,6 +60,8 @@ pub struct ApiError {
     message: String,
     hint: String,
     preparing: Option<Preparing>,
+    /// In how many seconds the same request may succeed.
+    retry_after_s: Option<u32>,
 }
 
 /// In how many seconds it is worth asking again for what is being prepared.
@@ -72,7 +74,14 @@ impl ApiError {
         message: impl Into<String>,
         hint: impl Into<String>,
     ) -> ApiError {
-        ApiError { status, code, message: message.into(), hint: hint.into(), preparing: None }
+        ApiError {
+            status,
+            code,
+            message: message.into(),
+            hint: hint.into(),
+            preparing: None,
+            retry_after_s: None,
+        }
     }
 
     /// The requested resource does not exist.
@@ -175,14 +184,15 @@ impl ApiError {
         )
     }
 
-    /// More requests than one address may make.
-    pub(crate) fn too_many() -> ApiError {
-        ApiError::new(
+    /// More requests than one client may make; the next is admitted after this many seconds.
+    pub(crate) fn too_many(wait_s: u32) -> ApiError {
+        let refused = ApiError::new(
             StatusCode::TOO_MANY_REQUESTS,
             "too-many-requests",
             "too many requests from this address",
-            "Wait a second and try again.",
-        )
+            format!("Wait {wait_s} s and try again."),
+        );
+        ApiError { retry_after_s: Some(wait_s), ..refused }
     }
 
     /// The body did not arrive in time.
@@ -256,7 +266,8 @@ impl IntoResponse for ApiError {
             tracing::error!(code = self.code, message = %self.message, "request failed");
         }
         let error = Refusal { code: self.code, message: self.message, hint: self.hint };
-        (self.status, Json(ErrorAnswer { error })).into_response()
+        let retry = self.retry_after_s.map(|s| [(header::RETRY_AFTER, s.to_string())]);
+        (self.status, retry, Json(ErrorAnswer { error })).into_response()
     }
 }
 

@@ -5,6 +5,7 @@ use crate::AppState;
 use crate::live::Tail;
 use crate::routes::events::under_way;
 use chrono::{TimeDelta, Utc};
+use perjury_evidence::https;
 use perjury_store::{RunAnswer, RunDir, RunFinding, RunLedger, RunQuery};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +25,10 @@ const ATTEMPTS: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// An address that takes longer does not answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+/// Discord refuses a longer `content`, in UTF-16 code units.
+const CONTENT_MAX: usize = 2000;
 
-/// What is sent, as JSON. Chat services show `text`.
+/// What is sent, as JSON. Discord shows `content`, and other chat services `text`.
 #[derive(Debug, Serialize, schemars::JsonSchema)]
 #[schemars(rename = "WebhookMessage")]
 pub(crate) struct Message {
@@ -37,6 +40,9 @@ pub(crate) struct Message {
     /// What was found: the cause's name, or the anomaly's.
     finding: Option<String>,
     text: String,
+    content: String,
+    /// Keeps Discord from notifying anyone whom the text names.
+    allowed_mentions: serde_json::Value,
     /// The run's page on this server.
     path: String,
     /// What was lost or duplicated; only with the verdict.
@@ -50,9 +56,35 @@ pub(crate) struct Message {
 impl Message {
     fn of(event: &'static str, run: String, finding: Option<String>, what: &str) -> Message {
         let text = format!("Perjury: {run} breaks a promise: {what}");
-        let path = format!("/runs/{run}");
-        Message { event, run, verdict: "invalid", finding, text, path, answer: None, ledger: None }
+        Message {
+            event,
+            verdict: "invalid",
+            finding,
+            content: for_discord(&text),
+            allowed_mentions: serde_json::json!({"parse": []}),
+            text,
+            path: format!("/runs/{run}"),
+            run,
+            answer: None,
+            ledger: None,
+        }
     }
+}
+
+/// The text on one line, with Discord's markup escaped, and cut to the length that it accepts.
+fn for_discord(text: &str) -> String {
+    let (mut content, mut units) = (String::new(), 0);
+    for c in text.chars() {
+        let is_markup = "\\*_~`|[]<>@".contains(c);
+        units += usize::from(is_markup) + c.len_utf16();
+        if units >= CONTENT_MAX {
+            content.push('…');
+            break;
+        }
+        content.extend(is_markup.then_some('\\'));
+        content.push(if c.is_control() { ' ' } else { c });
+    }
+    content
 }
 
 /// What is remembered from one look to the next.
@@ -135,7 +167,8 @@ fn look(state: &AppState, mut runs: Runs, sender: &Sender<Message>) -> Runs {
 
 /// Sends one message after the other. One that is refused permanently, or too often, is given up.
 async fn deliver(url: Arc<str>, mut waiting: Receiver<Message>, first_pause: Duration) {
-    let config = Agent::config_builder().timeout_global(Some(ANSWER_TIME_MAX));
+    let config =
+        Agent::config_builder().timeout_global(Some(ANSWER_TIME_MAX)).tls_config(https::trust());
     let agent: Agent =
         config.user_agent(concat!("perjury/", env!("CARGO_PKG_VERSION"))).build().into();
     while let Some(message) = waiting.recv().await {
@@ -153,7 +186,8 @@ async fn deliver(url: Arc<str>, mut waiting: Receiver<Message>, first_pause: Dur
                 Err(_) => break,
             };
             // The address may be a secret by itself.
-            let why = error.to_string().replace(&*url, "it");
+            let why =
+                https::untrusted(&error).unwrap_or_else(|| error.to_string().replace(&*url, "it"));
             if attempt == ATTEMPTS || is_final(&error) {
                 tracing::warn!(%why, run = %message.run, "cannot deliver a message to the webhook");
                 break;
@@ -167,6 +201,7 @@ async fn deliver(url: Arc<str>, mut waiting: Receiver<Message>, first_pause: Dur
 /// Whether the same message would be refused again.
 fn is_final(error: &ureq::Error) -> bool {
     matches!(error, ureq::Error::StatusCode(code) if (400..500).contains(code) && ![408, 429].contains(code))
+        || https::untrusted(error).is_some()
 }
 
 #[cfg(test)]
@@ -279,6 +314,19 @@ mod tests {
         }
         let sent: Vec<String> = std::iter::from_fn(|| Some(waiting.try_recv().ok()?.run)).collect();
         assert_eq!(sent, all.iter().map(|dir| dir.id().to_string()).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn discord_gets_plain_text_within_its_length_and_notifies_nobody() {
+        let sent = |what: &str| serde_json::json!(Message::of("verdict", "a/1".into(), None, what));
+        let short = sent("@everyone\n[a](b)");
+        assert_eq!(short["text"], "Perjury: a/1 breaks a promise: @everyone\n[a](b)");
+        assert_eq!(short["content"], r"Perjury: a/1 breaks a promise: \@everyone \[a\](b)");
+        assert_eq!(short["allowed_mentions"], serde_json::json!({"parse": []}));
+        for c in ["x", "*", "😀"] {
+            let units = sent(&c.repeat(2000))["content"].as_str().unwrap().encode_utf16().count();
+            assert!((1999..=2000).contains(&units), "{c}: {units}");
+        }
     }
 
     #[tokio::test]

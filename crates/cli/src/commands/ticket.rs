@@ -5,7 +5,7 @@ use crate::exit::{self, usage};
 use crate::output;
 use anyhow::{Context, Result, bail};
 use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker, signature};
-use perjury_evidence::{Bundle, bundle};
+use perjury_evidence::{Bundle, bundle, https};
 use perjury_store::Triages;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -158,6 +158,7 @@ impl Sender {
         let user = tracker.user_variable().and_then(|name| std::env::var(name).ok());
         let config = Agent::config_builder()
             .timeout_global(Some(ANSWER_TIME_MAX))
+            .tls_config(https::trust())
             // A redirect could carry the token elsewhere.
             .max_redirects(0)
             .http_status_as_error(false)
@@ -185,6 +186,9 @@ impl Sender {
                 call.send(Form::new().part(field, part))
             }
         };
+        if let Some(why) = answer.as_ref().err().and_then(https::untrusted) {
+            return Err(usage(format!("nothing was sent to {}: {why}", request.url)));
+        }
         let mut answer = answer.with_context(|| {
             format!("{} does not answer: check --url, and whether the tracker runs", request.url)
         })?;

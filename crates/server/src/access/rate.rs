@@ -19,6 +19,14 @@ struct Limit {
     per_second: f64,
 }
 
+impl Limit {
+    /// How long an empty bucket takes to hold one request, in whole seconds.
+    #[expect(clippy::cast_possible_truncation, reason = "it is a few seconds, rounded up")]
+    fn wait_s(self) -> u32 {
+        self.per_second.recip().ceil() as u32
+    }
+}
+
 /// A page makes some ten requests at once, and a script that watches a campaign a few per second.
 const REQUESTS: Limit = Limit { burst: 600.0, per_second: 100.0 };
 /// Only wrong tokens are counted: tokens cannot be guessed, and a client with a valid one gets in whatever others try.
@@ -73,7 +81,7 @@ impl Rates {
             quietest.map(|key| buckets.remove(&key));
         }
         let bucket = buckets.entry(client_key).or_insert(Bucket { left: limit.burst, at: now });
-        if bucket.take(limit, now) { Ok(()) } else { Err(ApiError::too_many()) }
+        if bucket.take(limit, now) { Ok(()) } else { Err(ApiError::too_many(limit.wait_s())) }
     }
 }
 

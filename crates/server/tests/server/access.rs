@@ -204,7 +204,10 @@ async fn who_guesses_tokens_waits_and_keeps_nobody_out() {
     let mut refused = 0;
     for _ in 0..40 {
         let answer = post(&served, "/api/v1/session", &[], json!({"token": "x"})).await;
-        refused += usize::from(answer.status == StatusCode::TOO_MANY_REQUESTS);
+        if answer.status == StatusCode::TOO_MANY_REQUESTS {
+            assert_eq!(answer.headers["retry-after"], "2");
+            refused += 1;
+        }
     }
     assert!(refused > 0);
     let right = post(&served, "/api/v1/session", &[], json!({"token": token})).await;
