@@ -7,6 +7,7 @@
 
 use crate::exit::usage;
 use anyhow::Result;
+use encoding_rs_io::DecodeReaderBytes;
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_run::CHECKS;
 use perjury_store::RunSummary;
@@ -16,10 +17,23 @@ use std::io::Read;
 use std::path::PathBuf;
 
 /// The placeholder for a cluster that a history does not name.
-pub(crate) const NO_CLUSTER: &str = "-";
+const NO_CLUSTER: &str = "-";
 
 /// Far more than anybody lists.
 const BYTES_MAX: u64 = 16 << 20;
+
+/// How a list names a cluster: by the first word of its name, as a store does.
+pub(crate) fn cluster_word(cluster: &str) -> String {
+    word(cluster.split(' ').next().filter(|driver| !driver.is_empty()).unwrap_or(NO_CLUSTER))
+}
+
+/// A name as one word of a list. An imported history can have any name, and must not inject lines or comments.
+pub(crate) fn word(name: &str) -> String {
+    name.replace(
+        |c: char| c.is_control() || c.is_whitespace() || matches!(c, '#' | '\u{feff}'),
+        "_",
+    )
+}
 
 /// Which findings are known.
 #[derive(Debug, clap::Args)]
@@ -39,14 +53,21 @@ impl KnownArgs {
         let Some(path) = &self.file else { return Ok(Known::default()) };
         let shown = path.display();
         let mut text = String::new();
+        // Editors on Windows add a byte-order mark, and PowerShell writes UTF-16.
         File::open(path)
-            .and_then(|file| file.take(BYTES_MAX + 1).read_to_string(&mut text))
+            .and_then(|file| {
+                DecodeReaderBytes::new(file).take(BYTES_MAX + 1).read_to_string(&mut text)
+            })
             .map_err(|e| usage(format!("--known: cannot read {shown}: {e}")))?;
         if text.len() as u64 > BYTES_MAX {
-            return Err(usage(format!("--known: {shown} is too large to be a list of findings")));
+            return Err(usage(format!(
+                "--known: {shown} is too large to be a list of findings: over {} MiB",
+                BYTES_MAX >> 20
+            )));
         }
         let mut known = BTreeSet::new();
         for (at, line) in text.lines().enumerate() {
+            let line = line.trim_start_matches('\u{feff}');
             let words: Vec<&str> =
                 line.split('#').next().unwrap_or_default().split_whitespace().collect();
             match words.as_slice() {
@@ -83,8 +104,7 @@ impl Known {
         };
         let broken = run.findings.iter().filter(|finding| finding.is_violation());
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
-        let driver = run.cluster.as_deref().and_then(|cluster| cluster.split(' ').next());
-        Some(self.judged(verdict, driver, &signatures, &run.reasons))
+        Some(self.judged(verdict, run.cluster.as_deref(), &signatures, &run.reasons))
     }
 
     fn judged(
@@ -94,9 +114,8 @@ impl Known {
         broken: &[&str],
         reasons: &[String],
     ) -> Verdict {
-        let cluster = cluster.unwrap_or(NO_CLUSTER);
-        let is_known =
-            |signature: &&str| self.0.contains(&(cluster.to_owned(), (*signature).to_owned()));
+        let cluster = cluster_word(cluster.unwrap_or_default());
+        let is_known = |signature: &&str| self.0.contains(&(cluster.clone(), word(signature)));
         if self.0.is_empty() || verdict != Verdict::Invalid {
             return verdict;
         }

@@ -3,6 +3,7 @@
 use crate::console::Console;
 use crate::execute::RunError;
 use crate::plan::ClusterPlan;
+use perjury_cluster::doctor::check_program;
 use perjury_cluster::drivers::LocalDriver;
 use perjury_cluster::drivers::attach::ExternalDriver;
 use perjury_cluster::drivers::chronik::{Chronik, ChronikOptions, Layout, Profile};
@@ -10,7 +11,7 @@ use perjury_cluster::drivers::command::CommandLayout;
 use perjury_cluster::drivers::kafka::{self, Kafka, KafkaOptions};
 use perjury_cluster::drivers::tansu::Tansu;
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
-use perjury_cluster::{ClusterOptions, Driver, KafkaProbe, MetadataProbe, RunContext};
+use perjury_cluster::{ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext};
 use perjury_secrets::is_secret_name;
 use perjury_testbed::BrokerProperties;
 use perjury_worker::client_probe::ClientProbe;
@@ -43,6 +44,35 @@ pub async fn fetch(plan: &ClusterPlan, console: &dyn Console) -> Result<(), RunE
     Ok(())
 }
 
+/// Checks the files that a plan names for its cluster, as [`driver`] and its preflight will. Nothing is started or contacted.
+///
+/// # Errors
+/// [`RunError::Preflight`] when one is missing or cannot be used.
+pub fn check_files(plan: &ClusterPlan) -> Result<(), RunError> {
+    settings(plan)?;
+    check_layout(plan)?;
+    match plan.binary.as_deref().and_then(check_program) {
+        Some(found) => Err(RunError::Preflight(format!("{}; to fix: {}", found.what, found.fix))),
+        None => Ok(()),
+    }
+}
+
+fn check_layout(plan: &ClusterPlan) -> Result<(), RunError> {
+    // A pipe can be read only once, and a device may never end.
+    let is_stream = |path: &&Path| path.exists() && !path.is_file() && !path.is_dir();
+    let Some(path) = plan.layout.as_deref().filter(|path| !is_stream(path)) else { return Ok(()) };
+    let read = match plan.driver.as_str() {
+        "chronik" => Layout::read(path).map(drop),
+        "command" => CommandLayout::read(path).and_then(|layout| layout.addressed()).map(drop),
+        "attach" => CommandLayout::read(path).map(drop),
+        // These have no use for a layout, but naming one that does not exist is a mistake.
+        _ => path.metadata().map(drop).map_err(|why| {
+            DriverError::Settings(format!("the layout {} cannot be used: {why}", path.display()))
+        }),
+    };
+    read.map_err(|error| RunError::Preflight(error.to_string()))
+}
+
 /// Creates the driver of a plan. Nothing is started, and nothing is [`fetch`]ed.
 ///
 /// `this` is the running `perjury`, which is also the testbed's node.
@@ -59,6 +89,7 @@ pub async fn driver(
     let named = clients.properties.iter().chain(&plan.settings);
     context.withheld = properties::secret_variables(named).collect();
     let settings = settings(plan)?;
+    check_layout(plan)?;
     let missing = |error: &dyn std::fmt::Display| RunError::Preflight(error.to_string());
     match plan.driver.as_str() {
         "kafka" => {

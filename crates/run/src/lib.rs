@@ -37,7 +37,7 @@ pub use access::Access;
 pub use clusters::{Author, Clusters, ClustersError, ResolveContext};
 pub use command_line::{command_line, quoted};
 pub use console::{Console, Phase};
-pub use drivers::{driver, fetch, options};
+pub use drivers::{check_files, driver, fetch, options};
 pub use execute::{Finished, RunError, run};
 pub use follow::Follower;
 pub use forming::{form, line};

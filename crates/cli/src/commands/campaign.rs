@@ -153,6 +153,9 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
             }
             if dry_run {
                 print(&json!({"name": plan.name, "runs": runs}))?;
+                runs.iter()
+                    .try_for_each(|run| perjury_run::check_files(&run.plan.cluster))
+                    .map_err(|e| usage(e.to_string()))?;
                 return Ok(ExitCode::SUCCESS);
             }
             let plans = runs.iter().map(|run| &run.plan);

@@ -1,6 +1,6 @@
 //! `perjury findings`: the findings of all runs of a store, with their status.
 
-use crate::known::NO_CLUSTER;
+use crate::known::{cluster_word, word};
 use crate::output;
 use crate::stores;
 use anyhow::Result;
@@ -44,12 +44,10 @@ fn line(known: &KnownFinding) -> String {
         FindingStatus::Fixed => ("# ", "fixed"),
         FindingStatus::Reopened => ("# ", "reopened: seen again after it was fixed"),
     };
-    let cluster = if known.cluster.is_empty() { NO_CLUSTER } else { &known.cluster };
-    // An imported history can have any cluster name, and must not inject lines.
-    let cluster = cluster.replace(|c: char| c.is_control() || c.is_whitespace() || c == '#', "_");
+    let (cluster, signature) = (cluster_word(&known.cluster), word(&known.finding.signature));
     let ticket = known.ticket.as_ref().map_or_else(String::new, |ticket| format!(", {ticket}"));
     format!(
-        "{mark}{cluster:<8} {:<28} # {status}, in {} of {} runs, last {}{ticket}",
-        known.finding.signature, known.runs, known.of, known.last.run
+        "{mark}{cluster:<8} {signature:<28} # {status}, in {} of {} runs, last {}{ticket}",
+        known.runs, known.of, known.last.run
     )
 }

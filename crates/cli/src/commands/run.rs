@@ -87,10 +87,10 @@ impl Console for Stderr {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (mut plan, mut check_config) = (planned(args)?, args.check_config.check_config([])?);
     plan.check_options.append(&mut check_config.arguments);
+    let (known, driver) = (args.known.read()?, plan.cluster.driver.clone());
     if args.dry_run {
         return show(&plan);
     }
-    let (known, driver) = (args.known.read()?, plan.cluster.driver.clone());
     let job = Job {
         plan,
         store: &args.store,
@@ -104,12 +104,13 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(args.fail_on.code(known.of_report(&report, Some(&driver)), &report))
 }
 
-/// Prints a resolved plan, and on stderr what it will not show.
+/// Prints a resolved plan, and on stderr what it will not show. Then fails if a file that it names would stop the run.
 pub(super) fn show(plan: &RunPlan) -> Result<ExitCode> {
     for note in warnings(plan) {
         output::to_stderr(&format!("note    {note}"));
     }
     output::write(&serde_json::to_string_pretty(plan)?)?;
+    perjury_run::check_files(&plan.cluster).map_err(|e| usage(e.to_string()))?;
     Ok(ExitCode::SUCCESS)
 }
 

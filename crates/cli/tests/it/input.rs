@@ -96,3 +96,64 @@ fn a_dry_run_prints_the_plan_and_the_same_seed_gives_the_same_plan() {
     let plan: serde_json::Value = serde_json::from_str(&plan("4")).unwrap();
     assert!(plan["schedule"].as_array().unwrap().len() >= 3, "{plan:#}");
 }
+
+#[test]
+fn a_dry_run_fails_on_the_files_that_would_stop_the_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let (missing, store, plan) = (path("missing.toml"), path("store"), path("plan.toml"));
+    for names in [
+        &["--layout"][..],
+        &["--cluster", "command", "--layout"],
+        &["--cluster", "chronik", "--binary"],
+        &["--known"],
+    ] {
+        let words = [&["run", "--store", &store, "--network", "host"], names, &[&missing]].concat();
+        let (real, dry) = (perjury(&words), perjury(&[&words[..], &["--dry-run"]].concat()));
+        let said = stderr(&dry);
+        assert_eq!([real.status.code(), dry.status.code()], [Some(254); 2], "{names:?}: {said}");
+        assert!(said.contains("missing.toml"), "{said}");
+        assert_eq!(said.lines().last(), stderr(&real).lines().last());
+    }
+    std::fs::write(&plan, format!("name = \"a\"\n[run]\nlayout = {missing:?}\n")).unwrap();
+    let dry = perjury(&["campaign", "--store", &store, "run", "--dry-run", &plan]);
+    assert!(dry.status.code() == Some(254) && stderr(&dry).contains("missing.toml"), "{dry:?}");
+}
+
+#[test]
+fn a_list_of_findings_is_read_whatever_the_cluster_is_called_and_whichever_editor_saved_it() {
+    let lost = std::fs::read_to_string("../../histories/lost-write/passed-over.jsonl").unwrap();
+    for cluster in ["staging east", "team#3", " x"] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let (history, store, known) = (path("a.jsonl"), path("store"), path("known.txt"));
+        let named = format!("{{\"cluster\":{{\"driver\":{cluster:?}}},");
+        std::fs::write(&history, lost.replacen('{', &named, 1)).unwrap();
+        let kept = perjury(&["check", &history, "--keep", "a", "--store", &store]);
+        assert_eq!(kept.status.code(), Some(1));
+        let listed = stdout(&perjury(&["findings", "--store", &store]));
+        let windows = format!("\u{feff}{}", listed.replace('\n', "\r\n"));
+        let wide = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for list in [listed.into_bytes(), windows.into_bytes(), wide] {
+            std::fs::write(&known, list).unwrap();
+            let output = perjury(&["check", &history, "--known", &known]);
+            assert_eq!(output.status.code(), Some(0), "{cluster}: {}", stderr(&output));
+        }
+    }
+}
+
+#[test]
+fn a_history_that_went_through_jq_is_stored_with_one_event_to_a_line() {
+    let lines = std::fs::read_to_string("../../histories/lost-write/passed-over.jsonl").unwrap();
+    let pretty = |line| format!("{:#}\n", serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let (history, zip) = (path("a.json"), path("a.zip"));
+    std::fs::write(&history, lines.lines().map(pretty).collect::<String>()).unwrap();
+    let kept = perjury(&["check", &history, "--keep", "a", "--store", &path("store")]);
+    assert_eq!(kept.status.code(), Some(1), "{}", stderr(&kept));
+    let stored = std::fs::read_to_string(path("store/latest/history.jsonl")).unwrap();
+    assert_eq!(stored.lines().count(), lines.lines().count());
+    perjury(&["evidence", &history, "-o", &zip]);
+    assert_eq!(perjury(&["verify", &zip]).status.code(), Some(0));
+}
