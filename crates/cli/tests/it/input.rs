@@ -108,7 +108,9 @@ fn a_dry_run_fails_on_the_files_that_would_stop_the_run() {
         &["--cluster", "chronik", "--binary"],
         &["--known"],
     ] {
-        let words = [&["run", "--store", &store, "--network", "host"], names, &[&missing]].concat();
+        let words =
+            [&["run", "--store", &store, "--network", "host"][..], names, &[missing.as_str()]]
+                .concat();
         let (real, dry) = (perjury(&words), perjury(&[&words[..], &["--dry-run"]].concat()));
         let said = stderr(&dry);
         assert_eq!([real.status.code(), dry.status.code()], [Some(254); 2], "{names:?}: {said}");
