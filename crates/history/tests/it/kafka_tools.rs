@@ -198,7 +198,7 @@ fn messages_of_kcat_may_interrupt_its_records_anywhere() {
         let records = [record(0, 0), record(0, 1), record(1, 0), record(1, 1)].concat();
         // A second kcat reads the same.
         let clean = read(&format!("{records}{first}{last}").repeat(2));
-        assert_eq!(clean.len(), 2);
+        assert_eq!(clean.events().filter(|event| event.f == F::Poll).count(), 2);
         let records = records.as_bytes();
         for one in 0..=records.len() {
             for two in [one, (one + 9).min(records.len()), records.len()] {
@@ -211,6 +211,13 @@ fn messages_of_kcat_may_interrupt_its_records_anywhere() {
             }
         }
     }
+    // A gap belongs to this kcat only if its message shows that the record after the gap was on its way.
+    let (before, after) = (json(0, 0), json(0, 5));
+    let exits = "% Reached end of topic t [0] at offset 6: exiting\n";
+    for (cut, polls) in [(20, 1), (0, 2)] {
+        let history = read(&format!("{before}{}{exits}{}", &after[..cut], &after[cut..]));
+        assert_eq!(history.events().filter(|event| event.f == F::Poll).count(), polls);
+    }
     let killed = read(&format!("{}{}{first}", json(0, 0), &json(0, 1)[..20]));
-    assert_eq!((killed.len(), killed.torn_bytes), (1, 20));
+    assert_eq!((self::records(&killed).len(), killed.torn_bytes), (1, 20));
 }

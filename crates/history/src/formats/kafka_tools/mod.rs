@@ -143,6 +143,8 @@ struct Stream {
     reached: FxHashMap<Scalar, i64>,
     /// Whether kcat said that it exits.
     is_exiting: bool,
+    /// Whether it has written records since.
+    is_flushing: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -167,17 +169,26 @@ impl Stream {
         self.sides.clear();
     }
 
-    /// Whether this is a record that kcat had read but not yet written when it reported the end of its partition.
-    fn was_buffered(&self, said: &Entry) -> bool {
-        let Entry::Read { key, offset, .. } = said else { return false };
-        self.stands.get(&(Side::Reads, key.clone())) < Some(offset)
-            && Some(offset) < self.reached.get(key)
+    /// After kcat said that it exits, it still writes the records in its buffer. Anything else comes from the next client.
+    /// `is_cut` says that a message interrupted this line.
+    fn after_exit(&mut self, said: &Entry, is_cut: bool) {
+        if let Entry::Read { key, offset, .. } = said {
+            let stand = self.stands.get(&(Side::Reads, key.clone()));
+            // A gap right after the message may as well lie between two clients.
+            self.is_flushing |= is_cut || stand.is_none_or(|at| at.checked_add(1) == Some(*offset));
+            if self.is_flushing && stand < Some(offset) && Some(offset) < self.reached.get(key) {
+                return;
+            }
+        }
+        if *said != Entry::Rebalanced {
+            *self = Stream::default();
+        }
     }
 
     /// Records which client printed this. It may be one that began earlier and did not end, unless that one had read further.
-    fn hear(&mut self, said: &Entry) {
-        if self.is_exiting && *said != Entry::Rebalanced && !self.was_buffered(said) {
-            *self = Stream::default();
+    fn hear(&mut self, said: &Entry, is_cut: bool) {
+        if self.is_exiting {
+            self.after_exit(said, is_cut);
         }
         self.is_new &= *said == Entry::Began;
         let (side, may_be_former) = match said {
@@ -239,6 +250,7 @@ pub(super) fn read(
             if spliced.waiting() > options.line_bytes_max {
                 return Err(at(ReadErrorKind::LineTooLong { limit: options.line_bytes_max }));
             }
+            let is_cut = spliced.waiting() > 0;
             let bytes = spliced.join(line.bytes);
             // Messages and values may be in any encoding. Zero bytes are what a crash leaves of records.
             let text = String::from_utf8_lossy(bytes);
@@ -247,7 +259,7 @@ pub(super) fn read(
                 streams.turn_to(name);
                 continue;
             }
-            let mut add = |printed| logs.add(&mut streams, printed);
+            let mut add = |printed| logs.add(&mut streams, printed, is_cut);
             match text
                 .and_then(|text| spread.join(text).map_or(Ok(()), |t| line::parse(t, &mut add)))
             {
@@ -283,7 +295,7 @@ fn oldest_first(rows: &mut [Row]) {
 }
 
 impl Logs {
-    fn add(&mut self, streams: &mut Streams, printed: Printed) {
+    fn add(&mut self, streams: &mut Streams, printed: Printed, is_cut: bool) {
         let Printed { process, time, said } = printed;
         self.began = self.began.into_iter().chain(time).min();
         if let Entry::End { key, offset, .. } = &said
@@ -292,7 +304,7 @@ impl Logs {
             self.shorter.insert(key.clone());
         }
         let stream = streams.of(process);
-        stream.hear(&said);
+        stream.hear(&said, is_cut);
         let polling = stream.polling.take();
         match said {
             Entry::Began => stream.begin(),
