@@ -32,7 +32,7 @@ all files of a bundle, unpacked | evidence/src/container.rs | TOTAL_BYTES_MAX
 bytes of the one-file report | evidence/src/data.rs | PAGE_BYTES_MAX
 characters of a ticket | evidence/src/ticket.rs | BODY_CHARS_MAX
 time for a tracker's answer | cli/src/commands/ticket.rs | ANSWER_TIME_MAX
-requests at once | server/src/access/rate.rs | REQUESTS
+requests in a burst | server/src/access/rate.rs | REQUESTS
 wrong tokens from one address | server/src/access/rate.rs | WRONG_TOKENS
 upload | server/src/routes/upload.rs | UPLOAD_BYTES_MAX
 time to check an upload | server/src/judge.rs | TIME_MAX
