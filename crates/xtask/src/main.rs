@@ -14,11 +14,13 @@ mod install;
 mod layers;
 mod lint;
 mod mutants;
+mod pins;
 mod porcupine;
 mod process;
 mod purity;
 mod python;
 mod record;
+mod release;
 mod soak;
 mod test;
 mod tidy;
@@ -53,6 +55,8 @@ enum Command {
     Lint,
     /// Check the project's own rules, such as the code map and the length of files.
     Tidy,
+    /// Pin the public items that the libraries have gained since the last release.
+    PinLibraries,
     /// Measure the speed and memory of the checker, the recorder and the index.
     Bench(bench::Args),
     /// Compare the linearizability checker with Porcupine and others.
@@ -61,6 +65,8 @@ enum Command {
     Mutants(mutants::Args),
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
+    /// Keep a store, a bundle and the corpus of this version, which every later release must open.
+    Release(release::Args),
 }
 
 fn main() -> ExitCode {
@@ -82,9 +88,11 @@ fn run(command: Command) -> Result<()> {
         Command::Install => install::run(),
         Command::Lint => lint::run(),
         Command::Tidy => tidy::run(),
+        Command::PinLibraries => pins::extend(),
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Release(args) => release::run(&args),
     }
 }

@@ -76,6 +76,9 @@ pub(crate) struct Args {
     /// Treat the history as one shard, and communicate with the other shards over stdout and stdin.
     #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
     exchange: bool,
+    /// PATH is on this machine even if it reads as a URL: a Spark task keeps its copy under the name of the original.
+    #[arg(long, hide = true, conflicts_with = "keep")]
+    local_copy: bool,
 }
 
 /// How a history is checked.
@@ -194,6 +197,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     };
     let paths = kept.as_ref().map_or(&args.paths[..], |run| &run[..]);
     let format = args.format.filter(|_| kept.is_none());
+    let read = if args.local_copy { read_local } else { read };
     let (history, path) = progress::during("reading", quiet, || read(paths, format))?;
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
@@ -299,14 +303,15 @@ fn fits_pages(history: &History) -> Result<()> {
     )))
 }
 
-/// The same file, if it is a native history.
+/// The same file, if it is a native history with one event to a line.
 fn native(file: &File) -> std::io::Result<Option<File>> {
     let mut again = file.try_clone()?;
     let mut first = Vec::new();
     again.rewind()?;
     Read::by_ref(&mut again).take(4096).read_to_end(&mut first)?;
     again.rewind()?;
-    Ok((formats::detect(&first, "the history") == Some(Format::Jsonl)).then_some(again))
+    let is_native = formats::detect(&first, "the history") == Some(Format::Jsonl);
+    Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
 }
 
 /// Writes the report, and what the pages keep of a long history, into the run directory.
@@ -340,6 +345,14 @@ fn from_bucket(paths: &[PathBuf], format: Option<Format>) -> Result<Option<Histo
 
 /// Reads the history that these paths refer to, and returns the file that holds it.
 pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
+    match from_bucket(paths, format)? {
+        Some(history) => Ok((history, paths[0].clone())),
+        None => read_local(paths, format),
+    }
+}
+
+/// The same for paths on this machine, whatever they look like.
+pub(crate) fn read_local(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
     let scratch = std::env::temp_dir();
     if let [path] = paths
         && path == Path::new("-")
@@ -348,12 +361,9 @@ pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History
         let history = perjury_intake::read_stream(stdin, "standard input", format, &scratch);
         return Ok((history.map_err(|e| usage(e.to_string()))?, path.clone()));
     }
-    if let Some(history) = from_bucket(paths, format)? {
-        return Ok((history, paths[0].clone()));
-    }
     for path in paths {
         std::fs::metadata(path).map_err(|e| {
-            // The link to the newest run is what README names first.
+            // The link to the newest run is what the manual names first.
             let newest = path.file_name().is_some_and(|name| name == "latest");
             let hint = if newest { "; `perjury run` makes a run" } else { "" };
             let shown = path.display();
