@@ -426,7 +426,7 @@ pub struct Goal {
 /// The result of checking one history. Reports of earlier versions can be read too; their missing fields are empty.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Report {
-    /// Always [`SCHEMA`].
+    /// Always `perjury.report/1`.
     pub schema: String,
     /// The conclusion.
     pub verdict: Verdict,

@@ -145,7 +145,7 @@ pub struct Settings {
     /// How nodes and clients are connected [default: auto].
     #[arg(long, value_enum, help_heading = FAULTS)]
     pub network: Option<Network>,
-    /// Give each node its own disk of this size. Needs root; disk faults imply it.
+    /// Give each node its own disk of this size in MiB. Needs root; disk faults imply it.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "512", help_heading = FAULTS)]
     pub own_disk: Option<u32>,
     /// Give each node its own clock. clock-skew implies it. Apache Kafka and others need libfaketime for it.

@@ -62,7 +62,8 @@ impl Message {
             finding,
             content: for_discord(&text),
             allowed_mentions: serde_json::json!({"parse": []}),
-            text,
+            // Slack takes `<!channel>` for a mention, and `<address|words>` for a link.
+            text: text.replace('<', "&lt;"),
             path: format!("/runs/{run}"),
             run,
             answer: None,
@@ -209,6 +210,12 @@ mod tests {
     use super::*;
     use std::io::{BufRead, BufReader, Read, Write};
     use std::net::TcpListener;
+
+    #[test]
+    fn a_value_mentions_nobody_on_slack() {
+        let message = Message::of("verdict", "a/b".into(), None, "value <!channel> was lost");
+        assert!(message.text.ends_with("value &lt;!channel> was lost"), "{}", message.text);
+    }
 
     /// Answers one request after the other with these statuses, and returns their bodies.
     fn answering(statuses: &[&str]) -> (String, std::thread::JoinHandle<Vec<String>>) {

@@ -1,4 +1,5 @@
-//! `cargo xtask release`: keeps what this release writes in `crates/cli/tests/releases`, where every later release must open it.
+//! `cargo xtask release`: keeps what this release writes in `crates/cli/tests/releases`, where every later release must open it, and
+//! pins what it offers to programs.
 
 use crate::process::{Ended, cargo, code, command, root, run as step, sh, target};
 use anyhow::{Context, Result, bail, ensure};
@@ -70,7 +71,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         fs::copy(scratch.join(file), folder.join(file))?;
     }
     println!("added {}", folder.display());
-    Ok(())
+    crate::pins::extend()?;
+    // With this variable the tests of the pins append what is new. The others open the new folder.
+    step(command(&cargo(), &["xtask", "test", "--skip-browser"]).env("PERJURY_PIN", "1"))
 }
 
 /// The program in `scratch`, on the store there.

@@ -149,5 +149,9 @@ fn plan_of(run: &str, store: &Path) -> Result<Vec<u8>> {
     if plan.len() as u64 > PLAN_BYTES_MAX {
         return Err(bad("its plan.json is far larger than a plan".into()));
     }
+    if plan.trim_ascii() == b"null" {
+        let why = "Perjury did not record its history, so there is no run to repeat";
+        return Err(usage(format!("{} has no plan: {why}", file.display())));
+    }
     Ok(plan)
 }

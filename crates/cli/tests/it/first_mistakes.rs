@@ -146,3 +146,13 @@ fn nobody_has_to_read_to_the_end_what_a_command_prints() {
         assert_eq!(output.status.code(), Some(0), "{args:?}: {}", support::stderr(&output));
     }
 }
+
+#[test]
+fn the_bundle_of_a_history_from_elsewhere_has_nothing_to_replay() {
+    let folder = tempfile::tempdir().unwrap();
+    let history =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories/duplicate/retried-batch.jsonl");
+    ended_within(binary().current_dir(&folder).args(["evidence", history, "-o", "a.zip"]), LIMIT);
+    let said = refused(folder.path(), &["replay", "a.zip"]);
+    assert!(said.contains("a.zip has no plan"), "{said}");
+}
