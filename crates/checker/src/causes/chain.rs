@@ -370,13 +370,8 @@ pub(super) fn shared_fault(ctx: &Context<'_>, node: i32, time: i64) -> Vec<Link>
 
 /// The fault that a node had at this time.
 pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
-    let had = |fault: &&Fault| {
-        fault.witnessed
-            && fault.nodes.contains(&node)
-            && fault.start.is_some_and(|start| start <= time)
-            && ctx.around.end_of(fault).is_none_or(|end| end >= time)
-    };
-    ctx.around.faults.iter().rev().find(had).map(|fault| hit(fault, node))
+    let had = |fault: &Fault| fault.witnessed && fault.nodes.contains(&node);
+    ctx.around.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
 /// The chain with its faults described for the topic-partition that it is about.
@@ -421,13 +416,15 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
             let fault = fault_of(ctx, node, *since).and_then(|link| faults::of_link(ctx, &link));
             *since = fault.filter(|f| f.kills()).and_then(|f| f.start).unwrap_or(*since);
         }
-        let led =
-            terms.iter().enumerate().filter(|(_, term)| term.node == node).map(|(n, term)| {
-                let next = terms.get(n + 1).map_or(end, |next| next.time);
-                let dead = down.iter().map(|(at, _)| *at).find(|at| *at > term.time);
-                let to = dead.map_or(next, |dead| dead.min(next));
-                Span { from: term.time, to, epoch: term.epoch, down: false }
-            });
+        let until = |n: usize| terms.get(n + 1).map_or(end, |next| next.time);
+        let is_near =
+            |(n, term): &(usize, &Term)| term.node == node && term.time <= to && until(*n) >= from;
+        let led = terms.iter().enumerate().filter(is_near).map(|(n, term)| {
+            let next = until(n);
+            let dead = down.iter().map(|(at, _)| *at).find(|at| *at > term.time);
+            let to = dead.map_or(next, |dead| dead.min(next));
+            Span { from: term.time, to, epoch: term.epoch, down: false }
+        });
         let away = down.iter().map(|&(from, to)| Span { from, to, epoch: None, down: true });
         // What began before the chain, or went on after it, keeps its own times.
         let seen = |span: &Span| span.from < span.to && span.from <= to && span.to >= from;

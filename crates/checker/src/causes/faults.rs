@@ -104,8 +104,8 @@ pub(super) fn hit_others_first(chain: &[Link]) -> bool {
 
 /// The fault that a link is about.
 pub(super) fn of_link<'c>(ctx: &'c Context<'_>, link: &Link) -> Option<&'c Fault> {
-    let is_it = |fault: &&Fault| link.step == Step::Fault && link.op == Some(fault.row as u64);
-    ctx.around.faults.iter().find(is_it)
+    let (faults, op) = (&ctx.around.faults, link.op.filter(|_| link.step == Step::Fault)?);
+    faults.binary_search_by_key(&op, |fault| fault.row as u64).ok().map(|at| &faults[at])
 }
 
 /// Whether it hit every broker of a cluster that has several.
@@ -122,8 +122,7 @@ fn hit_leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> bool {
 }
 
 fn leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<i32> {
-    let terms = &ctx.around.nodes.of(key)?.terms;
-    Some(terms.iter().rfind(|term| Some(term.time) <= fault.start)?.node)
+    Some(ctx.around.nodes.of(key)?.term_at(fault.start?)?.node)
 }
 
 /// A fault that was aimed at the leader of another topic-partition, as it affected this one: its broker may have led this one too.

@@ -4,6 +4,7 @@ use crate::facts::faults::{Fault, FaultTimeline};
 use crate::facts::index::writes_count;
 use crate::report::{Availability, FaultReport};
 use perjury_history::{History, KeyId, Kind, MopRef};
+use std::cell::OnceCell;
 
 const NS_PER_MS: i64 = 1_000_000;
 
@@ -20,6 +21,8 @@ struct Sends {
     open: u64,
     /// The last row that was processed.
     row: Option<u32>,
+    /// The positions in `ok` of the gaps that no later one exceeds, ascending.
+    peaks: OnceCell<Vec<usize>>,
 }
 
 impl Sends {
@@ -57,7 +60,14 @@ impl Sends {
         // A run of days has thousands of faults.
         let is_before =
             |(row, _): &(u32, i64)| history.is_timed() && history.time(*row as usize) < Some(from);
-        let ended = self.ok[self.ok.partition_point(is_before)..]
+        let mut later = self.ok.partition_point(is_before)..self.ok.len();
+        // A fault that was never healed lasts until the end, and so may all faults.
+        if later.start > 0 && around.end <= Some(to) {
+            let peaks = self.peaks.get_or_init(|| self.find_peaks(history, around));
+            let peak = peaks.get(peaks.partition_point(|at| *at < later.start));
+            later = peak.map_or(0..0, |at| *at..at + 1);
+        }
+        let ended = self.ok[later]
             .iter()
             .filter_map(|(row, since)| history.time(*row as usize).map(|time| (*since, time)));
         let mut longest: Option<(i64, i64)> = None;
@@ -73,6 +83,21 @@ impl Sends {
             before = time;
         }
         longest
+    }
+
+    fn find_peaks(&self, history: &History, around: &FaultTimeline) -> Vec<usize> {
+        let (mut peaks, mut longest) = (Vec::new(), i64::MIN);
+        for (at, (row, since)) in self.ok.iter().enumerate().rev() {
+            let time = history.time(*row as usize).filter(|time| time > since);
+            if let Some(gap) =
+                time.map(|time| around.between(*since, time)).filter(|gap| *gap >= longest)
+            {
+                longest = gap;
+                peaks.push(at);
+            }
+        }
+        peaks.reverse();
+        peaks
     }
 
     /// The time of the first ok completion whose send was invoked at or after `from`.
@@ -184,9 +209,8 @@ fn leader_after(around: &FaultTimeline, fault: &Fault) -> Option<u64> {
     if !fault.hit_leader {
         return None;
     }
-    let mine = |key: &str| fault.key.as_deref().is_none_or(|k| k == key);
-    let changes = around.leaders.iter().filter(|(_, key)| mine(key)).filter_map(|(time, _)| *time);
-    changes.filter(|t| *t >= start && *t <= end).min().and_then(|t| ms(around.between(start, t)))
+    let next = around.next_leader(fault.key.as_deref(), start).filter(|next| *next <= end)?;
+    ms(around.between(start, next))
 }
 
 fn key_of(history: &History, name: Option<&str>) -> Option<KeyId> {

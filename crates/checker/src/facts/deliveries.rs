@@ -1,14 +1,18 @@
 //! What polls returned to the members of each group.
 
+use super::index::{Index, KeyIndex};
 use super::observed::{group_of, unsettles};
-use perjury_history::{F, History, KeyId, Kind, Process};
+use perjury_history::{F, KeyId, Kind, Process};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// What the members of one group received from one topic-partition.
 #[derive(Debug, Default)]
 pub(crate) struct Given {
-    /// Ranges of offsets, both ends included, in the order of the polls; adjacent ranges are merged.
+    /// Ranges of offsets, both ends included, while the polls are read.
     ranges: Vec<(i64, i64)>,
+    /// Afterwards the same as places in the log: ascending, and with a record between any two.
+    places: Vec<Range<u32>>,
     /// The row of a poll and the highest offset until then, ascending in both.
     highest: Vec<(usize, i64)>,
 }
@@ -26,9 +30,23 @@ impl Given {
         }
     }
 
-    /// Whether the group received this offset.
-    pub(crate) fn has(&self, offset: i64) -> bool {
-        self.ranges.iter().any(|(from, to)| (from..=to).contains(&&offset))
+    fn finish(&mut self, key: &KeyIndex) {
+        let mut ranges = std::mem::take(&mut self.ranges);
+        ranges.sort_unstable();
+        for (from, to) in ranges {
+            let end = to.checked_add(1).map_or(u32::MAX, |next| key.index_from(next));
+            let places = key.index_from(from)..end;
+            match self.places.last_mut() {
+                Some(last) if places.start <= last.end => last.end = last.end.max(places.end),
+                _ => self.places.push(places),
+            }
+        }
+    }
+
+    /// The first place of the log from this one on whose record the group did not receive.
+    pub(crate) fn next_missing(&self, place: u32) -> u32 {
+        let next = self.places.get(self.places.partition_point(|places| places.end <= place));
+        next.filter(|places| places.start <= place).map_or(place, |places| places.end)
     }
 
     /// The highest offset that had been received before `row`, and the poll that returned it.
@@ -36,6 +54,14 @@ impl Given {
         let at = self.highest.partition_point(|(at, _)| *at < row);
         at.checked_sub(1).map(|at| self.highest[at])
     }
+}
+
+/// Those of these places whose records are not among what was given.
+pub(crate) fn missing(given: Option<&Given>, mut places: Range<u32>) -> impl Iterator<Item = u32> {
+    std::iter::from_fn(move || {
+        places.start = given.map_or(places.start, |given| given.next_missing(places.start));
+        places.next()
+    })
 }
 
 /// What groups received.
@@ -63,7 +89,8 @@ impl Deliveries {
     }
 
     /// Reads all polls.
-    pub(crate) fn find(history: &History) -> Self {
+    pub(crate) fn find(index: &Index<'_>) -> Self {
+        let history = index.history;
         let mut all = Deliveries::default();
         let mut groups: BTreeMap<Process, String> = BTreeMap::new();
         // A consumer with manually assigned partitions that commits nothing is not a member of the unnamed group.
@@ -106,6 +133,7 @@ impl Deliveries {
                 records.iter().filter_map(|(o, _)| o).for_each(|o| given.take(row, o));
             }
         }
+        all.given.iter_mut().for_each(|((_, id), given)| given.finish(index.key(*id)));
         all
     }
 }

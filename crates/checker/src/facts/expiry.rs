@@ -5,11 +5,14 @@
 //! `offsets.retention.minutes`; KIP-211).
 
 use super::Context;
-use super::observed::{Observed, asked_offsets, group_of, has_failed, keys, seeks, sought};
+
+use super::observed::{asked_offsets, group_of, has_failed, keys, seeks, sought};
+use super::points::{Points, by_name, figure};
 use super::tally::Excuse;
 use perjury_history::{F, IsolationLevel, Kind, Process, Scalar, SubVia};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 /// Seven days, Kafka's default.
 const KEPT_MS: u64 = 7 * 24 * 3_600_000;
@@ -51,19 +54,10 @@ pub(crate) fn is_moved(ctx: &Context<'_>, key: &str, row: usize) -> bool {
     seeks(ctx.history, row) || sought(ctx.history, row, key).is_some()
 }
 
-/// The highest offset that clients had sought in a topic-partition by a row. `Some(None)` if the offset is unknown; `None` if there
-/// was no seek.
-pub(crate) fn sought_before(ctx: &Context<'_>, key: &str, row: usize) -> Option<Option<i64>> {
-    let before = ctx.observed().seeks.iter().take_while(|seek| **seek < row);
-    let all = before.filter_map(|seek| sought(ctx.history, *seek, key));
-    all.reduce(|one, other| Some(one?.max(other?)))
-}
-
 /// Why clients may have automatically committed a lower offset between two rows, if so: one of them was moved.
 pub(crate) fn moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> Option<Excuse> {
-    let is_moved = |row: usize| sought(ctx.history, row, key).is_some();
     let commits_by_itself = !ctx.promises.names_all_commits();
-    (commits_by_itself && (from..until).any(is_moved)).then(|| Excuse::allowed(MOVED))
+    (commits_by_itself && ctx.seeks().any(key, from..until)).then(|| Excuse::allowed(MOVED))
 }
 
 /// The topic of a key. Keys that are numbers are the partitions of one.
@@ -94,18 +88,8 @@ pub(crate) fn unknown_members(
     group: &str,
     (from, until): (usize, usize),
 ) -> Option<Excuse> {
-    let Observed { assignments, claims, .. } = ctx.observed();
-    let given = assignments.iter().map(|a| (&a.group, a.row, a.generation));
-    // A member that keeps what it has goes through generations in which nothing is assigned (KIP-848).
-    let committed = claims.iter().map(|c| (&c.at.0, c.row, c.generation));
-    let known = given.chain(committed).filter(|(of, row, _)| *of == group && *row <= until);
-    let known: Vec<(usize, i64)> =
-        known.filter_map(|(_, row, g)| Some((row, g.filter(|g| *g >= 0)?))).collect();
-    let before = known.iter().filter(|(row, _)| *row <= from).map(|(_, g)| *g).max();
-    let since = known.iter().map(|(_, generation)| *generation);
-    let seen: BTreeSet<i64> = since.filter(|g| before.is_none_or(|before| before <= *g)).collect();
-    let has_gap = seen.iter().zip(seen.iter().skip(1)).any(|(one, next)| next - one > 1);
-    (has_gap && ctx.history.header.workload.is_none()).then(|| Excuse::unspecified(UNKNOWN))
+    let is_foreign = ctx.history.header.workload.is_none();
+    (is_foreign && ctx.lacks_generation(group, from, until)).then(|| Excuse::unspecified(UNKNOWN))
 }
 
 /// The rows of the last successful deletion of a group that ended before this row, if nobody set or removed offsets by hand
@@ -122,39 +106,86 @@ pub(crate) fn deletion(ctx: &Context<'_>, group: &str, before: usize) -> Option<
     (f.starts_with("delete") && (is_named(row) || is_named(invoked))).then_some((invoked, row))
 }
 
-/// Whether what an administrator does in this row may be about this group. One without a name may be any.
-fn concerns(ctx: &Context<'_>, row: usize, group: &str) -> bool {
-    let names_groups = !ctx.history.f(row).as_str().contains("offsets");
-    let named = match group_of(ctx.history, row) {
-        Some(named) => vec![named],
-        None if names_groups => keys(ctx.history, row),
-        None => Vec::new(),
+/// What an administrator removes.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Removed {
+    /// The offsets of this group, or of one that is not named.
+    Group(Option<String>),
+    /// Those of any group: what a group without a name may be.
+    SomeGroup,
+    /// This topic, or one that is not named.
+    Topic(Option<String>),
+}
+
+/// What keeps the offsets of a group.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Keeper {
+    /// A member that subscribes to this topic, or may subscribe to any.
+    Member(Option<String>),
+    /// A commit to this topic-partition.
+    Commit(String),
+}
+
+/// Rows with their times. The axes are the row, and the time until the next one.
+type Activity = Points<(usize, i64), 2>;
+const ROW: usize = 0;
+const PAUSE: usize = 1;
+
+/// When offsets were removed and when they were kept, found once.
+#[derive(Default)]
+pub(super) struct Keeping {
+    /// By the row of each removal, and the last row in which it may take effect.
+    removals: OnceLock<BTreeMap<Removed, Points<(), 2>>>,
+    /// By group.
+    activity: OnceLock<BTreeMap<(String, Keeper), Activity>>,
+}
+
+fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
+    let history = ctx.history;
+    let or_any = |names: Vec<String>| -> Vec<Option<String>> {
+        if names.is_empty() { vec![None] } else { names.into_iter().map(Some).collect() }
     };
-    group.is_empty() || named.is_empty() || named.iter().any(|name| name == group)
+    let mut all = Vec::new();
+    for &row in &ctx.observed().removals {
+        let named = match group_of(history, row) {
+            Some(named) => vec![named],
+            None if history.f(row).as_str().contains("offsets") => Vec::new(),
+            None => keys(history, row),
+        };
+        all.extend(or_any(named).into_iter().map(|name| (Removed::Group(name), row)));
+        all.push((Removed::SomeGroup, row));
+    }
+    for &row in &ctx.observed().topic_deletions {
+        all.extend(or_any(keys(history, row)).into_iter().map(|name| (Removed::Topic(name), row)));
+    }
+    by_name(all.into_iter().filter_map(|(removed, row)| {
+        let ended = history.pair(row).map_or(row, |other| other.max(row));
+        let has_failed = has_failed(history, ended, false);
+        // A removal without an answer may take effect at any later time.
+        let is_open = !ctx.is_ok(ended)
+            && history.process(ended).is_some_and(Process::is_client)
+            && !has_failed;
+        let last = if is_open { i64::MAX } else { figure(row) };
+        // Of several things that it asked for, some may have been done.
+        (!has_failed || keys(history, row).len() > 1).then_some((removed, [figure(row), last], ()))
+    }))
 }
 
 /// Whether what a group had committed at the first of two rows may be forgotten at the second: somebody removed the group, its
 /// offsets or their topic, or nobody kept them for too long.
 pub(crate) fn expired(ctx: &Context<'_>, at: &(String, String), from: usize, until: usize) -> bool {
-    let names = |row: usize| {
-        let named = keys(ctx.history, row);
-        named.is_empty() || named.iter().any(|name| name == topic(&at.1))
+    let removals = ctx.lookups.keeping.removals.get_or_init(|| removals(ctx));
+    let by_hand = || {
+        let group =
+            if at.0.is_empty() { Removed::SomeGroup } else { Removed::Group(Some(at.0.clone())) };
+        let topic = Removed::Topic(Some(topic(&at.1).to_owned()));
+        let since = ctx.invoked(from).unwrap_or(from).min(from);
+        let all = [group, Removed::Group(None), topic, Removed::Topic(None)];
+        let mut all = all.iter().filter_map(|removed| removals.get(removed));
+        all.any(|rows| rows.all().below(0, until).at_least(1, since).exists())
     };
-    let removes = |row: &usize| {
-        let ended = ctx.history.pair(*row).map_or(*row, |other| other.max(*row));
-        // A removal without an answer may take effect at any later time.
-        let is_open = !ctx.is_ok(ended)
-            && ctx.history.process(ended).is_some_and(Process::is_client)
-            && !has_failed(ctx.history, ended, false);
-        *row < until
-            && (is_open || ctx.invoked(from).unwrap_or(from).min(from) <= *row)
-            && !has_failed(ctx.history, ended, keys(ctx.history, *row).len() > 1)
-    };
-    let Observed { removals, topic_deletions, .. } = ctx.observed();
-    let of_group = removals.iter().filter(|row| concerns(ctx, **row, &at.0));
-    let mut by_hand = of_group.chain(topic_deletions.iter().filter(|row| names(**row)));
     let kept = ctx.promises.config.offsets_retention_ms.unwrap_or(KEPT_MS);
-    by_hand.any(removes) || is_silent(ctx, at, (from, until), kept)
+    (!removals.is_empty() && by_hand()) || is_silent(ctx, at, (from, until), kept)
 }
 
 /// Whether the group may have been removed between two rows, so that the next group with its name restarts its generations. One
@@ -165,8 +196,9 @@ pub(crate) fn was_removed(
     from: usize,
     until: usize,
 ) -> bool {
-    let commits = ctx.observed().commits.iter().filter(|((group, _), _)| *group == at.0);
-    let has_offsets = commits.into_iter().any(|(_, c)| c.between(until, until).is_some());
+    let commits = ctx.observed().commits.range((at.0.clone(), String::new())..);
+    let mut commits = commits.take_while(|((group, _), _)| *group == at.0);
+    let has_offsets = commits.any(|(_, c)| c.between(until, until).is_some());
     expired(ctx, at, from, until) || (!has_offsets && is_silent(ctx, at, (from, until), SESSION_MS))
 }
 
@@ -186,40 +218,71 @@ fn is_silent(
     if end.saturating_sub(last) < kept {
         return false;
     }
-    let via = &ctx.promises.config.sub_via;
+    let activity = ctx.lookups.keeping.activity.get_or_init(|| activity(ctx));
+    let keepers = [
+        Keeper::Member(None),
+        Keeper::Member(Some(topic(key).to_owned())),
+        Keeper::Commit(key.clone()),
+    ];
+    let all = keepers.map(|keeper| activity.get(&(group.clone(), keeper)));
+    let mut next = from;
+    loop {
+        let rest =
+            all.iter().flatten().map(|rows| rows.all().at_least(ROW, next).below(ROW, until));
+        let firsts = rest.filter_map(|rows| Some((*rows.least(ROW)?, rows)));
+        let Some(((_, time), rows)) = firsts.min_by_key(|(first, _)| *first) else {
+            return end.saturating_sub(last) >= kept;
+        };
+        if time.saturating_sub(last) >= kept {
+            return true;
+        }
+        // Nothing expires before this kind of activity pauses.
+        let latest = rows.greatest(ROW);
+        let Some((row, time)) = rows.at_least(PAUSE, kept).least(ROW).or(latest) else {
+            return false;
+        };
+        (next, last) = (row + 1, *time);
+    }
+}
+
+fn activity(ctx: &Context<'_>) -> BTreeMap<(String, Keeper), Activity> {
+    let (history, via) = (ctx.history, &ctx.promises.config.sub_via);
     let may_subscribe = via.is_empty() || via.contains(&SubVia::Subscribe);
-    // The group of each process, and whether it subscribes to the topic.
-    let mut members: BTreeMap<Process, (String, bool)> = BTreeMap::new();
-    for row in 0..until {
+    // The group of each process, and the topics to which it subscribes.
+    let mut members: BTreeMap<Process, (String, BTreeSet<Option<String>>)> = BTreeMap::new();
+    let mut all: BTreeMap<_, Vec<(usize, i64)>> = BTreeMap::new();
+    for row in 0..history.len() {
         let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
-        let (of, subscribes) =
-            members.entry(process).or_insert_with(|| (String::new(), may_subscribe));
+        let new = || (String::new(), BTreeSet::from_iter(may_subscribe.then_some(None)));
+        let (group, topics) = members.entry(process).or_insert_with(new);
         if let Some(named) = group_of(history, row) {
-            *of = named;
+            *group = named;
         }
         match (history.f(row), history.kind(row)) {
             (F::Subscribe, Kind::Ok) => {
-                let names = history.keys_of(row).unwrap_or_default();
-                *subscribes = names.iter().any(|name| topic(&name.to_string()) == topic(key));
+                let names = history.keys_of(row).unwrap_or_default().iter();
+                *topics = names.map(|name| Some(topic(&name.to_string()).to_owned())).collect();
             }
-            (F::Assign, Kind::Ok) => *subscribes = false,
+            (F::Assign, Kind::Ok) => topics.clear(),
             _ => {}
         }
         // A client that queries a group's offsets need not be a member. Without members, each topic-partition's offset expires
         // separately.
-        let is_member = *subscribes && history.f(row).as_str() != "committed";
-        let commits = || {
-            let names_key =
-                asked_offsets(history, row).is_some_and(|asked| asked.contains_key(key));
-            names_key && history.kind(row) != Kind::Fail
-        };
-        let is_active = row >= from && of == group && (is_member || commits());
-        if let Some(time) = history.time(row).filter(|_| is_active) {
-            if time.saturating_sub(last) >= kept {
-                return true;
-            }
-            last = time;
+        let topics = topics.iter().filter(|_| history.f(row).as_str() != "committed");
+        let asked = asked_offsets(history, row).filter(|_| history.kind(row) != Kind::Fail);
+        let commits = asked.into_iter().flatten().map(|(key, _)| Keeper::Commit(key.clone()));
+        for keeper in topics.cloned().map(Keeper::Member).chain(commits) {
+            all.entry((group.clone(), keeper))
+                .or_default()
+                .extend(history.time(row).map(|time| (row, time)));
         }
     }
-    end.saturating_sub(last) >= kept
+    let paced = |rows: &[(usize, i64)]| {
+        let next = rows.iter().skip(1).map(|(_, time)| *time).chain([i64::MAX]);
+        let point = |(&(row, time), next): (&(usize, i64), i64)| {
+            ([figure(row), next.saturating_sub(time)], (row, time))
+        };
+        rows.iter().zip(next).map(point).collect::<Activity>()
+    };
+    all.into_iter().map(|(keeper, rows)| (keeper, paced(&rows))).collect()
 }

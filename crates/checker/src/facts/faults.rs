@@ -5,6 +5,7 @@ use super::foreign::{ForeignFault, elects_unclean, removes};
 use super::index::{is_client, writes_count};
 use super::observed::is_known;
 use super::replicas::Nodes;
+use super::when::When;
 use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
 use perjury_history::{F, History, Kind, MopRef, Note, OpError, Process, Scalar};
 use serde_json::Value;
@@ -160,8 +161,12 @@ pub(crate) struct Described {
 pub(crate) struct FaultTimeline {
     /// The faults, in order of their beginning.
     pub(crate) faults: Vec<Fault>,
+    /// The position of each by its id.
+    places: BTreeMap<u64, usize>,
+    /// When faults and changes of leaders were; empty until the whole history is read.
+    pub(super) when: When,
     /// The time span in which another tool's nemesis was active. Its rows have only a function.
-    others: Option<(i64, i64)>,
+    pub(super) others: Option<(i64, i64)>,
     /// The rows of that nemesis.
     pub(crate) foreign: Vec<ForeignFault>,
     /// Whether an unclean election was requested.
@@ -171,7 +176,7 @@ pub(crate) struct FaultTimeline {
     /// The changes of leaders, in order: when it was seen, and the topic-partition.
     pub(crate) leaders: Vec<(Option<i64>, String)>,
     /// When responses about log ends had a newer leader epoch than before.
-    epochs: Vec<Option<i64>>,
+    pub(super) epochs: Vec<Option<i64>>,
     /// How long the cluster took to form.
     pub(crate) formation_ms: Option<u64>,
     /// The last final read phase.
@@ -234,6 +239,7 @@ impl FaultTimeline {
             }
         }
         all.nodes.finish();
+        all.when = When::of(&all);
         let is_asked = !all.deleted.is_empty();
         for row in history.client_rows(|f| is_asked && writes_count(f), |kind| kind == Kind::Ok) {
             for mop in history.mops(row) {
@@ -253,8 +259,7 @@ impl FaultTimeline {
         note: FaultNote,
         leading: &BTreeMap<String, i32>,
     ) {
-        let at = self.faults.iter().rposition(|fault| fault.id == note.fault);
-        let at = at.unwrap_or_else(|| {
+        let at = *self.places.entry(note.fault).or_insert_with(|| {
             self.faults.push(Fault::beginning(&note, row, time));
             self.faults.len() - 1
         });
@@ -297,8 +302,8 @@ impl FaultTimeline {
                 }
             }
             Observation::Election(election) => {
-                let caused = |fault: &&mut Fault| Some(fault.id) == election.fault;
-                if let Some(fault) = self.faults.iter_mut().rev().find(caused) {
+                if let Some(at) = election.fault.and_then(|id| self.place_of(id)) {
+                    let fault = &mut self.faults[at];
                     let time = |ns: Option<u64>| ns.and_then(|ns| i64::try_from(ns).ok());
                     let span = time(election.fault_ns).zip(time(election.elected_ns));
                     fault.election = fault.election.max(Some((election.ms, span)));
@@ -434,62 +439,8 @@ impl FaultTimeline {
         fault.healed.or(self.end)
     }
 
-    /// Whether a node had a fault at any moment from one time to another.
-    pub(crate) fn is_broken(&self, node: i32, from: i64, to: i64) -> bool {
-        self.faults.iter().any(|fault| {
-            fault.nodes.contains(&node)
-                && fault.start.is_some_and(|start| start <= to)
-                && self.end_of(fault).is_none_or(|end| end >= from)
-        })
-    }
-
-    /// Whether a topic-partition may have had two leaders between two rows, one after the other or, as far as they know, at once:
-    /// a leader changed, or a fault was in progress. Both are seen, and nodes hear of them, with some delay.
-    pub(crate) fn may_have_moved(&self, history: &History, from: usize, to: usize) -> bool {
-        const DELAY_NS: i64 = 10_000_000_000;
-        let (Some(from), Some(to)) = (history.time(from), history.time(to)) else {
-            let is_still = self.faults.is_empty() && self.leaders.is_empty();
-            return !is_still || !self.epochs.is_empty() || self.others.is_some();
-        };
-        let (from, to) = (from.saturating_sub(DELAY_NS), to.saturating_add(DELAY_NS));
-        let mut changes = self.leaders.iter().map(|(at, _)| at).chain(&self.epochs);
-        let has_changed = changes.any(|at| at.is_none_or(|at| (from..=to).contains(&at)));
-        let is_broken = |fault: &Fault| {
-            fault.start.is_none_or(|start| start <= to)
-                && self.end_of(fault).is_none_or(|end| end >= from)
-        };
-        let by_others = self.others.is_some_and(|(began, ended)| began <= to && from <= ended);
-        has_changed || by_others || self.faults.iter().any(is_broken)
-    }
-
-    /// The fault that this time belongs to, and how long after the fault's beginning the time is (negative: before).
-    /// The last of the faults whose band holds the time, otherwise the nearest one within 60 s. Faults that begin after `until`
-    /// are left out.
-    pub(crate) fn around(&self, time: i64, until: i64) -> Option<(&Fault, i64)> {
-        self.nearest(time, until, |fault, after| {
-            after >= 0 && self.end_of(fault).is_some_and(|end| time <= end)
-        })
-    }
-
-    /// The fault whose beginning is nearest to this time, witnessed ones first. An acknowledgement is endangered by the
-    /// fault that follows it at once, not by the one in whose band it was given. Faults that begin after `until` are left out.
-    pub(crate) fn beginning_near(&self, time: i64, until: i64) -> Option<(&Fault, i64)> {
-        self.nearest(time, until, |fault, _| fault.witnessed)
-    }
-
-    fn nearest(
-        &self,
-        time: i64,
-        until: i64,
-        preferred: impl Fn(&Fault, i64) -> bool,
-    ) -> Option<(&Fault, i64)> {
-        const NEAR_NS: u64 = 60_000_000_000;
-        let began = self.faults.iter().filter_map(|f| Some((f, f.start?)));
-        let known = began.filter(|(_, start)| *start <= until);
-        let known = known.map(|(f, start)| (f, time.saturating_sub(start)));
-        let rated = known.map(|(f, after)| (preferred(f, after), after.unsigned_abs(), f, after));
-        let near = rated.filter(|(preferred, distance, ..)| *preferred || *distance <= NEAR_NS);
-        let best = near.min_by_key(|(preferred, distance, ..)| (!preferred, *distance))?;
-        Some((best.2, best.3))
+    /// The position of the fault with this id.
+    pub(crate) fn place_of(&self, id: u64) -> Option<usize> {
+        self.places.get(&id).copied()
     }
 }

@@ -9,6 +9,7 @@ use super::passed_over::cover;
 use super::positions::STARTS;
 use super::promises::is_printed;
 use super::walk::{Gap, Start};
+use crate::facts::points::{Points, by_name, figure};
 use crate::options::Contract;
 use perjury_history::{IsolationLevel, KeyId, Kind, MopRef, Process};
 use std::cell::OnceCell;
@@ -50,7 +51,7 @@ struct Stretch {
 
 /// The stretches of a log. Offsets are assigned in order: a record that was sent after one of a stretch had been acknowledged, and
 /// acknowledged before another of it was sent, would have to be in between.
-fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
+fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Points<(), 2> {
     let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
     let mut all: Vec<Stretch> = Vec::new();
     let mut next = None;
@@ -79,13 +80,13 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<Stretch> {
     let senders = key.slots().filter_map(|slot| key.sent_at(slot));
     let is_ordered = ctx.clocks.agree(ctx.history, senders);
     all.retain(|stretch| is_ordered && stretch.opened < stretch.closed);
-    all
+    all.iter().map(|stretch| ([figure(stretch.opened), figure(stretch.closed)], ())).collect()
 }
 
 /// For each run of offsets that were all read or passed, and each producer, the rows of its first and last acknowledgement of one of them;
 /// the first is 0 at the beginning of the log. Kafka's tools print no invocations, but a producer gets acknowledgements in the order of its
 /// records: one acknowledged in between would have to be in that run.
-fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usize, usize)>> {
+fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Points<(), 2>> {
     let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
     let mut all: BTreeMap<(u32, i64), (usize, usize)> = BTreeMap::new();
     let (mut begin, mut next) = (0, None::<u32>);
@@ -113,11 +114,10 @@ fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Vec<(usi
             all.entry((producer, begin)).or_insert((first, row)).1 = row;
         }
     }
-    let mut turns: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
-    for ((producer, _), rows) in all {
-        turns.entry(producer).or_default().push(rows);
-    }
-    turns
+    by_name(
+        all.into_iter()
+            .map(|((producer, _), (first, last))| (producer, [figure(first), figure(last)], ())),
+    )
 }
 
 /// Whether a record without an offset is missing among those sent with it, if their order is preserved: everything was read from the record
@@ -208,13 +208,13 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
                     return false;
                 };
                 let turns = turns.get_or_init(|| self::turns(ctx, id, key)).get(&producer);
-                turns.into_iter().flatten().any(|(first, last)| (*first..*last).contains(&writer))
+                turns.is_some_and(|turns| turns.all().at_most(0, writer).above(1, writer).exists())
             }
             None => {
                 let all = stretches.get_or_init(|| self::stretches(ctx, id, key));
                 let sent = ctx.invoked(writer);
                 let there = ctx.index.taken_by(writer).unwrap_or(usize::MAX);
-                all.iter().any(|s| sent.is_some_and(|sent| s.opened <= sent) && there < s.closed)
+                sent.is_some_and(|sent| all.all().at_most(0, sent).above(1, there).exists())
                     || is_left_out(ctx, id, slot, writer)
             }
         };
@@ -289,6 +289,8 @@ struct End<'a> {
     reached: i64,
     /// Whether every offset up to there was read.
     whole: OnceCell<bool>,
+    /// See [`End::first_open`].
+    open: OnceCell<Option<Option<i64>>>,
     /// The highest offset of each topic-partition that anybody received since it began.
     highest: &'a OnceCell<Vec<Option<i64>>>,
 }
@@ -325,6 +327,13 @@ impl End<'_> {
 
     /// Whether a transaction may have been open where the read ended: `read_committed` consumers see nothing after it.
     fn is_hidden(&self, offset: Option<i64>) -> bool {
+        self.open
+            .get_or_init(|| self.first_open())
+            .is_some_and(|open| open.is_none() || open < offset)
+    }
+
+    /// The lowest offset at which a transaction may still be open; `Some(None)` if one may be open anywhere.
+    fn first_open(&self) -> Option<Option<i64>> {
         let (ctx, key) = (self.ctx, self.key);
         // Kafka's default is a minute, and brokers look every ten seconds (transaction.max.timeout.ms;
         // transaction.abort.timed.out.transaction.cleanup.interval.ms).
@@ -336,18 +345,20 @@ impl End<'_> {
             }
             _ => true,
         };
-        key.slots().filter(|slot| key.first_read(*slot).is_none()).any(|slot| {
+        let open = key.slots().filter(|slot| key.first_read(*slot).is_none()).filter_map(|slot| {
             let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
             let writer = key.open_writer(slot).or_else(|| key.writer(slot));
-            let is_there = place.is_none_or(|p| p >= self.reached && Some(p) < offset);
-            is_there
+            let is_there = place.is_none_or(|p| p >= self.reached);
+            let is_open = is_there
                 && writer.is_some_and(|row| {
                     matches!(ctx.history.kind(row), Kind::Info | Kind::Invoke)
                         && ctx.promises.atomic(ctx.history.f(row))
                         && !ctx.index.must_have_committed(row)
                         && is_recent(row)
-                })
-        })
+                });
+            is_open.then_some(place)
+        });
+        open.min()
     }
 }
 
@@ -405,6 +416,7 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
             read,
             reached: *reached,
             whole: OnceCell::new(),
+            open: OnceCell::new(),
             highest: &highest,
         };
         // What was read, and is not beyond the end, is not missing: that is nearly everything.

@@ -12,25 +12,30 @@ pub(crate) mod faults;
 pub(crate) mod foreign;
 pub(crate) mod in_force;
 pub(crate) mod index;
+pub(crate) mod lookups;
 pub(crate) mod losses;
 pub(crate) mod observed;
 mod overall;
 pub(crate) mod passed_over;
+pub(crate) mod points;
 pub(crate) mod positions;
 pub(crate) mod promises;
 pub(crate) mod removals;
 pub(crate) mod replicas;
 pub(crate) mod retention;
+mod seeks;
 mod sentences;
 mod sightings;
 pub(crate) mod tally;
 pub(crate) mod walk;
+mod when;
 
 use self::clocks::Clocks;
 use self::deliveries::Deliveries;
 use self::fates::KeyFates;
 use self::faults::FaultTimeline;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
+use self::lookups::Lookups;
 use self::losses::{Lost, LostTail};
 use self::observed::Observed;
 use self::overall::Overall;
@@ -93,6 +98,7 @@ pub(crate) struct Context<'a> {
     removals: OnceLock<Removals>,
     beginnings: OnceLock<Beginnings>,
     deliveries: OnceLock<Deliveries>,
+    lookups: Lookups,
 }
 
 /// The tables by key before their logs are ordered, and the acknowledgements that were taken out of them.
@@ -193,6 +199,7 @@ impl<'a> Context<'a> {
             removals: OnceLock::new(),
             beginnings: OnceLock::new(),
             deliveries: OnceLock::new(),
+            lookups: Lookups::default(),
         }
     }
 
@@ -240,7 +247,7 @@ impl<'a> Context<'a> {
 
     /// What groups received, found once.
     pub(crate) fn deliveries(&self) -> &Deliveries {
-        self.deliveries.get_or_init(|| Deliveries::find(self.history))
+        self.deliveries.get_or_init(|| Deliveries::find(&self.index))
     }
 
     /// Where logs begin, found once.
@@ -271,7 +278,7 @@ impl<'a> Context<'a> {
     /// The end of a topic-partition's log when the history ended, if all its contents are known: transactions leave markers, retries
     /// without idempotence leave copies, and sends of unknown outcome may have been written. If it is unknown whether there are
     /// transactions, one marker may be at the end.
-    pub(crate) fn end_of(&self, id: KeyId) -> Option<i64> {
+    fn find_end(&self, id: KeyId) -> Option<i64> {
         let key = self.index.key(id);
         let config = &self.promises.config;
         let leaves_open =
@@ -477,7 +484,7 @@ impl<'a> Context<'a> {
 
     /// When somebody first read a record after this offset.
     pub(crate) fn passed_at(&self, key: &KeyIndex, place: u32) -> Option<i64> {
-        let mut behind = key.picked().skip(place as usize + 1);
+        let mut behind = (place + 1..u32::try_from(key.len()).ok()?).map(|at| key.picked_at(at));
         self.history.time(behind.find_map(|slot| key.first_read(slot))?)
     }
 

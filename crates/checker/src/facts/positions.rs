@@ -197,8 +197,9 @@ fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Excuse> {
 
 /// Whether a jump ends at an offset that a group had committed.
 fn is_committed(index: &Index<'_>, observed: &Observed, jump: &Jump) -> bool {
-    let (name, place) = (index.history.key(jump.key).to_string(), landing(index, jump));
-    let is_there = |offset: i64| Some(index.key(jump.key).index_from(offset)) == place;
-    let mut commits = observed.commits.iter().filter(|((_, key), _)| *key == name);
-    commits.any(|(_, commits)| commits.has_since(0, is_there, jump.row as usize))
+    let (key, Some(place)) = (index.key(jump.key), landing(index, jump)) else { return false };
+    // A consumer that is moved to any of these offsets receives that record next.
+    let low = place.checked_sub(1).map_or(i64::MIN, |last| key.offset_at(last).saturating_add(1));
+    let high = if (place as usize) < key.len() { key.offset_at(place) } else { i64::MAX };
+    observed.was_committed(&index.history.key(jump.key).to_string(), low..=high, jump.row as usize)
 }

@@ -5,6 +5,7 @@
 //! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
 //! topics may be compacted too. On a compacted topic, a record whose key nobody saw may supersede any record before it.
 
+use super::points::{Points, by_name, figure};
 use crate::facts::Context;
 use crate::facts::index::{Slot, writes_count};
 use crate::facts::observed::{Deletion, extension, to_text};
@@ -12,6 +13,11 @@ use perjury_history::{History, KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 use std::collections::BTreeMap;
+
+/// The axes of a deletion. An end or an offset that is not known counts as the greatest.
+const INVOKED: usize = 0;
+const ENDED: usize = 1;
+const BELOW: usize = 2;
 
 /// One send to a record key of a compacted topic.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +53,7 @@ pub(crate) struct Removals {
     superseded: FxHashMap<(KeyId, Slot), bool>,
     /// The highest offset at which a record of unknown key may be.
     unkeyed: FxHashMap<KeyId, i64>,
-    deleted: FxHashMap<KeyId, Vec<Deletion>>,
+    deleted: BTreeMap<KeyId, Points<Deletion, 3>>,
 }
 
 /// The record keys that polls showed, by topic-partition and value, and by offset where several records have the value.
@@ -56,12 +62,12 @@ type Shown = FxHashMap<(KeyId, Slot, Option<i64>), String>;
 impl Removals {
     /// Reads what the history says of keys and deletions.
     pub(crate) fn find(ctx: &Context<'_>) -> Self {
-        let mut all = Removals::default();
-        for deletion in &ctx.observed().deletions {
-            if let Some(id) = ctx.key_named(&deletion.key) {
-                all.deleted.entry(id).or_default().push(deletion.clone());
-            }
-        }
+        let deleted = by_name(ctx.observed().deletions.iter().filter_map(|one| {
+            let ended = one.ended.map_or(i64::MAX, figure);
+            let figures = [figure(one.invoked), ended, one.below.unwrap_or(i64::MAX)];
+            Some((ctx.key_named(&one.key)?, figures, one.clone()))
+        }));
+        let mut all = Removals { deleted, ..Removals::default() };
         all.is_compacted = ctx.promises.config.compacted == Some(true);
         if !all.is_compacted && !ctx.may_be_compacted {
             return all;
@@ -138,9 +144,20 @@ impl Removals {
     /// Whether somebody had asked, by the row `by`, to delete everything below this offset.
     pub(crate) fn is_cut(&self, id: KeyId, offset: i64, by: usize) -> bool {
         self.deleted.get(&id).is_some_and(|deletions| {
-            let mut before = deletions.iter().filter(|deletion| deletion.invoked < by);
-            before.any(|deletion| deletion.below.is_none_or(|below| below >= offset))
+            deletions.all().below(INVOKED, by).at_least(BELOW, offset).exists()
         })
+    }
+
+    /// The row of the first deletion beyond this offset that succeeded before the row `by`, and whose row is such a one.
+    pub(crate) fn first_beyond(
+        &self,
+        id: KeyId,
+        offset: i64,
+        by: usize,
+        is_it: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let beyond = self.deleted.get(&id)?.all().above(BELOW, offset).below(ENDED, by);
+        beyond.least_that(ENDED, |one| one.below.is_some() && one.ended.is_some_and(&is_it))?.ended
     }
 
     /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
@@ -155,7 +172,13 @@ impl Removals {
         let key = ctx.index.key(id);
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
         let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
-        deletions.iter().any(|deletion| {
+        let mut possible = deletions.all().at_least(BELOW, place.unwrap_or(i64::MIN));
+        if !ctx.clocks.are_several {
+            possible = possible
+                .below(INVOKED, by.unwrap_or(usize::MAX))
+                .at_least(ENDED, sent.unwrap_or(0));
+        }
+        possible.any(|deletion| {
             let is_ordered = |row: &usize| ctx.clocks.agree(ctx.history, [*row, deletion.invoked]);
             // A record that was sent only afterwards was not there.
             by.filter(is_ordered).is_none_or(|by| deletion.invoked < by)

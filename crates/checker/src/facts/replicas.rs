@@ -1,6 +1,7 @@
 //! The history of the replicas, from the cluster's metadata and the nodes' logs: which node led from which offset, which
 //! logs were truncated, and which nodes were in sync.
 
+use super::points::{Points, figure};
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{ReplicaNote, ReplicaStep};
 use std::collections::BTreeMap;
@@ -59,9 +60,19 @@ pub(crate) struct Replicas {
     pub(crate) discards: Vec<(i32, i64, usize)>,
     /// The in-sync replicas, in the order of time.
     in_sync: Vec<InSync>,
+    /// The highest epoch of a term, and whether one had none.
+    newest: Option<i32>,
+    has_unnumbered: bool,
+    /// For each term, the earliest time of it and all later ones.
+    earliest: Vec<i64>,
 }
 
 impl Replicas {
+    /// The last term that had begun by this time.
+    pub(crate) fn term_at(&self, time: i64) -> Option<&Term> {
+        self.terms[..self.earliest.partition_point(|earliest| *earliest <= time)].last()
+    }
+
     /// The index in [`Replicas::terms`] of the term whose leader assigned this offset, as of this time.
     pub(crate) fn term_of(&self, offset: i64, time: i64) -> Option<usize> {
         let gave = |t: &Term| t.time <= time && t.start.is_some_and(|start| start <= offset);
@@ -103,6 +114,12 @@ impl Replicas {
     }
 
     fn lead(&mut self, new: Term) {
+        let is_new = new.epoch > self.newest && !self.has_unnumbered;
+        self.newest = self.newest.max(new.epoch);
+        self.has_unnumbered |= new.epoch.is_none();
+        if is_new {
+            return self.terms.push(new);
+        }
         let known = self.terms.iter_mut().rev().find(|t| match (t.epoch, new.epoch) {
             (Some(a), Some(b)) => a == b,
             _ => t.node == new.node,
@@ -185,6 +202,10 @@ impl Nodes {
     pub(super) fn finish(&mut self) {
         for of in self.partitions.values_mut() {
             of.terms.sort_by_key(|t| (t.epoch, t.time));
+            of.earliest = of.terms.iter().map(|term| term.time).collect();
+            for at in (1..of.earliest.len()).rev() {
+                of.earliest[at - 1] = of.earliest[at - 1].min(of.earliest[at]);
+            }
         }
     }
 
@@ -218,7 +239,10 @@ impl Nodes {
     pub(crate) fn away(&self, node: i32, from: i64, to: i64) -> Vec<(i64, i64)> {
         let lives = self.lives.get(&node).map_or(&[][..], Vec::as_slice);
         let ends = lives.iter().filter_map(|(_, end)| *end);
-        let next = |end: i64| lives.iter().map(|(start, _)| *start).find(|start| *start >= end);
+        let starts =
+            lives.iter().enumerate().map(|(at, (start, _))| ([*start, figure(at)], *start));
+        let starts: Points<i64, 2> = starts.collect();
+        let next = |end: i64| starts.all().at_least(0, end).least(1).copied();
         let gaps = ends.map(|end| (end.max(from), next(end).unwrap_or(to).min(to)));
         gaps.filter(|(down, up)| down < up).collect()
     }

@@ -41,7 +41,7 @@ const FATAL: [&str; 4] =
 
 /// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.
 fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)> {
-    let at = ctx.around.faults.iter().position(|f| f.id == fault)?;
+    let at = ctx.around.place_of(fault)?;
     let next = ctx.around.faults.get(at + 1).map_or(ctx.history.len(), |f| f.row);
     (ctx.around.faults[at].row..next).find_map(|row| {
         let is_send = matches!(ctx.history.f(row), F::Send | F::Txn) && ctx.index.is_data(row);

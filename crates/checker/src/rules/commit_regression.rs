@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 fn told_before(ctx: &Context<'_>, before: &Committed, seen: &Committed) -> Option<i64> {
     let offset = before.offset.filter(|offset| seen.offset < Some(*offset))?;
     let commits = ctx.observed().commits.get(&seen.at);
-    let is_as_low = |one: i64| Some(one) <= seen.offset;
+
     let stays = if ctx.has_all_commits(&seen.at.0) {
         // Otherwise it is the earlier answer that was wrong.
         commits.is_some_and(|c| c.has(offset, before.row))
@@ -34,7 +34,9 @@ fn told_before(ctx: &Context<'_>, before: &Committed, seen: &Committed) -> Optio
         ctx.promises.config.sub_via == [SubVia::Subscribe]
             && moved(ctx, &seen.at.1, 0, seen.row).is_none()
     };
-    let is_undone = commits.is_some_and(|c| c.has_since(before.invoked, is_as_low, seen.row));
+    let is_undone = commits
+        .zip(seen.offset)
+        .is_some_and(|(c, told)| c.has_since(before.invoked, i64::MIN..=told, seen.row));
     (stays && !is_undone).then_some(offset)
 }
 

@@ -55,19 +55,40 @@ fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
     (is_all || foreign.any(|fault| fault.nodes >= replicas)).then(|| Excuse::allowed(UNDONE))
 }
 
+/// The deletions of one topic-partition that succeeded, by their rows. Each has the furthest so far: its row, and the offset below which
+/// nothing is left.
+#[derive(Default)]
+struct Deleted(Vec<(usize, (usize, i64))>);
+
+impl Deleted {
+    fn all<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Deleted> {
+        let mut all: BTreeMap<&str, Deleted> = BTreeMap::new();
+        for Deletion { key, below, ended, .. } in &ctx.observed().deletions {
+            let Some(own) = ended.zip(*below) else { continue };
+            let Deleted(before) = all.entry(key).or_default();
+            let further = before.last().map(|(_, most)| *most).filter(|most| most.1 > own.1);
+            before.push((own.0, further.unwrap_or(own)));
+        }
+        all
+    }
+
+    fn furthest_before(&self, row: usize) -> Option<(usize, i64)> {
+        self.0[..self.0.partition_point(|(ended, _)| *ended < row)].last().map(|(_, most)| *most)
+    }
+}
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     read(ctx).and(answers(ctx), ctx.options.examples_max)
 }
 
 /// Answers that put the beginning of a log below a deletion.
 fn answers(ctx: &Context<'_>) -> Found {
-    let observed = ctx.observed();
+    let (observed, deleted) = (ctx.observed(), Deleted::all(ctx));
     let mut tally = Tally::new(ctx.options.examples_max);
     for ends in &observed.ends {
-        let before = observed.deletions.iter().filter(|d| d.key == ends.key);
-        let before = before.filter_map(|d| Some((d.below?, d.ended?)));
-        let highest = before.filter(|(_, ended)| *ended < ends.invoked).max();
-        let (Some(beginning), Some((below, deletion))) = (ends.beginning, highest) else {
+        let highest =
+            deleted.get(ends.key.as_str()).and_then(|all| all.furthest_before(ends.invoked));
+        let (Some(beginning), Some((deletion, below))) = (ends.beginning, highest) else {
             continue;
         };
         if beginning < below {
@@ -126,13 +147,9 @@ impl Held {
 
 /// Polls that went below a deletion.
 fn read(ctx: &Context<'_>) -> Found {
-    // The row in which each ended, and the offset below which nothing is left.
-    let mut by_key: BTreeMap<KeyId, Vec<(usize, i64)>> = BTreeMap::new();
-    for Deletion { key, below, ended, .. } in &ctx.observed().deletions {
-        if let (Some(id), Some(ended), Some(below)) = (ctx.key_named(key), ended, below) {
-            by_key.entry(id).or_default().push((*ended, *below));
-        }
-    }
+    let named = Deleted::all(ctx).into_iter();
+    let by_key: BTreeMap<KeyId, Deleted> =
+        named.filter_map(|(key, all)| Some((ctx.key_named(key)?, all))).collect();
     if by_key.is_empty() {
         return Found::default();
     }
@@ -151,12 +168,11 @@ fn read(ctx: &Context<'_>) -> Found {
                 // One case for each deletion that a poll went below.
                 let mut found: BTreeMap<(KeyId, (usize, i64)), (Slot, i64)> = BTreeMap::new();
                 ctx.index.for_each_read(row, |id, slot, offset| {
-                    let deletions = by_key.get(&id).into_iter().flatten();
-                    let before = deletions.filter(|(ended, _)| *ended < held.since(id));
-                    if let (Some(offset), Some(most)) = (offset, before.max_by_key(|d| d.1))
+                    let most = by_key.get(&id).and_then(|all| all.furthest_before(held.since(id)));
+                    if let (Some(offset), Some(most)) = (offset, most)
                         && offset < most.1
                     {
-                        found.entry((id, *most)).or_insert((slot, offset));
+                        found.entry((id, most)).or_insert((slot, offset));
                     }
                 });
                 for ((id, deletion), (slot, offset)) in found {

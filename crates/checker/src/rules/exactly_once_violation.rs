@@ -175,14 +175,15 @@ fn was_kept(ctx: &Context<'_>, input: At, first: usize, second: usize) -> bool {
 
 /// Whether the consumer whose operation was invoked in the row `until` had been moved on purpose since the row `from`.
 fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
-    let process = ctx.history.process(until);
-    (from..until).any(|row| ctx.history.process(row) == process && is_moved(ctx, key, row))
+    ctx.moving(ctx.history.process(until), from..until).iter().any(|row| is_moved(ctx, key, *row))
 }
 
 fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
     for (id, (end, row)) in &flow.consumed {
         let key = ctx.index.key(*id);
-        let tried = flow.outputs.keys().chain(&flow.failed).filter(|input| input.0 == *id);
+        let own = (*id, Slot(0))..=(*id, Slot(u32::MAX));
+        let derived = flow.outputs.range(own.clone()).map(|(input, _)| input);
+        let tried = derived.chain(flow.failed.range(own));
         let Some(from) = tried.filter_map(|(_, slot)| key.index(*slot)).min() else {
             continue;
         };
@@ -192,7 +193,7 @@ fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
             let committed = key.writer(slot).is_some_and(|w| ctx.index.must_have_committed(w));
             let missing = !flow.outputs.contains_key(&(*id, slot));
             let is_left_out = !flow.failed.contains(&(*id, slot))
-                && given.is_some_and(|given| given.has(key.offset_at(place)));
+                && given.is_some_and(|given| given.next_missing(place) > place);
             if missing
                 && committed
                 && key.first_read(slot).is_some()

@@ -25,6 +25,7 @@ use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::capital;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
@@ -32,10 +33,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let offset = ctx.index.key(case.key).first_offset(case.slot);
         tally.add_at(case.sound, 0, (ctx.at(case.writer, case.key), offset), case);
     }
-    Found::of(tally, |case| example(ctx, case))
+    let mut bounds = BTreeMap::new();
+    Found::of(tally, |case| {
+        let bound = *bounds.entry(case.key).or_insert_with(|| bound(ctx.index.key(case.key)));
+        example(ctx, case, bound)
+    })
 }
 
-fn example(ctx: &Context<'_>, case: Lost) -> Example {
+fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example {
     let key = ctx.index.key(case.key);
     let place = key.first_and_last(case.slot).map(|(first, _)| first);
     let offset = place.map(|p| key.offset_at(p));
@@ -52,7 +57,7 @@ fn example(ctx: &Context<'_>, case: Lost) -> Example {
         )
     };
     let mut ops = vec![case.writer];
-    if let Some((index, reader)) = bound(key)
+    if let Some((index, reader)) = bound
         && let Some(read) = key.first_read(reader)
     {
         let (reached, poll) = (key.offset_at(index), ctx.op(read));

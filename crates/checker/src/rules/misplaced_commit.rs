@@ -14,7 +14,7 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::expiry::sought_before;
+use crate::facts::deliveries::{Given, missing};
 use crate::facts::index::Slot;
 use crate::facts::observed::{Claim, is_seek};
 use crate::facts::tally::{Excuse, Tally};
@@ -43,9 +43,7 @@ type Identity<'a> = (&'a (String, String), &'a str, Option<i64>);
 /// what is committed if the record there had been written before the group came to it.
 fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
     let key = ctx.index.key(id);
-    let mut given = ctx.observed().assignments.iter();
-    let came = given.find(|a| (&a.group, &a.key) == (&claim.at.0, &claim.at.1));
-    let came = came.and_then(|assignment| ctx.invoked(assignment.row));
+    let came = ctx.given(&claim.at.0, Some(&claim.at.1)).first().and_then(|row| ctx.invoked(*row));
     let there = came.zip(key.slot_at_offset(claim.offset));
     let is_inside =
         !ctx.begins_by_age() && there.is_some_and(|(came, slot)| ctx.was_visible(key, slot, came));
@@ -56,14 +54,11 @@ fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
 /// wherever that was.
 fn goes_back(ctx: &Context<'_>, before: &Claim, claim: &Claim) -> bool {
     let history = ctx.history;
-    let moved_itself = |row: usize| {
-        let f = history.f(row);
-        (is_seek(f) || *f == F::Assign) && history.process(row) == history.process(claim.row)
-    };
+    let moves = |row: &usize| is_seek(history.f(*row)) || *history.f(*row) == F::Assign;
     before.offset > claim.offset
         && before.row < claim.invoked
         && matches!(history.f(claim.row), F::Other(_))
-        && !(before.row..claim.row).any(moved_itself)
+        && !ctx.moving(history.process(claim.row), before.row..claim.row).iter().any(moves)
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -89,7 +84,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let begins = !all.is_any_doubtful()
                 && commits.is_none_or(|c| !c.has_begun(claim.invoked))
                 && began_at_the_beginning(ctx, id, claim);
-            let sought = sought_before(ctx, &claim.at.1, claim.row);
+            let sought = ctx.seeks().highest(ctx.history, &claim.at.1, claim.row);
             let known = [
                 before.map(|range| range.high),
                 accepted.get(&claim.at).copied(),
@@ -97,10 +92,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             ];
             let from = known.into_iter().fold(from, Option::max);
             let from = from.map(|from| sought.flatten().map_or(from, |sought| from.max(sought)));
-            let passed = from.filter(|_| sought != Some(None)).and_then(|from| {
-                let got = |offset: i64| given.is_some_and(|given| given.has(offset));
-                left_out(ctx, id, (from, claim.offset, claim.row), got)
-            });
+            let passed = from
+                .filter(|_| sought != Some(None))
+                .and_then(|from| left_out(ctx, id, (from, claim.offset, claim.row), given));
             if let Some((offset, slot)) = passed {
                 accepted.insert(&claim.at, claim.offset);
                 tally.add(
@@ -136,7 +130,7 @@ pub(super) fn left_out(
     ctx: &Context<'_>,
     id: KeyId,
     (from, end, row): (i64, i64, usize),
-    got: impl Fn(i64) -> bool,
+    given: Option<&Given>,
 ) -> Option<(i64, Slot)> {
     let key = ctx.index.key(id);
     let places = key.index_from(from)..key.index_from(end);
@@ -144,11 +138,9 @@ pub(super) fn left_out(
         return None;
     }
     let left_out = |place: &u32| {
-        ctx.was_there(key, key.picked_at(*place))
-            && !got(key.offset_at(*place))
-            && !ctx.may_be_empty(id, *place, row)
+        ctx.was_there(key, key.picked_at(*place)) && !ctx.may_be_empty(id, *place, row)
     };
-    let place = places.into_iter().find(left_out)?;
+    let place = missing(given, places).find(left_out)?;
     Some((key.offset_at(place), key.picked_at(place)))
 }
 

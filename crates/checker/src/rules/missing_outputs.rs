@@ -12,7 +12,7 @@ use crate::facts::observed::{Committed, asked_offsets, offset_in, seeks};
 use crate::facts::tally::Tally;
 use crate::words::capital;
 use perjury_history::{F, KeyId, Kind};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The transactions that only their offsets prove committed, each with the first response that proves it.
 fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
@@ -61,12 +61,8 @@ fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
 }
 
 /// Whether another operation may have committed the offset in this response.
-fn has_other_source(ctx: &Context<'_>, seen: &Committed) -> bool {
-    let asks = |row: usize| {
-        let asked = asked_offsets(ctx.history, row).and_then(|asked| asked.get(&seen.at.1));
-        asked.and_then(offset_in) == seen.offset
-    };
-    ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail).any(asks)
+fn has_other_source(ctx: &Context<'_>, seen: &Committed, failed: &BTreeSet<(&str, i64)>) -> bool {
+    seen.offset.is_some_and(|offset| failed.contains(&(seen.at.1.as_str(), offset)))
         || ctx.promises.commits_otherwise
         || seen.offset.is_some_and(|at| ctx.observed().has_unnamed_source(&seen.at, at, seen.row))
         || expired(ctx, &seen.at, 0, seen.row)
@@ -83,6 +79,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let reached = reached(ctx, read.begin);
+    let failed = ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail);
+    let failed = failed.filter_map(|row| asked_offsets(ctx.history, row)).flatten();
+    let failed =
+        failed.filter_map(|(key, offset)| Some((key.as_str(), offset_in(offset)?))).collect();
     let mut tally = Tally::new(ctx.options.examples_max);
     for (row, seen) in committed {
         let mut missing: Vec<(KeyId, Slot, Option<i64>)> = Vec::new();
@@ -101,7 +101,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 missing.push((id, slot, offset));
             }
         });
-        if !missing.is_empty() && !has_other_source(ctx, seen) {
+        if !missing.is_empty() && !has_other_source(ctx, seen, &failed) {
             for case in missing {
                 tally.add(true, 0, ctx.at(row, case.0), (row, seen, case));
             }

@@ -16,7 +16,8 @@
 use super::Found;
 use super::misplaced_commit::left_out;
 use crate::facts::Context;
-use crate::facts::expiry::{deletion, expired, sought_before, unknown_members};
+use crate::facts::expiry::{deletion, expired, unknown_members};
+use crate::facts::lookups::rows_in;
 use crate::facts::observed::{Committed, asked_offsets, group_of, offset_in};
 use crate::facts::tally::Tally;
 use perjury_history::Kind;
@@ -29,7 +30,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let deletion =
             deletion(ctx, &seen.at.0, seen.invoked).filter(|_| ctx.has_all_commits(&seen.at.0));
         let is_gone =
-            |(from, _)| commits.is_none_or(|c| !c.has_since(from, |one| one == offset, seen.row));
+            |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
             let excuse = unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
             let sound = excuse.is_none() && !ctx.promises.storage_at_risk();
@@ -95,8 +96,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 /// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query
 /// is the one before.
 fn next_given(ctx: &Context<'_>, seen: &Committed) -> usize {
-    let mut given = ctx.observed().assignments.iter().filter(|a| a.group == seen.at.0);
-    given.find(|a| a.row > seen.row).map_or(seen.row, |a| a.row)
+    let later = rows_in(ctx.given(&seen.at.0, None), seen.row + 1..usize::MAX);
+    later.first().copied().unwrap_or(seen.row)
 }
 
 /// Whether no client can have committed this offset automatically: it commits its position, and an application's own commits are
@@ -107,7 +108,7 @@ fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
     if config.auto_commit.is_none() && ctx.observed().commits.is_empty() {
         return false;
     }
-    let sought = sought_before(ctx, &seen.at.1, seen.row);
+    let sought = ctx.seeks().highest(ctx.history, &seen.at.1, seen.row);
     if sought == Some(None) {
         return false;
     }
@@ -125,17 +126,17 @@ fn is_out_of_reach(ctx: &Context<'_>, seen: &Committed, offset: i64) -> bool {
         [before.map(|range| range.high).or(begins), stood.map(|(_, last)| last.saturating_add(1))];
     let from = known.into_iter().fold(None, Option::max).filter(|_| given.is_some());
     let from = from.map(|from| sought.flatten().map_or(from, |sought| from.max(sought)));
-    let got = |offset: i64| given.is_some_and(|given| given.has(offset));
+
     !ctx.deliveries().is_any_doubtful()
-        && from.is_some_and(|from| left_out(ctx, id, (from, offset, seen.row), got).is_some())
+        && from.is_some_and(|from| left_out(ctx, id, (from, offset, seen.row), given).is_some())
 }
 
 /// Whether the member to which this poll belongs still had the topic-partition when the query returned, as far as the history
 /// records rebalances: another one may have begun at the end of the log.
 fn keeps(ctx: &Context<'_>, seen: &Committed, poll: usize) -> bool {
     let (group, key) = &seen.at;
-    let mut since = ctx.observed().assignments.iter().filter(|a| poll < a.row && a.row < seen.row);
-    ctx.promises.records_rebalances && !since.any(|a| (&a.group, &a.key) == (group, key))
+    ctx.promises.records_rebalances
+        && rows_in(ctx.given(group, Some(key)), poll + 1..seen.row).is_empty()
 }
 
 /// The last operation before that tried to commit this offset for the group and failed.

@@ -12,13 +12,13 @@
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
-use crate::facts::expiry::{is_anywhere_in, topic_of};
+use crate::facts::expiry::topic_of;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use perjury_history::{KeyId, Scalar};
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const ELSEWHERE: &str =
     "No operation in the history sends to this topic: its producer was not recorded.";
@@ -67,20 +67,28 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<&'static str>>
     let topics: BTreeSet<&str> =
         ctx.peers.union(written.map(|(id, _)| id).collect()).map(topic).collect();
     let is_written = |id: KeyId| topics.contains(topic(id));
+    let mut by_topic: BTreeMap<&str, Vec<&KeyIndex>> = BTreeMap::new();
+    for (id, key) in
+        ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()))
+    {
+        by_topic.entry(topic(id)).or_default().push(key);
+    }
     let record = |one: &Phantom| (one.key, ctx.value(ctx.index.key(one.key), one.slot));
     let before = phantoms.iter().filter(|one| one.is_before && is_written(one.key));
     let misplaced = ctx.peers.ask(before.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
         let value = ctx.history.value_id(value)?;
-        let mut others = ctx.index.keys().filter(|(other, _)| topic(*other) == topic(*id));
-        others.find_map(|(_, key)| sender(key, key.slot_of(value)?))
+        by_topic.get(topic(*id))?.iter().find_map(|key| sender(key, key.slot_of(value)?))
     });
-    let is_open = |to: KeyId, of: KeyId| is_anywhere_in(ctx.history.key(to), topic(of));
+
     let of_topics = phantoms.iter().filter(|one| is_written(one.key));
     let unplaced =
         ctx.peers.ask(of_topics.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
             let value = ctx.history.value_id(value)?;
-            let mut open = ctx.index.keys().filter(|(to, _)| is_open(*to, *id));
-            open.find_map(|(_, key)| sender(key, key.slot_of(value)?))
+            let names = [topic(*id).to_owned(), format!("{}--1", topic(*id))];
+            let open = names.into_iter().filter_map(|name| ctx.history.key_id(&name.into()));
+            open.filter(|to| ctx.index.owns(*to))
+                .map(|to| ctx.index.key(to))
+                .find_map(|key| sender(key, key.slot_of(value)?))
         });
     let excuse = |one: &Phantom| match ctx.history.key(one.key) {
         // Jepsen's keys are numbers, each a partition that is new.

@@ -12,7 +12,11 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{forgotten, moved, pending};
 use crate::facts::observed::{Range, Start, commits_without_offsets, is_confirmed};
+use crate::facts::points::{Points, figure};
 use crate::facts::tally::{Excuse, Tally};
+use perjury_history::{KeyId, Process};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 const OUT_OF_RANGE: &str = "The group had committed an offset beyond the end of the log: a consumer then starts where auto.offset.reset \
                             says (Kafka consumer configuration, auto.offset.reset).";
@@ -39,30 +43,59 @@ fn reset(ctx: &Context<'_>, start: &Start, range: Range) -> Option<Excuse> {
         .or_else(|| out_of_range(ctx, start, range.high).filter(|_| is_first))
 }
 
-/// Why an incompletely recorded commit may have taken effect after the one at the row `proof`, with an offset as low as the start.
-fn overwritten(ctx: &Context<'_>, start: &Start, proof: usize) -> Option<Excuse> {
-    let (history, id) = (ctx.history, ctx.key_named(&start.at.1)?);
-    let since = ctx.invoked(proof).unwrap_or(proof);
-    let is_as_low = |commit: usize| {
-        let own = (0..commit).rev().filter(|row| history.process(*row) == history.process(commit));
-        let mut polled =
-            own.flat_map(|row| history.polled(row)).filter(|records| records.key == id);
-        match polled.find_map(|records| records.highest()) {
-            Some(last) => last < start.offset,
-            None => !is_confirmed(history, commit),
+/// The rows of polls, ascending, each with the highest offset that it returned.
+type Polls = Vec<(usize, i64)>;
+
+/// The commits that do not say which offsets they stored, and where their consumers may have been.
+struct Unnamed {
+    /// By the row of the invocation, and the last row in which they may take effect.
+    commits: Points<usize, 2>,
+    /// Those of their processes.
+    polled: BTreeMap<(Option<Process>, KeyId), Polls>,
+}
+
+impl Unnamed {
+    fn find(ctx: &Context<'_>) -> Self {
+        let history = ctx.history;
+        let point = |row: usize| {
+            let last = if is_confirmed(history, row) { figure(row) } else { i64::MAX };
+            ([figure(ctx.invoked(row).unwrap_or(row)), last], row)
+        };
+        let commits: Points<usize, 2> = commits_without_offsets(history).map(point).collect();
+        let processes: BTreeSet<_> = commits.iter().map(|row| history.process(*row)).collect();
+        let mut polled: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for row in (0..history.len()).filter(|row| processes.contains(&history.process(*row))) {
+            for records in history.polled(row) {
+                let own: &mut Polls =
+                    polled.entry((history.process(row), records.key)).or_default();
+                if own.last().is_none_or(|(last, _)| *last < row) {
+                    own.extend(records.highest().map(|highest| (row, highest)));
+                }
+            }
         }
-    };
-    let may_be_last = |commit: &usize| {
-        ctx.invoked(*commit).unwrap_or(*commit) < start.row
-            && (since < *commit || !is_confirmed(history, *commit))
-    };
-    let is_open = commits_without_offsets(history).filter(may_be_last).any(is_as_low)
-        || ctx.observed().has_unnamed_source(&start.at, start.offset, start.row);
-    is_open.then(|| Excuse::unspecified(UNNAMED))
+        Unnamed { commits, polled }
+    }
+
+    /// Why an incompletely recorded commit may have taken effect after the one at the row `proof`, with an offset as low as the start.
+    fn overwritten(&self, ctx: &Context<'_>, start: &Start, proof: usize) -> Option<Excuse> {
+        let (history, id) = (ctx.history, ctx.key_named(&start.at.1)?);
+        let since = ctx.invoked(proof).unwrap_or(proof);
+        let is_as_low = |commit: &usize| {
+            let own =
+                self.polled.get(&(history.process(*commit), id)).map_or(&[][..], Vec::as_slice);
+            match own[..own.partition_point(|(row, _)| row < commit)].last() {
+                Some((_, last)) => *last < start.offset,
+                None => !is_confirmed(history, *commit),
+            }
+        };
+        let is_open = self.commits.all().below(0, start.row).above(1, since).any(is_as_low)
+            || ctx.observed().has_unnamed_source(&start.at, start.offset, start.row);
+        is_open.then(|| Excuse::unspecified(UNNAMED))
+    }
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let observed = ctx.observed();
+    let (observed, unnamed) = (ctx.observed(), LazyCell::new(|| Unnamed::find(ctx)));
     let mut tally = Tally::new(ctx.options.examples_max);
     for start in &observed.starts {
         let commits = observed.commits.get(&start.at);
@@ -73,7 +106,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 .or_else(|| forgotten(ctx, &start.at, range.proof, start.row))
                 .or_else(|| moved(ctx, &start.at.1, range.proof, start.row))
                 .or_else(|| reset(ctx, start, range))
-                .or_else(|| overwritten(ctx, start, range.proof));
+                .or_else(|| unnamed.overwritten(ctx, start, range.proof));
             tally.add(
                 excuse.is_none(),
                 0,

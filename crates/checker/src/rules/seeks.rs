@@ -66,7 +66,7 @@ fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
     let Some(slot) = key.slot_at_offset(named) else { return false };
     ctx.was_visible(key, slot, ctx.invoked(seek).unwrap_or(seek))
         && !ctx.may_be_empty(id, key.index_from(named), poll)
-        && (offset < named || left_out(ctx, id, (named, offset, poll), |_| false).is_some())
+        && (offset < named || left_out(ctx, id, (named, offset, poll), None).is_some())
 }
 
 /// The cases found between polls, plus the consumers that resumed on this side of their seek's offset.

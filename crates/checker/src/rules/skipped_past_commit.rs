@@ -19,6 +19,7 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::deliveries::missing;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
 use crate::facts::observed::Start;
@@ -54,11 +55,9 @@ fn between(ctx: &Context<'_>, id: KeyId, from: Resumes, start: &Start) -> Option
     let given = if by_hand { None } else { ctx.deliveries().to(&start.at.0, id) };
     let places = key.index_from(from.offset)..key.index_from(start.offset);
     let left_out = |place: &u32| {
-        ctx.was_there(key, key.picked_at(*place))
-            && given.is_none_or(|given| !given.has(key.offset_at(*place)))
-            && !ctx.may_be_empty(id, *place, start.row)
+        ctx.was_there(key, key.picked_at(*place)) && !ctx.may_be_empty(id, *place, start.row)
     };
-    let place = places.into_iter().find(left_out)?;
+    let place = missing(given, places).find(left_out)?;
     Some((key.offset_at(place), key.picked_at(place)))
 }
 

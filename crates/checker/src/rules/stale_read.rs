@@ -55,7 +55,12 @@ fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
 }
 
 /// Why the reported end of a log may be below what was known of it.
-fn lags(ctx: &Context<'_>, ends: &Ends, (_, is_read, row): Known) -> Option<Excuse> {
+fn lags(
+    ctx: &Context<'_>,
+    ends: &Ends,
+    (_, is_read, row): Known,
+    newest: Option<i64>,
+) -> Option<Excuse> {
     if !is_read && !ctx.promises.durable(ctx.acks(row)) {
         return Some(Excuse::allowed(UNREPLICATED));
     }
@@ -63,9 +68,7 @@ fn lags(ctx: &Context<'_>, ends: &Ends, (_, is_read, row): Known) -> Option<Excu
     if ends.figures[HIGH_WATERMARK].is_none() && ctx.promises.hides_uncommitted {
         return Some(Excuse::allowed(UNSTABLE));
     }
-    let epoch = |ends: &Ends| ends.figures[LEADER_EPOCH];
-    let is_newer = |other: &Ends| other.key == ends.key && epoch(other) > epoch(ends);
-    let is_former = epoch(ends).is_some() && ctx.observed().ends.iter().any(is_newer);
+    let is_former = ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest);
     (is_former || ctx.around.may_have_moved(ctx.history, row, ends.row))
         .then(|| Excuse::unspecified(FORMER))
 }
@@ -75,6 +78,11 @@ fn ends(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
     asked.sort_by_key(|e| e.invoked);
+    let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
+    for &ends in &asked {
+        let newest = epochs.entry(&ends.key).or_default();
+        *newest = ends.figures[LEADER_EPOCH].max(*newest);
+    }
     let mut reached: BTreeMap<KeyId, (usize, Option<Known>)> = BTreeMap::new();
     for ends in asked {
         let Some(id) = ctx.key_named(&ends.key) else { continue };
@@ -91,7 +99,7 @@ fn ends(ctx: &Context<'_>) -> Found {
         let end = ends.figures[HIGH_WATERMARK].or(ends.figures[0]);
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
-            let excuse = lags(ctx, ends, known);
+            let excuse = lags(ctx, ends, known, epochs[ends.key.as_str()]);
             tally.add(excuse.is_none(), 0, ctx.at(ends.row, id), ((ends, end, known), excuse));
         }
     }

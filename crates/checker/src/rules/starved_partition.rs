@@ -17,7 +17,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::topic;
-use crate::facts::observed::{is_seek, keys, moves, seeks, sought};
+use crate::facts::observed::{is_seek, keys, moves, seeks, sought, sought_names};
 use crate::facts::promises::is_printed;
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
@@ -166,6 +166,8 @@ struct Walk<'a, 'h> {
     latest: i64,
     /// The row in which each process last subscribed or was assigned something.
     came: FxHashMap<Process, usize>,
+    /// The topic-partitions under their own names and those of their topics.
+    named: FxHashMap<String, Vec<KeyId>>,
     tally: Tally<(Starved, Option<Excuse>)>,
 }
 
@@ -281,7 +283,12 @@ impl Walk<'_, '_> {
     /// The application moves its consumer: it continues where it was moved to, if that is said.
     fn seek(&mut self, process: Process, row: usize, time: i64) {
         let ctx = self.ctx;
-        for (id, _) in ctx.index.keys() {
+        let named = |names: Vec<String>| {
+            names.iter().filter_map(|name| self.named.get(name)).flatten().copied().collect()
+        };
+        let all = || ctx.index.keys().map(|(id, _)| id).collect();
+        let ids: BTreeSet<KeyId> = sought_names(ctx.history, row).map_or_else(all, named);
+        for id in ids {
             let Some(offset) = sought(ctx.history, row, &ctx.key(id)) else { continue };
             let who = self.reader(process, id);
             self.leave(&who, |key| key == id);
@@ -408,7 +415,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let tally = Tally::new(ctx.options.examples_max);
     let (stands, owned, polls, came) = Default::default();
-    let mut walk = Walk { ctx, limit, stands, owned, polls, came, latest: i64::MIN, tally };
+    let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();
+    for (id, _) in ctx.index.keys().filter(|_| ctx.history.has(is_seek)) {
+        let key = ctx.key(id);
+        named.entry(topic(&key).to_owned()).or_default().push(id);
+        named.entry(key).or_default().push(id);
+    }
+    let mut walk = Walk { ctx, limit, stands, owned, polls, came, named, latest: i64::MIN, tally };
     let history = ctx.history;
     // A consumer outside a group cannot have starved for longer than it lived.
     let are_alone = history.is_timed() && ctx.observed().assignments.is_empty();

@@ -14,6 +14,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::observed::{Ends, HIGH_WATERMARK};
+use crate::facts::points::{Points, by_name};
 use crate::facts::tally::{Excuse, Tally};
 use crate::report::Example;
 use crate::words::capital;
@@ -29,6 +30,11 @@ const MARKER: &str = "The history does not say whether there are transactions: t
 
 /// By topic-partition and offset: the timestamp of the record, in milliseconds; nothing where polls disagree.
 type Times = BTreeMap<(KeyId, i64), Option<i64>>;
+
+/// The offsets and timestamps of a topic-partition's records, and their axes.
+type Records = Points<(i64, i64), 2>;
+const OFFSET: usize = 0;
+const TIMESTAMP: usize = 1;
 
 /// One query and its result for one topic-partition.
 #[derive(Debug, Clone, Copy)]
@@ -110,12 +116,14 @@ fn times(ctx: &Context<'_>, answers: &[Answer]) -> Times {
 }
 
 /// The first record that the response skipped.
-fn passed(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<(Evidence, Option<Excuse>)> {
+fn passed(
+    ctx: &Context<'_>,
+    records: &BTreeMap<KeyId, Records>,
+    answer: &Answer,
+) -> Option<(Evidence, Option<Excuse>)> {
     let Answer { key, asked, invoked, row, .. } = *answer;
     let table = ctx.index.key(key);
-    let mut below = times.range((key, i64::MIN)..(key, answer.offset.unwrap_or(i64::MAX)));
-    below.find_map(|(&(_, offset), ts)| {
-        let ts = ts.filter(|ts| *ts >= asked)?;
+    let wrong = |&(offset, ts): &(i64, i64)| {
         // If a value was written more than once, it is unknown when this copy appeared.
         let slot =
             table.slot_at_offset(offset).filter(|slot| !ctx.was_written_again(table, *slot))?;
@@ -126,7 +134,9 @@ fn passed(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<(Evidence
         let is_behind =
             answer.offset.is_none() && ctx.around.may_have_moved(ctx.history, since, row);
         Some((Evidence::Record(offset, ts), is_behind.then(|| Excuse::unspecified(FORMER))))
-    })
+    };
+    let below = records.get(&key)?.all().below(OFFSET, answer.offset.unwrap_or(i64::MAX));
+    wrong(below.at_least(TIMESTAMP, asked).least_that(OFFSET, |record| wrong(record).is_some())?)
 }
 
 /// What shows that the record at the offset is not as the answer says.
@@ -136,7 +146,7 @@ fn other(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<Evidence> 
     if let Some(ts) = ts.filter(|ts| *ts < asked || answer.ts.is_some_and(|named| named != *ts)) {
         return Some(Evidence::Record(offset, ts));
     }
-    let (table, name) = (ctx.index.key(key), ctx.key(key));
+    let table = ctx.index.key(key);
     let slot = table.slot_at_offset(offset)?;
     if table.sent_at(slot) > Some(row)
         && ctx.was_there(table, slot)
@@ -144,10 +154,8 @@ fn other(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<Evidence> 
     {
         return table.writer(slot).map(Evidence::Unsent);
     }
-    let beyond =
-        ctx.observed().deletions.iter().filter(|d| d.key == name && d.below > Some(offset));
-    let mut before = beyond.filter_map(|deletion| deletion.ended).filter(|ended| *ended < invoked);
-    before.find(|ended| !ctx.around.may_have_moved(ctx.history, *ended, row)).map(Evidence::Deleted)
+    let stays = |ended: usize| !ctx.around.may_have_moved(ctx.history, ended, row);
+    ctx.removals().first_beyond(key, offset, invoked, stays).map(Evidence::Deleted)
 }
 
 /// What shows that the log did not go as far as the offset.
@@ -179,9 +187,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         return Found::default();
     }
     let times = times(ctx, &answers);
+    let known = times.iter().filter_map(|(at, ts)| Some((*at, (*ts)?)));
+    let records = by_name(known.map(|((key, offset), ts)| (key, [offset, ts], (offset, ts))));
     let mut tally = Tally::new(ctx.options.examples_max);
     for answer in answers {
-        let wrong = passed(ctx, &times, &answer)
+        let wrong = passed(ctx, &records, &answer)
             .or_else(|| Some((other(ctx, &times, &answer)?, None)))
             .or_else(|| beyond(ctx, &answer));
         if let Some((evidence, excuse)) = wrong {

@@ -25,8 +25,9 @@ const OWN_EPOCH: &str = "The member had released the partition and moved on to a
 /// commits.
 fn had_given_up(ctx: &Context<'_>, claim: &Claim, given: &[Given<'_>]) -> bool {
     let history = ctx.history;
-    let is_own = |a: &&Assignment| a.member == claim.member && a.row < claim.invoked;
-    let own = given.iter().map(|(a, _)| *a).rfind(is_own);
+
+    let before = &given[..given.partition_point(|(a, _)| a.row < claim.invoked)];
+    let own = before.iter().map(|(a, _)| *a).rfind(|a| a.member == claim.member);
     let gives_up = |row: usize| {
         history.process(row) == history.process(claim.row)
             && moves(history, row).iter().any(|one| {

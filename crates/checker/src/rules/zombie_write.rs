@@ -11,12 +11,20 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::index::writes_count;
 use crate::facts::observed::{Init, extension, text};
+use crate::facts::points::{Points, figure};
 use crate::facts::tally::{Excuse, Tally};
 use perjury_history::{F, MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The takeovers of one transactional id, and their axes.
+type Inits = Points<Init, 4>;
+const INVOKED: usize = 0;
+const ROW: usize = 1;
+const TIME: usize = 2;
+const PROCESS: usize = 3;
+
 /// For each process that took one transactional id and no other, all who took it.
-fn only_ids(all: &BTreeMap<String, Vec<Init>>) -> BTreeMap<u32, Option<&Vec<Init>>> {
+fn only_ids<'a>(all: &'a BTreeMap<&str, Inits>) -> BTreeMap<u32, Option<&'a Inits>> {
     let mut only = BTreeMap::new();
     for inits in all.values() {
         for process in inits.iter().map(|init| init.process).collect::<BTreeSet<u32>>() {
@@ -59,19 +67,17 @@ fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
 /// The takeover that fenced this process's operation, invoked at this row and completed at `row`.
 fn fenced(
     ctx: &Context<'_>,
-    inits: &[Init],
+    inits: &Inits,
     process: u32,
     (invoked, row): (usize, usize),
 ) -> Option<Init> {
-    let own = inits.iter().filter(|i| i.process == process && i.invoked < invoked);
-    let own = own.max_by_key(|i| i.row)?;
+    let own = inits.all().exactly(PROCESS, process).below(INVOKED, invoked).greatest(ROW)?;
     let commit = extension(ctx.history, row, "commit_at").and_then(serde_json::Value::as_i64);
-    let before = |init: &&Init| {
-        let ended = || ctx.history.time(init.row).zip(commit);
-        init.row < invoked || ended().is_some_and(|(ended, commit)| ended < commit)
-    };
-    let others = inits.iter().filter(|i| i.process != process && i.invoked > own.row);
-    others.filter(before).min_by_key(|i| i.row).copied()
+    let later = || inits.all().above(INVOKED, own.row);
+    let before = [Some(later().below(ROW, invoked)), commit.map(|at| later().below(TIME, at))];
+    let others =
+        before.iter().flatten().filter_map(|all| all.least_that(ROW, |i| i.process != process));
+    others.min_by_key(|i| i.row).copied()
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -80,7 +86,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     if observed.inits.values().all(|inits| inits.len() < 2) {
         return Found::default();
     }
-    let only = only_ids(&observed.inits);
+    let point = |init: &Init| {
+        let time = ctx.history.time(init.row).unwrap_or(i64::MAX);
+        ([figure(init.invoked), figure(init.row), time, figure(init.process)], *init)
+    };
+    let by_id =
+        observed.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
+    let by_id: BTreeMap<&str, Inits> = by_id.collect();
+    let only = only_ids(&by_id);
     let mut suspects = Vec::new();
     for i in ctx.index.data_completions().filter(|i| writes_count(ctx.history.f(*i))) {
         let (Some(Process::Client(process)), Some(invoked)) =
@@ -91,7 +104,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let producer = extension(ctx.history, i, "producer").and_then(serde_json::Value::as_u64);
         let process = producer.and_then(|producer| u32::try_from(producer).ok()).unwrap_or(process);
         let inits = match text(ctx.history, i, "transactional_id") {
-            Some(id) => observed.inits.get(id),
+            Some(id) => by_id.get(id),
             None if *ctx.history.f(i) == F::Txn => only.get(&process).copied().flatten(),
             None => None,
         };

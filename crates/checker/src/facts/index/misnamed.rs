@@ -41,7 +41,7 @@ type Named = BTreeMap<(KeyId, Slot), (i64, usize)>;
 #[derive(Debug, Default)]
 struct Polled {
     /// The offsets that were named.
-    asked: FxHashSet<(KeyId, i64)>,
+    asked: BTreeMap<(KeyId, i64), Vec<Slot>>,
     /// The values at these offsets.
     there: FxHashMap<(KeyId, i64), Slot>,
     /// The first other offset of each value, and the poll that returned it there.
@@ -57,7 +57,7 @@ impl Polled {
         let key = group.key;
         for (offset, value) in group.iter() {
             let (Some(offset), Some(slot)) = (offset, table.slot_of(value)) else { continue };
-            if self.asked.contains(&(key, offset)) {
+            if self.asked.contains_key(&(key, offset)) {
                 let there = self.there.entry((key, offset)).or_insert(slot);
                 *there = slot.min(*there);
             }
@@ -71,10 +71,10 @@ impl Polled {
             return;
         }
         let has: BTreeSet<i64> = group.iter().filter_map(|(offset, _)| offset).collect();
-        let is_inside = |said: i64| has.first() < Some(&said) && Some(&said) < has.last();
-        let all = named.range((key, Slot(0))..=(key, Slot(u32::MAX)));
-        let passed = all.filter(|(_, (said, _))| is_inside(*said) && !has.contains(said));
-        self.passed.extend(passed.map(|(at, _)| *at));
+        let Some((first, last)) = has.first().zip(has.last()) else { return };
+        let inside = self.asked.range((key, *first)..(key, *last));
+        let passed = inside.filter(|((_, said), _)| !has.contains(said));
+        self.passed.extend(passed.flat_map(|(_, slots)| slots).map(|slot| (key, *slot)));
     }
 }
 
@@ -138,8 +138,10 @@ pub(crate) fn take_out(
     if named.is_empty() {
         return Vec::new();
     }
-    let asked = named.iter().map(|((key, _), (offset, _))| (*key, *offset)).collect();
-    let mut polled = Polled { asked, ..Polled::default() };
+    let mut polled = Polled::default();
+    for ((key, slot), (offset, _)) in &named {
+        polled.asked.entry((*key, *offset)).or_default().push(*slot);
+    }
     let wanted: FxHashSet<KeyId> = named.keys().map(|(key, _)| *key).collect();
     let completions = |row: &usize| history.kind(*row).is_completion() && is_client(history, *row);
     for row in history.rows_of(reads_count).filter(completions) {

@@ -3,17 +3,25 @@
 
 mod commits;
 mod members;
+mod moves;
 mod words;
 
 pub(crate) use commits::{Commits, Range};
 pub(crate) use members::{Assignment, Overlap, Start};
+pub(crate) use moves::{
+    Move, REBALANCE_LOGS, SEEKS, is_rebalance, is_seek, moves, rebalance_log, seeks, sought,
+    sought_names, unsettles,
+};
 pub(crate) use words::{is_known, leaves_open};
 
+use super::points::{self, Among, Points, by_name};
 use members::Members;
 use perjury_history::{F, History, Kind, OpError, Payload, Process, Scalar};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use words::{Asked, asked_end, covers, figure, names};
+use std::ops::RangeInclusive;
+use std::sync::OnceLock;
+use words::{Asked, asked_end, figure};
 
 /// The prefixes of admin functions that remove groups or their offsets, or set offsets.
 const REMOVALS: [&str; 7] = [
@@ -25,54 +33,6 @@ const REMOVALS: [&str; 7] = [
     "alter-offsets",
     "reset-offsets",
 ];
-pub(crate) const REBALANCE_LOGS: [&str; 2] = ["rebalance_log", "rebalance-log"];
-
-/// The entries of the operation's rebalance log, if it has one.
-pub(crate) fn rebalance_log(history: &History, row: usize) -> Option<&Vec<Value>> {
-    let extra = history.extra(row)?;
-    REBALANCE_LOGS.iter().find_map(|name| extra.ext.get(*name))?.as_array()
-}
-
-/// A change to a member's assignment.
-#[derive(Debug)]
-pub(crate) struct Move {
-    /// Whether the member has them from now on.
-    pub(crate) assigned: bool,
-    /// The topic-partitions, if they are listed.
-    pub(crate) keys: Vec<String>,
-    /// Whether they are listed: otherwise it may have been any.
-    names_keys: bool,
-    /// The generation, or the epoch of the group, if that was said.
-    pub(crate) generation: Option<i64>,
-}
-
-impl Move {
-    /// Whether it was about this topic-partition, as far as it says.
-    pub(crate) fn is_about(&self, key: &str) -> bool {
-        !self.names_keys || self.keys.iter().any(|one| covers(one, key))
-    }
-}
-
-/// Whether a row of this function is about a rebalance and nothing else.
-pub(crate) fn is_rebalance(f: &F) -> bool {
-    matches!(f.as_str(), "assigned" | "revoked" | "lost")
-}
-
-/// Whether an operation of this function moves its consumer on purpose: `seek`, or one of Java's `seekToBeginning` and `seekToEnd`.
-pub(crate) fn is_seek(f: &F) -> bool {
-    let F::Other(f) = f else { return false };
-    f.trim_start_matches(':').get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("seek"))
-}
-
-/// Whether a consumer may continue elsewhere after such an operation, in all its topic-partitions: it forgot its positions, or
-/// received a record that the history does not list.
-pub(crate) fn unsettles(f: &F, error: Option<&OpError>) -> bool {
-    match f {
-        F::Other(f) => matches!(f.trim_start_matches(':'), "unsubscribe" | "close"),
-        F::Poll | F::Txn => error.is_some_and(OpError::takes_a_record),
-        _ => false,
-    }
-}
 
 /// An offset, alone or with metadata. For none the protocol says -1, and librdkafka -1001.
 pub(crate) fn offset_in(value: &Value) -> Option<i64> {
@@ -122,60 +82,6 @@ fn is_alteration(history: &History, row: usize) -> bool {
     matches!(history.f(row).as_str(), "alter-consumer-group-offsets" | "alter-offsets")
         && group_of(history, row).is_some()
         && object(history, row).is_some_and(are_named)
-}
-
-/// Whether the operation moves its consumer of this topic-partition on purpose, and the offset to which it does if it names one.
-pub(crate) fn sought(history: &History, row: usize, key: &str) -> Option<Option<i64>> {
-    if !is_seek(history.f(row)) {
-        return None;
-    }
-    match history.json(row).or_else(|| history.pair(row).and_then(|row| history.json(row))) {
-        Some(Value::Object(offsets)) => offsets.get(key).map(offset_in).or_else(|| {
-            let is_field = |name: &str| matches!(name, "topic" | "partition" | "key" | "keys");
-            offsets.keys().any(|name| is_field(name) || covers(name, key)).then_some(None)
-        }),
-        // An empty list means all partitions (Java's consumer, `seekToBeginning`).
-        other => {
-            let named = other.and_then(names).filter(|named| !named.is_empty());
-            named.is_none_or(|named| named.iter().any(|one| covers(one, key))).then_some(None)
-        }
-    }
-}
-
-/// What the operation's rebalance log says, in order; or the row itself, where it is about a rebalance.
-pub(crate) fn moves(history: &History, row: usize) -> Vec<Move> {
-    let f = history.f(row);
-    // Clients report -1 for an unknown generation.
-    let known = |generation: &Value| generation.as_i64().filter(|generation| *generation >= 0);
-    if is_rebalance(f) {
-        let generation = extension(history, row, "generation").and_then(known);
-        let listed = history.json(row).and_then(|value| names(value.get("keys").unwrap_or(value)));
-        let names_keys = listed.is_some() || history.keys_of(row).is_some();
-        let (assigned, keys) = (f.as_str() == "assigned", keys(history, row));
-        return vec![Move { assigned, keys, names_keys, generation }];
-    }
-    let entry = |entry: &Value| {
-        let what = ["type", "event"].iter().find_map(|n| entry.get(*n)).and_then(Value::as_str);
-        let keys = entry.get("keys").and_then(Value::as_array);
-        Move {
-            assigned: what.is_some_and(|what| what.trim_start_matches(':') == "assigned"),
-            names_keys: entry.get("keys").and_then(names).is_some(),
-            keys: keys.into_iter().flatten().map(to_text).collect(),
-            generation: entry.get("generation").and_then(known),
-        }
-    };
-    rebalance_log(history, row).into_iter().flatten().map(entry).collect()
-}
-
-/// The fields by which an assign says that it moves the consumer to the beginning.
-pub(crate) const SEEKS: [&str; 3] =
-    ["seek_to_beginning", "seek-to-beginning?", "seek-to-beginning"];
-
-/// Whether an assign also moves the consumer to the beginning.
-pub(crate) fn seeks(history: &History, row: usize) -> bool {
-    let has_fields = |row: usize| history.extra(row).is_some_and(|extra| !extra.ext.is_empty());
-    (has_fields(row) || history.pair(row).is_some_and(has_fields))
-        && SEEKS.iter().any(|name| extension(history, row, name).is_some_and(|said| said == true))
 }
 
 /// One response about the end of a topic-partition.
@@ -261,6 +167,9 @@ pub(crate) struct Init {
     pub(crate) row: usize,
 }
 
+/// The ends of commits, by the row of their invocation and their offset.
+type Ended = Points<Option<usize>, 2>;
+
 /// All these observations, in the order of the history.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
@@ -268,6 +177,8 @@ pub(crate) struct Observed {
     pub(crate) ends: Vec<Ends>,
     /// Offsets committed, by group and topic-partition.
     pub(crate) commits: BTreeMap<(String, String), Commits>,
+    /// The same by topic-partition, and by whether their group has no name.
+    commits_by_key: OnceLock<BTreeMap<(String, bool), Ended>>,
     /// The groups that committed in transactions, or tried to.
     pub(crate) transactional: BTreeSet<String>,
     /// Answers about committed offsets.
@@ -322,7 +233,7 @@ pub(crate) fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-fn object(history: &History, row: usize) -> Option<&Map<String, Value>> {
+pub(super) fn object(history: &History, row: usize) -> Option<&Map<String, Value>> {
     let pair = || history.pair(row).and_then(|row| history.json(row));
     history.json(row).or_else(pair).and_then(Value::as_object)
 }
@@ -373,11 +284,12 @@ impl Observed {
         all.assignments = members.assignments;
         all.starts = members.starts;
         all.overlaps = members.overlaps;
-        for (at, commits) in &mut all.commits {
-            commits.settle(&taken);
-            let given = all.assignments.iter().filter(|a| (&a.group, &a.key) == (&at.0, &at.1));
-            commits.close(given.filter_map(|a| Some((a.row, a.generation?))));
-            commits.finish();
+        let mut given: BTreeMap<(&String, &String), Vec<(usize, i64)>> = BTreeMap::new();
+        for Assignment { group, key, row, generation, .. } in &all.assignments {
+            given.entry((group, key)).or_default().extend(generation.map(|one| (*row, one)));
+        }
+        for ((group, key), commits) in &mut all.commits {
+            commits.finish(&taken, given.get(&(group, key)).map_or(&[], Vec::as_slice));
         }
         all
     }
@@ -389,9 +301,41 @@ impl Observed {
         offset: i64,
         row: usize,
     ) -> bool {
-        self.commits.iter().any(|((other, of), commits)| {
-            of == key && other.is_empty() != group.is_empty() && commits.has(offset, row)
-        })
+        self.commits_to(key, !group.is_empty(), offset..=offset, row)
+            .is_some_and(|all| all.exists())
+    }
+
+    /// Whether any group had begun to commit one of these offsets of a topic-partition before this row.
+    pub(crate) fn was_committed(
+        &self,
+        key: &str,
+        offsets: RangeInclusive<i64>,
+        row: usize,
+    ) -> bool {
+        let mut all = [false, true]
+            .into_iter()
+            .filter_map(|is| self.commits_to(key, is, offsets.clone(), row));
+        all.any(|commits| commits.any(|ended| *ended != Some(0)))
+    }
+
+    /// The ends of the commits of these offsets that were invoked before a row: of the group without a name, or of all others.
+    fn commits_to(
+        &self,
+        key: &str,
+        is_unnamed: bool,
+        offsets: RangeInclusive<i64>,
+        row: usize,
+    ) -> Option<Among<'_, Option<usize>, 2>> {
+        let all = self.commits_by_key.get_or_init(|| {
+            by_name(self.commits.iter().flat_map(|((group, key), commits)| {
+                let name = move || (key.clone(), group.is_empty());
+                commits
+                    .iter()
+                    .map(move |c| (name(), [points::figure(c.invoked), c.offset], c.ended))
+            }))
+        });
+        let commits = all.get(&(key.to_owned(), is_unnamed))?.all();
+        Some(commits.below(0, row).within(1, *offsets.start(), *offsets.end()))
     }
 
     /// Leaves out what is about the offsets of these topic-partitions.
@@ -525,7 +469,7 @@ impl Observed {
             let Some(offset) = offset_in(offset) else { continue };
             let at = (group.clone(), key.clone());
             let commits = self.commits.entry(at.clone()).or_default();
-            commits.add(commits::Commit { offset, invoked, ended, row, generation, closed: None });
+            commits.add(commits::Commit { offset, invoked, ended, row, generation });
             if let Some(row) = ended.filter(|row| !is_alteration(history, *row)) {
                 let member = members.name(history, row);
                 // The offsets that a transaction commits come from its application.

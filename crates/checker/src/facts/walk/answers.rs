@@ -3,7 +3,7 @@
 use super::Keep;
 use super::key::{At, Moved};
 use crate::facts::index::{KeyIndex, NONE};
-use crate::facts::observed::{moves, rebalance_log};
+use crate::facts::observed::{Move, moves, rebalance_log};
 use perjury_history::{History, KeyId, Kind, RecordsRef};
 
 /// The first and the last record of an answer whose records are consecutive in the version order, if that is known without visiting
@@ -72,8 +72,12 @@ pub(super) fn moved(history: &History, i: usize, key: KeyId) -> Moved {
     if rebalance_log(history, i).is_none() {
         return Moved::Not;
     }
-    let key = history.key(key).to_string();
-    let about = moves(history, i).into_iter().filter(|one| one.is_about(&key));
+    moved_by(&moves(history, i), &history.key(key).to_string())
+}
+
+/// What these changes to an assignment did to a topic-partition.
+pub(super) fn moved_by(moves: &[Move], key: &str) -> Moved {
+    let about = moves.iter().filter(|one| one.is_about(key));
     match about.map(|one| one.assigned).collect::<Vec<_>>()[..] {
         [] => Moved::Not,
         [true] => Moved::Given,

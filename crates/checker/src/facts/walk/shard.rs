@@ -1,6 +1,6 @@
 //! The walk over all rows for the keys of one shard.
 
-use super::answers::moved;
+use super::answers::moved_by;
 use super::key::{KeyState, Moved, Stand};
 use super::lag::{Followed, Longest, Polls};
 use super::{Keep, Walk};
@@ -185,15 +185,16 @@ impl Shard<'_, '_> {
     /// Compares the operation with the earlier ones of its process, and advances the process.
     #[inline(never)]
     fn process(&mut self, row: u32, i: usize, kind: Kind) {
-        let is_rebalanced = self.is_rebalanced(i);
+        let (history, is_rebalanced) = (self.history, self.is_rebalanced(i));
+        let moves = if is_rebalanced { moves(history, i) } else { Vec::new() };
+        let moved = |key: KeyId| moved_by(&moves, &history.key(key).to_string());
         if let Some(Process::Client(process)) = self.history.process(i) {
             let client =
                 self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
             for local in &self.polled {
                 let state = &mut self.keys[*local as usize];
                 let table = self.index.key(state.id);
-                let moved =
-                    if is_rebalanced { moved(self.history, i, state.id) } else { Moved::Not };
+                let moved = if is_rebalanced { moved(state.id) } else { Moved::Not };
                 let past = client.keys.entry(*local).or_default();
                 let stand = past.polled;
                 if let Some(stand) = stand.filter(|stand| !state.follows(table, stand)) {
@@ -242,10 +243,9 @@ impl Shard<'_, '_> {
                     .for_each(|time| client.polls.add(time));
             }
             if is_rebalanced {
-                let (history, keys) = (self.history, &self.keys);
                 (client.came, client.tells) = (true, true);
                 for (local, stand) in client.polled() {
-                    stand.moved |= match moved(history, i, keys[local as usize].id) {
+                    stand.moved |= match moved(self.keys[local as usize].id) {
                         Moved::Not => false,
                         // Records that were returned after an assignment are already past it.
                         Moved::Given => stand.row != row,

@@ -1,0 +1,113 @@
+//! What rules look up once for each commit, poll or case. Each table is built when it is first asked for.
+
+use super::Context;
+use super::expiry::Keeping;
+use super::observed::{Assignment, is_seek, seeks};
+use super::points::{Points, by_name, figure};
+use super::seeks::Seeks;
+use perjury_history::{F, KeyId, Process};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::OnceLock;
+
+/// The axes of a generation: its number, the first row that shows it, and the first that shows the next one.
+const GENERATION: usize = 0;
+const SHOWN: usize = 1;
+const NEXT_SHOWN: usize = 2;
+
+/// The tables.
+#[derive(Default)]
+pub(super) struct Lookups {
+    pub(super) keeping: Keeping,
+    ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
+    seeks: OnceLock<Seeks>,
+    /// The rows in which each process seeks or assigns.
+    moving: OnceLock<BTreeMap<Option<Process>, Vec<usize>>>,
+    given: OnceLock<BTreeMap<String, Given>>,
+    generations: OnceLock<BTreeMap<String, Points<i64, 3>>>,
+}
+
+/// The rows of the assignments within one group, ascending.
+#[derive(Default)]
+struct Given {
+    all: Vec<usize>,
+    by_key: BTreeMap<String, Vec<usize>>,
+}
+
+/// Those of some ascending rows that lie in a range.
+pub(crate) fn rows_in(rows: &[usize], range: Range<usize>) -> &[usize] {
+    let before = &rows[..rows.partition_point(|row| *row < range.end)];
+    &before[before.partition_point(|row| *row < range.start)..]
+}
+
+impl Context<'_> {
+    /// The end of a topic-partition's log when the history ended, if all its contents are known.
+    pub(crate) fn end_of(&self, id: KeyId) -> Option<i64> {
+        let ends = self.lookups.ends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
+        *ends[id.index()].get_or_init(|| self.find_end(id))
+    }
+
+    /// The seeks of all clients.
+    pub(crate) fn seeks(&self) -> &Seeks {
+        self.lookups.seeks.get_or_init(|| Seeks::find(self.history, &self.observed.seeks))
+    }
+
+    /// The rows of this range in which a process seeks or assigns.
+    pub(crate) fn moving(&self, process: Option<Process>, rows: Range<usize>) -> &[usize] {
+        let history = self.history;
+        let all = self.lookups.moving.get_or_init(|| {
+            let moves = |row: &usize| {
+                is_seek(history.f(*row)) || *history.f(*row) == F::Assign || seeks(history, *row)
+            };
+            let mut all: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+            for row in (0..history.len()).filter(moves) {
+                all.entry(history.process(row)).or_default().push(row);
+            }
+            all
+        });
+        all.get(&process).map_or(&[], |own| rows_in(own, rows))
+    }
+
+    /// The rows in which members of a group were assigned this topic-partition, or any, ascending.
+    pub(crate) fn given(&self, group: &str, key: Option<&str>) -> &[usize] {
+        let all = self.lookups.given.get_or_init(|| {
+            let mut all: BTreeMap<String, Given> = BTreeMap::new();
+            for Assignment { group, key, row, .. } in &self.observed.assignments {
+                let given = all.entry(group.clone()).or_default();
+                given.all.push(*row);
+                given.by_key.entry(key.clone()).or_default().push(*row);
+            }
+            all
+        });
+        let rows =
+            all.get(group).and_then(|of| key.map_or(Some(&of.all), |key| of.by_key.get(key)));
+        rows.map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether the history, up to the second of two rows, lacks a generation of the group after the highest that it shows by the first.
+    pub(crate) fn lacks_generation(&self, group: &str, from: usize, until: usize) -> bool {
+        let all = self.lookups.generations.get_or_init(|| self.generations());
+        let Some(generations) = all.get(group) else { return false };
+        let by = |row: usize| generations.all().at_most(SHOWN, row);
+        let Some(last) = by(until).greatest(GENERATION) else { return false };
+        let first = by(from.min(until)).greatest(GENERATION).copied().unwrap_or(0);
+        by(until).within(GENERATION, first, last - 1).above(NEXT_SHOWN, until).exists()
+    }
+
+    fn generations(&self) -> BTreeMap<String, Points<i64, 3>> {
+        let given = self.observed.assignments.iter().map(|a| (&a.group, a.generation, a.row));
+        // A member that keeps what it has goes through generations in which nothing is assigned (KIP-848).
+        let committed = self.observed.claims.iter().map(|c| (&c.at.0, c.generation, c.row));
+        let mut shown: BTreeMap<(&String, i64), usize> = BTreeMap::new();
+        for (group, generation, row) in given.chain(committed) {
+            if let Some(generation) = generation.filter(|generation| *generation >= 0) {
+                let first = shown.entry((group, generation)).or_insert(row);
+                *first = row.min(*first);
+            }
+        }
+        by_name(shown.iter().map(|(&(group, generation), row)| {
+            let next = shown.get(&(group, generation.saturating_add(1))).copied();
+            (group.clone(), [generation, figure(*row), next.map_or(i64::MAX, figure)], generation)
+        }))
+    }
+}
