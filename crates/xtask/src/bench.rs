@@ -1,9 +1,10 @@
 //! `cargo xtask bench`: throughput and peak memory of reading and checking, by size and form of the history; how long
-//! the list of runs takes; what recording costs; whether memory grows.
+//! the list of runs takes; what recording costs; whether memory grows; whether time grows linearly.
 
 use crate::process::{cargo, command, run as step};
-use crate::soak;
+use crate::{growth, soak};
 use anyhow::Result;
+use std::path::PathBuf;
 
 /// What to measure.
 #[derive(clap::Args)]
@@ -23,6 +24,12 @@ pub(crate) struct Args {
     /// Instead, measure whether the memory of a run grows over this many minutes.
     #[arg(long, value_name = "MINUTES", num_args = 0..=1, default_missing_value = "10", value_parser = clap::value_parser!(u32).range(2..), conflicts_with_all = ["sizes", "quick", "index", "recorder"])]
     soak: Option<u32>,
+    /// Instead, measure what ten times the input costs, for these shapes of history or for all. It fails above 15 times the CPU time.
+    #[arg(long, value_name = "SHAPE", num_args = 0.., conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
+    growth: Option<Vec<String>>,
+    /// With --growth: measure this program instead of a new release build.
+    #[arg(long, requires = "growth")]
+    program: Option<PathBuf>,
 }
 
 /// Builds the benchmark with optimisations and prints its table.
@@ -32,6 +39,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     if let Some(cluster) = &args.recorder {
         return measure("perjury", "recorder", std::slice::from_ref(cluster));
+    }
+    if let Some(shapes) = &args.growth {
+        return growth::run(shapes, args.program.as_deref());
     }
     if let Some(minutes) = args.soak {
         return soak::run(minutes);

@@ -10,6 +10,7 @@
 mod bench;
 mod browser;
 mod demo;
+mod growth;
 mod install;
 mod layers;
 mod lint;
@@ -61,7 +62,7 @@ enum Command {
     Bench(bench::Args),
     /// Compare the linearizability checker with Porcupine and others.
     ComparePorcupine,
-    /// Remove each rule in turn and expect tests to fail.
+    /// Judge damaged copies of the corpus; with --deep, mutate the rules' source and expect tests to fail.
     Mutants(mutants::Args),
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),

@@ -1,4 +1,4 @@
-//! `cargo xtask mutants`: tests must fail when any one rule is removed or changed, and damaged histories must get sensible verdicts.
+//! `cargo xtask mutants`: damaged histories must get sensible verdicts, and tests must fail when the source of a rule is changed.
 
 use crate::process::{cargo, command, exists_as, run as step};
 use anyhow::Result;
@@ -17,8 +17,7 @@ pub(crate) struct Args {
     file: String,
 }
 
-/// Leaves out each rule of the catalogue in turn, and judges damaged copies of each history; with `--deep`, mutates the rules'
-/// source.
+/// Judges changed and damaged copies of each history; with `--deep`, mutates the rules' source.
 pub(crate) fn run(args: &Args) -> Result<()> {
     let test = ["test", "--quiet", "--package", "perjury-checker", "--test", "it", "--"];
     let copies = args.copies.to_string();
@@ -35,7 +34,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         step(&mut command(&cargo(), &["install", "--locked", "cargo-mutants"]))?;
     }
     let file = format!("crates/checker/src/{}", args.file);
-    // The corpus and the hand-written mutants detect a changed rule at once; the simulator would take a minute for each.
+    // The corpus and the table of mutants detect a changed rule at once; the simulator would take a minute for each.
     step(&mut command(
         &cargo(),
         &[
