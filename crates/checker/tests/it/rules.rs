@@ -1,10 +1,11 @@
-//! Every rule is needed: the corpus fails without it. One history shows its anomaly, one nearly does, and one mutation of a valid history
-//! introduces it.
+//! Every rule has a history that shows its anomaly and one that nearly does. It rests on the operations that it cites, and on no other
+//! rule.
 
 use crate::support;
+use perjury_checker::report::Anomaly;
 
 use perjury_checker::{Options, Report, Rules, check};
-use perjury_history::History;
+use perjury_history::{Event, History};
 use std::collections::{BTreeMap, BTreeSet};
 use support::Case;
 
@@ -30,26 +31,22 @@ fn judged(case: &Case, history: &History, rules: Rules) -> Report {
     check(history, &Options { rules, ..case.options() })
 }
 
-/// Whether a report matches the hand-written expectation.
-fn as_expected(case: &Case, report: &Report) -> bool {
-    report.verdict.as_str() == case.expected.verdict
-        && support::found(report) == case.expected.anomalies
-}
-
+/// The others must still match the model-labelled expectation.
 #[test]
-fn without_any_one_rule_the_corpus_goes_red() {
-    let corpus = read();
-    let mut unneeded = Vec::new();
-    for name in rules() {
-        let red = corpus.iter().any(|(case, history)| {
-            let without = Rules::without([name]).expect("a name of the catalogue");
-            !as_expected(case, &judged(case, history, without))
-        });
-        if !red {
-            unneeded.push(name);
+fn ignoring_one_anomaly_leaves_the_others_as_they_are() {
+    for (case, history) in read().iter().filter(|(case, _)| case.expected.anomalies.len() > 1) {
+        for name in case.expected.anomalies.keys() {
+            let without = Rules::without([name.as_str()]).expect("a name of the catalogue");
+            let mut others = case.expected.anomalies.clone();
+            others.remove(name);
+            assert_eq!(
+                support::found(&judged(case, history, without)),
+                others,
+                "{} without {name}",
+                case.name
+            );
         }
     }
-    assert!(unneeded.is_empty(), "nothing misses {unneeded:?}");
 }
 
 #[test]
@@ -108,46 +105,34 @@ fn every_rule_has_a_history_that_shows_it_and_one_that_nearly_does() {
     assert_eq!(lacking(&near), Vec::<&str>::new(), "nothing nearly shows these");
 }
 
-/// The requests and responses, row by row, without positions and times.
-fn content(history: &History) -> Vec<String> {
-    let rows = history.events().map(|mut event| {
-        (event.index, event.time) = (0, None);
-        serde_json::to_string(&event).expect("an event is JSON")
-    });
-    rows.collect()
+/// The history without the operations that the cases cite. Cases that cite none are about durations: then there is no fault, and no time
+/// passes.
+fn without_evidence(history: &History, anomaly: &Anomaly) -> History {
+    let ops = anomaly.examples.iter().flat_map(|example| &example.ops);
+    let rows = ops.map(|op| usize::try_from(*op).expect("a row"));
+    let cited: BTreeSet<usize> =
+        rows.flat_map(|row| [row, history.pair(row).unwrap_or(row)]).collect();
+    let stays = |row: &usize| match cited.is_empty() {
+        true => history.process(*row).is_some_and(|process| process.is_client()),
+        false => !cited.contains(row),
+    };
+    let kept = (0..history.len()).filter(stays).map(|row| history.event(row));
+    let events = kept
+        .map(|event| Event { time: if cited.is_empty() { Some(0) } else { event.time }, ..event });
+    support::rebuild(history, &events.collect::<Vec<_>>())
 }
-
-/// How many rows are in one list but not in the other.
-fn distance(one: &[String], other: &[String]) -> usize {
-    let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
-    one.iter().for_each(|row| *counts.entry(row).or_default() += 1);
-    other.iter().for_each(|row| *counts.entry(row).or_default() -= 1);
-    counts.values().map(|n| usize::try_from(n.unsigned_abs()).expect("few rows")).sum()
-}
-
-/// Two operations, or one that is changed: invocation and completion, before and after.
-const ROWS_MAX: usize = 4;
 
 #[test]
-fn every_rule_has_a_mutant() {
-    // The rows of the table of mutants, whose base history is valid.
-    let table = include_str!("mutants.rs");
-    let corpus = read();
-    let contents: Vec<Vec<String>> = corpus.iter().map(|(_, h)| content(h)).collect();
-    let lacks: Vec<&str> = rules()
-        .into_iter()
-        .filter(|name| {
-            let shows = |case: &Case| case.expected.anomalies.contains_key(*name);
-            let pair = corpus.iter().zip(&contents).any(|((one, _), rows)| {
-                shows(one)
-                    && corpus.iter().zip(&contents).any(|((other, _), others)| {
-                        !shows(other)
-                            && other.expected.verdict == "valid"
-                            && distance(rows, others) <= ROWS_MAX
-                    })
-            });
-            !pair && !table.contains(&format!("\"{name}\""))
-        })
-        .collect();
-    assert_eq!(lacks, Vec::<&str>::new(), "no change of a sound history brings these");
+fn every_anomaly_goes_with_the_operations_that_it_cites() {
+    let mut stay: BTreeSet<&str> = rules().into_iter().collect();
+    for (case, history) in read() {
+        // Not in every history: other operations may show the same, and a missing send makes its record a phantom.
+        for (name, anomaly) in judged(&case, &history, Rules::default()).anomalies {
+            let mutant = || judged(&case, &without_evidence(&history, &anomaly), Rules::default());
+            if stay.contains(name.as_str()) && !mutant().anomalies.contains_key(&name) {
+                stay.remove(name.as_str());
+            }
+        }
+    }
+    assert!(stay.is_empty(), "{stay:?} are found without their evidence");
 }

@@ -1,8 +1,9 @@
 //! Streaming: the final report equals the batch report, early findings stay true, and memory is bounded.
 
 use crate::support;
+use perjury_checker::report::Example;
 
-use perjury_checker::{Live, LiveOptions, Options, Stream, check};
+use perjury_checker::{Live, LiveOptions, LiveViolation, Options, Report, Stream, check};
 use perjury_history::History;
 use perjury_sim::{Defect, generate};
 use std::collections::BTreeSet;
@@ -25,10 +26,19 @@ fn simulated(seed: u64, defects: Vec<Defect>) -> History {
     generate(&options).0
 }
 
-/// Anomalies that may have another name in the final report: see the documentation of the module.
-fn holds(name: &str, at_the_end: &BTreeSet<String>) -> bool {
-    let other = ["duplicate", "inconsistent-offsets", "early-read", "wrong-acknowledged-offset"];
-    at_the_end.contains(name) || other.iter().any(|n| at_the_end.contains(*n))
+/// Whether the final report has this violation: under its name in the same topic-partition, or about the same record under one of the names
+/// that it may get later (see the documentation of the module).
+fn holds(early: &LiveViolation, report: &Report) -> bool {
+    let later = ["duplicate", "inconsistent-offsets", "early-read", "wrong-acknowledged-offset"];
+    let is_about_it = |example: &Example| {
+        (example.value.is_some() && example.value == early.value)
+            || (example.offset.is_some() && example.offset == early.offset)
+            || example.ops.iter().any(|op| early.ops.contains(op))
+    };
+    report.violations().any(|(name, anomaly)| {
+        let mut own = anomaly.examples.iter().filter(|e| e.key.as_ref() == Some(&early.key));
+        own.any(|example| name == early.anomaly || (later.contains(&name) && is_about_it(example)))
+    })
 }
 
 #[test]
@@ -41,7 +51,7 @@ fn the_corpus_streams_to_the_batch_report_and_nothing_is_taken_back() {
         let end: BTreeSet<String> = batch.violations().map(|(name, _)| name.to_owned()).collect();
         let repeated = batch.reasons.iter().any(|r| r == "values-not-unique");
         for violation in stream.violations_so_far() {
-            let known = holds(violation.anomaly, &end) || repeated;
+            let known = holds(violation, &batch) || repeated;
             if !known {
                 taken_back.push(format!("{}: {violation:?}, at the end {end:?}", case.name));
             }
@@ -109,7 +119,7 @@ fn what_is_said_of_defects_holds_at_the_end() {
             let end: BTreeSet<String> =
                 batch.violations().map(|(name, _)| name.to_owned()).collect();
             for violation in stream.violations_so_far() {
-                let known = holds(violation.anomaly, &end);
+                let known = holds(violation, &batch);
                 assert!(known, "{defect:?}, seed {seed}: {violation:?}, at the end {end:?}");
             }
             assert_eq!(support::bytes(&stream.finish()), support::bytes(&batch));
