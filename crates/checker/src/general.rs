@@ -356,7 +356,7 @@ pub(crate) fn transactions(
             (_, false) => format!("{asked_for} does not exclude it."),
         };
         let title = catalogue::of_objects(catalogue::entry(&name).map_or(&name, |e| e.title));
-        let anomaly = Anomaly {
+        let mut anomaly = Anomaly {
             count: anomaly.count,
             violations: if anomaly.prohibited { anomaly.count } else { 0 },
             judgement: if anomaly.prohibited {
@@ -371,6 +371,7 @@ pub(crate) fn transactions(
             places: Vec::new(),
             harmless: false,
         };
+        anomaly.examples.iter_mut().for_each(Example::abridge);
         report.anomalies.insert(name, anomaly);
     }
     let levels = found.not.iter().chain(&found.also_not);

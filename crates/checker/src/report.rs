@@ -158,6 +158,13 @@ pub struct Anomaly {
     pub harmless: bool,
 }
 
+impl Example {
+    /// Shortens what its sentence quotes at length. Its fields stay whole.
+    pub(crate) fn abridge(&mut self) {
+        self.sentence = crate::words::abridged(&self.sentence);
+    }
+}
+
 impl Anomaly {
     /// How many cases are listed. If there are violations, legal cases are not.
     pub(crate) fn listed(&self) -> u64 {

@@ -118,6 +118,20 @@ pub(crate) fn value(value: &impl std::fmt::Display) -> String {
     format!("{beginning}… ({} bytes)", count(text.len() as u64))
 }
 
+/// A sentence that may quote anything from a history: its overlong words are shortened as values are, and then its middle is left out.
+pub(crate) fn abridged(text: &str) -> String {
+    const WORD_MAX: usize = 512;
+    const END_MAX: usize = 1_500;
+    let word = |word: &str| if word.len() > WORD_MAX { value(&word) } else { word.to_owned() };
+    let text = text.split(' ').map(word).collect::<Vec<_>>().join(" ");
+    if text.len() <= 2 * END_MAX {
+        return text;
+    }
+    let (head, tail) =
+        (text.floor_char_boundary(END_MAX), text.ceil_char_boundary(text.len() - END_MAX));
+    format!("{} … ({} bytes) … {}", &text[..head], count((tail - head) as u64), &text[tail..])
+}
+
 /// The text with a capital first letter.
 pub(crate) fn capital(text: &str) -> String {
     let mut chars = text.chars();
@@ -141,6 +155,19 @@ mod tests {
         assert_eq!(duration(12_000_000), "12 ms");
         assert_eq!(duration(200_000_000_000), "3 min 20 s");
         assert_eq!(duration(1_500), "1 µs");
+    }
+
+    #[test]
+    fn a_sentence_keeps_both_ends_whatever_it_quotes() {
+        let sentence = |value: String| abridged(&format!("It read {value} too late."));
+        assert_eq!(
+            sentence("x".repeat(600)),
+            format!("It read {}… (600 bytes) too late.", "x".repeat(40))
+        );
+        let short = sentence("ä ".repeat(50_000));
+        assert!(
+            short.len() < 3_100 && short.starts_with("It read ä") && short.ends_with("too late.")
+        );
     }
 
     #[test]

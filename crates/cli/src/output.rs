@@ -50,7 +50,8 @@ pub(crate) fn print(
         Output::Sarif => render::sarif_from(report, &origin(path, header)),
         Output::Github => {
             summarise(&render::markdown_from(report, &origin(path, header)))?;
-            render::annotations(report)
+            // These are the only commands that a workflow is meant to obey.
+            return write_to(std::io::stdout().lock(), &render::annotations(report));
         }
         Output::Json => {
             let mut value = serde_json::to_value(report)?;
@@ -68,12 +69,13 @@ pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
     write(&format!("{}{}{rule}", render::explain(report, history), render::figures(report)))
 }
 
-/// Writes a text to stdout.
+/// Writes a text to stdout, so that no terminal or workflow takes any of it for a command.
 pub(crate) fn write(text: &str) -> Result<()> {
-    write_to(std::io::stdout().lock(), text)
+    write_to(std::io::stdout().lock(), &render::inert(text))
 }
 
-/// Writes a text with colours to stdout. They are left out unless it is a terminal that wants them.
+/// Writes a text with colours to stdout. They are left out unless it is a terminal that wants them. Its rows must be inert
+/// already.
 pub(crate) fn write_styled(text: &str) -> Result<()> {
     write_to(anstream::stdout().lock(), text)
 }
@@ -120,12 +122,20 @@ fn summarise(markdown: &str) -> Result<()> {
 /// Prints progress to stderr. Its reader may be gone, such as a service that was killed. The run still has to stop its
 /// cluster and check what it recorded, so a failure here is ignored.
 pub(crate) fn to_stderr(text: &str) {
+    to_stderr_as_it_is(&render::inert(text));
+}
+
+fn to_stderr_as_it_is(text: &str) {
     let _ = AboveBar.write_all(format!("{text}\n").as_bytes());
 }
 
 /// The same for a text with colours.
 pub(crate) fn to_stderr_styled(text: &str) {
-    if stderr_has_colour() { to_stderr(text) } else { to_stderr(&strip_str(text).to_string()) }
+    if stderr_has_colour() {
+        to_stderr_as_it_is(text)
+    } else {
+        to_stderr(&strip_str(text).to_string())
+    }
 }
 
 /// Whether stderr is a terminal that wants colours.

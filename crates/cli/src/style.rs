@@ -3,6 +3,7 @@
 use anstyle::{AnsiColor, Style};
 use indicatif::HumanCount;
 use perjury_checker::ledger::Tone;
+use perjury_checker::render::inert;
 use std::time::Duration;
 
 /// The width of the terminal that texts are made for.
@@ -25,14 +26,16 @@ pub(crate) fn of(tone: Tone) -> Style {
     }
 }
 
-/// The text without control characters, so that nothing from a history can move the cursor or break a line.
+/// The text as one row, so that nothing from a history can move the cursor, break a line or command a workflow.
 pub(crate) fn printable(text: &str) -> String {
-    text.replace(char::is_control, " ")
+    inert(&text.replace(char::is_control, " "))
 }
 
-/// How a text is broken into rows of this width. Names such as lost-write stay whole.
-pub(crate) fn wrapped(width: usize) -> textwrap::Options<'static> {
-    textwrap::Options::new(width).word_splitter(textwrap::WordSplitter::NoHyphenation)
+/// The text broken into printable rows of this width. Names such as lost-write stay whole.
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
+    let options =
+        textwrap::Options::new(width).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(&printable(text), options).iter().map(|row| inert(row)).collect()
 }
 
 /// The text with a capital first letter.

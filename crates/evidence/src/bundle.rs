@@ -11,6 +11,7 @@ use crate::texts::{self, pretty, texts};
 use crate::{CheckArguments, Outcome};
 use perjury_checker::Report;
 use perjury_checker::render::Origin;
+use perjury_checker::render::inert;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -94,7 +95,7 @@ pub fn bundle(
     let Page { html, data_sha256 } = data::page(&prepared, key)?;
     let mut files = texts(&prepared);
     files.insert(1, (PAGE.into(), html.into_bytes()));
-    files.insert(2, (REPORT.into(), pretty(&json!(prepared.report)).into_bytes()));
+    files.insert(2, (REPORT.into(), inert(&pretty(&json!(prepared.report))).into_bytes()));
     if let Some(shrunk) = &prepared.shrunk {
         files.push((SHRUNK.into(), shrunk.text.clone()));
     }

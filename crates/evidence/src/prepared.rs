@@ -9,6 +9,7 @@ use crate::{CheckArguments, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
 use perjury_checker::ledger::Fates;
+use perjury_checker::render::inert;
 use perjury_checker::report::Anomaly;
 use perjury_history::{History, jsonl};
 use perjury_secrets::Secrets;
@@ -368,11 +369,11 @@ fn clean_line(cleaner: &Cleaner, mut line: Line) -> Line {
 fn clean_config(cleaner: &Cleaner, content: &[u8]) -> Vec<u8> {
     if let Ok(mut value) = serde_json::from_slice::<Value>(content) {
         cleaner.json(&mut value);
-        return format!("{value:#}\n").into_bytes();
+        return inert(&format!("{value:#}\n")).into_bytes();
     }
     let text = String::from_utf8_lossy(content);
     let lines: Vec<String> = text.lines().map(|line| property(cleaner, line)).collect();
-    lines.join("\n").into_bytes()
+    inert(&lines.join("\n")).into_bytes()
 }
 
 /// A line of a properties file, whose value is removed when its name is a secret's.

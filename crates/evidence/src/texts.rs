@@ -60,7 +60,7 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
         ("config.json".to_owned(), pretty(&config)),
     ]);
     texts.extend(logs(prepared));
-    texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
+    texts.into_iter().map(|(name, text)| (name, render::inert(&text).into_bytes())).collect()
 }
 
 /// Pretty-printed JSON, ending with a newline.

@@ -95,7 +95,7 @@ fn shows(
     node: Option<i32>,
 ) -> Link {
     let (name, table) = (ctx.key(key), ctx.index.key(key));
-    let value = ctx.value(table, slot);
+    let value = ctx.quoted(table, slot);
     let (step, verb) = if Some(row) == table.writer(slot) {
         (Step::Acknowledged, "got an acknowledgement of")
     } else {
@@ -175,7 +175,7 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
         }
         _ => None,
     })?;
-    let value = ctx.value(table, slot);
+    let value = ctx.quoted(table, slot);
     let text = format!("Value {value} was handed to producer {whose} once.");
     let sent = operation(ctx, Step::Acknowledged, sent, None, format!("sends value {value}"), text);
     Some((Link { process: Some(whose), ..sent }, raised))

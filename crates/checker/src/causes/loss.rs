@@ -198,7 +198,7 @@ fn replaced(
         let cause = if record.acknowledged { "acknowledged-early" } else { "served-uncommitted" };
         (cause, why, ", without the record")
     };
-    let value = ctx.value(ctx.index.key(record.key), record.slot);
+    let value = ctx.quoted(ctx.index.key(record.key), record.slot);
     let epoch = next.epoch.map_or_else(String::new, |epoch| format!(" in epoch {epoch}"));
     let label = format!("becomes leader{epoch}, without value {value}");
     links.push(Link { label, ..elected(ctx, next, remark) });
@@ -338,7 +338,7 @@ fn tail<'r>(
 
 /// The first promise: an acknowledgement or a read.
 fn first_promise(ctx: &Context<'_>, record: &Record, term: &Term) -> Link {
-    let value = ctx.value(ctx.index.key(record.key), record.slot);
+    let value = ctx.quoted(ctx.index.key(record.key), record.slot);
     let Record { row, offset, name, .. } = record;
     let (op, node) = (ctx.op(*row), term.node);
     let (step, label, text) = if record.acknowledged {
@@ -367,7 +367,7 @@ fn last_copies(ctx: &Context<'_>, replicas: &Replicas, record: &Record) -> Vec<L
     };
     let after = replicas.steps.iter().filter(|s| s.time > record.time);
     let cuts = after.filter(|s| gone(s) && listed.insert(s.node));
-    let value = ctx.value(ctx.index.key(record.key), record.slot);
+    let value = ctx.quoted(ctx.index.key(record.key), record.slot);
     let link = |how: &Happened| {
         let mut link = cut(ctx, &record.name, how)?;
         // After later elections, what a node truncates there may be another record.
@@ -387,13 +387,13 @@ fn instead(ctx: &Context<'_>, seen: &Observations, record: &Record) -> Option<Li
         let row = seen.get(record.key, record.offset, slot).row()?;
         (row > record.row).then_some((row, slot))
     })?;
-    let value = ctx.value(ctx.index.key(record.key), other);
+    let value = ctx.quoted(ctx.index.key(record.key), other);
     let (offset, name) = (record.offset, &record.name);
     let node = ctx.history.time(row).and_then(|time| {
         let replicas = ctx.around.nodes.of(name)?;
         Some(replicas.terms.iter().rfind(|term| term.time <= time)?.node)
     });
-    let lost = ctx.value(ctx.index.key(record.key), record.slot);
+    let lost = ctx.quoted(ctx.index.key(record.key), record.slot);
     let found = format!("value {value} at offset {offset}");
     let (done, label) = if seen.get(record.key, offset, other).polled.is_some() {
         (format!("received {found} of {name}"), format!("receives {found}, not value {lost}"))

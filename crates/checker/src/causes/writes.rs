@@ -44,7 +44,7 @@ impl<'c, 'h> Sent<'c, 'h> {
     }
 
     fn value(&self, slot: Slot) -> String {
-        self.ctx.value(self.ctx.index.key(self.key), slot).to_string()
+        self.ctx.quoted(self.ctx.index.key(self.key), slot)
     }
 
     fn link(&self, node: i32, slot: Slot, offset: Option<i64>) -> Link {

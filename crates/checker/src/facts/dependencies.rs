@@ -13,6 +13,7 @@
 use crate::facts::index::{Index, KeyIndex, Sign, Slot};
 use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
 use crate::peers::Peers;
+use crate::words;
 use perjury_history::{F, History, KeyId, Kind};
 use perjury_linear::Budget;
 
@@ -112,14 +113,17 @@ impl Kafka<'_, '_> {
         if rel == Rel::Wr {
             let (id, slot) = self.polled_of(from, to)?;
             let (value, key) = (self.show(id, slot), self.history.key(id).to_string());
-            let text = format!("{b} polled {value} from key {key}, which {a} sent");
+            let text =
+                format!("{b} polled {} from key {key}, which {a} sent", words::value(&value));
             return Some((id, Reason { key: Some(key), value: Some(value), next: None, text }));
         }
         let (id, before, slot) = self.sent_after(from, to)?;
         let (value, next) = (self.show(id, before), self.show(id, slot));
         let key = self.history.key(id).to_string();
         let text = format!(
-            "{a} sent {value} to key {key}, and {b} sent {next}, which stands directly after it"
+            "{a} sent {} to key {key}, and {b} sent {}, which stands directly after it",
+            words::value(&value),
+            words::value(&next)
         );
         Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
     }

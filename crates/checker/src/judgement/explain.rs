@@ -277,7 +277,7 @@ impl SummaryWriter<'_> {
         let what = counted(report, entry, anomaly);
         let what = match anomaly.examples.first().and_then(|e| e.value.as_ref()) {
             Some(value) if report.contract.name == "invariant" => {
-                format!("{}: {value}", entry.title)
+                format!("{}: {}", entry.title, words::value(value))
             }
             // Those who test databases know cycles by their names.
             _ if !report.contract.models.is_empty()

@@ -7,7 +7,7 @@ use super::{answer, places};
 use crate::catalogue::{self, Clause, Entry, Origin};
 use crate::facts::tally::Excuse;
 use crate::options::Contract;
-use crate::report::{Anomaly, Judgement, ReasonDetail, Report, RuleReport, Verdict};
+use crate::report::{Anomaly, Example, Judgement, ReasonDetail, Report, RuleReport, Verdict};
 use crate::rules::Found;
 use perjury_history::History;
 use std::collections::BTreeSet;
@@ -36,6 +36,7 @@ pub(crate) fn record(
     let places = places::of(history, &found, is_broken && prohibited < found.count);
     let (mut examples, excuses): (Vec<_>, Vec<_>) =
         found.cases.into_iter().map(|case| (case.example, case.excuse)).unzip();
+    examples.iter_mut().for_each(Example::abridge);
     let (judgement, violations, text) = match rule.judgement {
         Judgement::Violation if prohibited > 0 => {
             // If there are violations, each legal case says why it is not one.

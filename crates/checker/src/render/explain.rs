@@ -2,7 +2,7 @@
 //! promise, what would have made it legal, and what usually causes it. Without a violation: what was checked, and what
 //! is missing.
 
-use super::{Named, answer, folded, judged, plain};
+use super::{Named, answer, folded, inert, judged, plain};
 use crate::catalogue::{self, Entry};
 use crate::facts::observed::{Observed, seeks, to_text};
 use crate::judgement::explain::legal_if;
@@ -85,7 +85,7 @@ pub fn explain(report: &Report, history: &History) -> String {
     for note in &report.notes {
         para(&mut out, "", &format!("Note: {}", plain(note)));
     }
-    out
+    inert(&out)
 }
 
 /// That the cause of these violations is not known, and what would prove it.
@@ -116,8 +116,8 @@ fn para(out: &mut String, indent: &str, text: &str) {
     let mut column = 0;
     for word in text.split_whitespace() {
         let len = word.chars().count();
-        // GitHub takes a line that begins with two colons for a command.
-        if column > 0 && column + 1 + len > WIDTH && !word.starts_with("::") {
+
+        if column > 0 && column + 1 + len > WIDTH {
             let _ = write!(out, "\n{:hang$}", "");
             column = hang;
         } else if column == 0 {
@@ -335,7 +335,7 @@ fn line(history: &History, row: usize) -> String {
         [what].into_iter().chain(extension_texts(&event)).filter(|part| !part.is_empty()).collect();
     let what = if parts.is_empty() { String::new() } else { format!(": {}", parts.join("; ")) };
     let error = event.error.map_or_else(String::new, |e| format!(" ({})", e.code));
-    plain(&format!("[{}]{time} {who}: {f} {how}{what}{error}", event.index))
+    words::abridged(&plain(&format!("[{}]{time} {who}: {f} {how}{what}{error}", event.index)))
 }
 
 /// The additional fields of an operation that proofs about groups, transactions and seeks depend on.

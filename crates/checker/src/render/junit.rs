@@ -5,7 +5,7 @@
 //! harness itself failed, `coverage` is an *error*: nothing was tested.
 
 use super::origin::Origin;
-use super::{paragraph, plain};
+use super::{inert, paragraph, plain};
 use crate::ledger::Ledger;
 use crate::report::{Judgement, Report, Verdict};
 use quick_xml::events::{BytesDecl, BytesText, Event};
@@ -156,5 +156,5 @@ fn element<'a>(
 
 /// Text without the characters that XML 1.0 has no way to write.
 fn legal(text: &str) -> String {
-    plain(text).replace(['\u{FFFE}', '\u{FFFF}'], "\u{FFFD}")
+    inert(&plain(text)).replace(['\u{FFFE}', '\u{FFFF}'], "\u{FFFD}")
 }

@@ -61,23 +61,41 @@ fn block(block: &Block) -> Vec<String> {
     lines
 }
 
-/// Escapes what Markdown or HTML would read as markup, and what a tracker would read as a mention of a person or an issue.
+/// Escapes what Markdown or HTML would read as markup. What a tracker would turn into a link or a mention goes into a code span, since
+/// trackers look for these after escapes and entities are resolved.
 fn escape(text: &str) -> String {
+    // A backtick would end a code span, and a bar the cell of a table.
+    let divides = |c: char| c.is_whitespace() || matches!(c, '`' | '|');
     let mut out = String::with_capacity(text.len());
-    for c in plain(text).chars() {
-        match c {
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '&' => out.push_str("&amp;"),
-            '@' => out.push_str("&#64;"),
-            '|' | '`' | '*' | '_' | '[' | ']' | '\\' | '#' | '~' => {
-                out.push('\\');
-                out.push(c);
+    for piece in plain(text).split_inclusive(divides) {
+        let word = piece.trim_end_matches(|c: char| divides(c) || ".,;:)".contains(c));
+        let rest = if links(word) {
+            out.extend(["`", word, "`"]);
+            &piece[word.len()..]
+        } else {
+            piece
+        };
+        for c in rest.chars() {
+            match c {
+                '<' => out.push_str("&lt;"),
+                '>' => out.push_str("&gt;"),
+                '&' => out.push_str("&amp;"),
+                '|' | '`' | '*' | '_' | '[' | ']' | '\\' | '#' | '~' => out.extend(['\\', c]),
+                other => out.push(other),
             }
-            other => out.push(other),
         }
     }
     out
+}
+
+/// Whether the word may name a person, an issue, a pull request or an address.
+fn links(word: &str) -> bool {
+    let word = word.to_ascii_lowercase();
+    let numbers = |sign: &str| {
+        word.split(sign).skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+    };
+    ["@", "://", "www."].iter().any(|sign| word.contains(sign))
+        || ["#", "!", "gh-"].into_iter().any(numbers)
 }
 
 #[cfg(test)]
@@ -87,6 +105,12 @@ mod tests {
     #[test]
     fn text_from_outside_is_no_markup() {
         assert_eq!(escape("<b>|x_y\n"), "&lt;b&gt;\\|x\\_y ");
-        assert_eq!(escape("@all #1"), "&#64;all \\#1");
+    }
+
+    #[test]
+    fn text_from_outside_links_nothing() {
+        assert_eq!(escape("@all #1, a/b#2 GH-3."), "`@all` `#1`, `a/b#2` `GH-3`.");
+        assert_eq!(escape("https://a.example/x_y #x"), "`https://a.example/x_y` \\#x");
+        assert_eq!(escape("`@a`|@b"), "\\``@a`\\`\\|`@b`");
     }
 }

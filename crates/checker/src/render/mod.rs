@@ -6,6 +6,7 @@
 
 mod explain;
 mod github;
+mod inert;
 mod jira;
 mod junit;
 mod kcat;
@@ -19,6 +20,7 @@ mod ticket;
 
 pub use explain::explain;
 pub use github::annotations;
+pub use inert::inert;
 pub use jira::jira;
 pub use junit::{junit, junit_from};
 pub use kcat::kcat;

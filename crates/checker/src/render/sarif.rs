@@ -1,5 +1,5 @@
-//! The report as SARIF 2.1.0: one result for each anomaly. An anomaly has no location in source code; the history's
-//! events are listed in the message and in the properties. A harmless observation is a result of the kind `informational`.
+//! The report as SARIF 2.1.0: one result for each anomaly. Its location is the line of the history where its first case
+//! begins; the other events are listed in the message and in the properties. A harmless observation is a result of the kind `informational`.
 
 use super::origin::Origin;
 use super::{is_harmless, plain};
@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 /// The artifact that every result points to: results belong to the history stored next to the report.
 const HISTORY: &str = "history.jsonl";
+
+const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
 /// The report as a SARIF log, in JSON.
 pub fn sarif(report: &Report) -> String {
@@ -42,7 +44,7 @@ fn log(report: &Report, origin: &Origin) -> Value {
     if let Some(id) = &origin.run {
         run["automationDetails"] = json!({ "id": id });
     }
-    json!({ "version": "2.1.0", "runs": [run] })
+    json!({ "$schema": SCHEMA, "version": "2.1.0", "runs": [run] })
 }
 
 fn rules(report: &Report) -> Vec<Value> {
@@ -76,7 +78,10 @@ fn results(report: &Report) -> Vec<Value> {
                 "level": level(anomaly),
                 "message": { "text": text },
                 "locations": [{
-                    "physicalLocation": { "artifactLocation": { "uri": HISTORY } },
+                    "physicalLocation": {
+                        "artifactLocation": { "uri": HISTORY },
+                        "region": region(anomaly),
+                    },
                 }],
                 "occurrenceCount": anomaly.count,
                 "properties": {
@@ -86,6 +91,13 @@ fn results(report: &Report) -> Vec<Value> {
             })
         })
         .collect()
+}
+
+/// The line of the first event of the first case, or that of the header. GitHub's code scanning asks for all four figures.
+fn region(anomaly: &Anomaly) -> Value {
+    let event = anomaly.examples.first().and_then(|example| example.ops.first());
+    let line = event.map_or(1, |index| index + 2);
+    json!({ "startLine": line, "startColumn": 1, "endLine": line + 1, "endColumn": 1 })
 }
 
 fn level(anomaly: &Anomaly) -> &'static str {

@@ -1,6 +1,6 @@
 //! The report for a terminal.
 
-use super::{answer, folded, judged, plain};
+use super::{answer, folded, inert, judged, plain};
 use crate::ledger::{Fates, PartitionLedger};
 use crate::report::{Anomaly, Confidence, FaultReport, Report, Verdict};
 use crate::words;
@@ -50,7 +50,7 @@ pub fn figures(report: &Report) -> String {
 }
 
 fn line(out: &mut String, text: &str) {
-    out.push_str(text.trim_end());
+    out.push_str(&inert(text.trim_end()));
     out.push('\n');
 }
 

@@ -3,7 +3,7 @@
 
 use super::origin::Origin;
 use super::subject::{Subject, counted, title};
-use super::{Named, folded, is_harmless, paragraph};
+use super::{Named, folded, inert, is_harmless, paragraph};
 use crate::catalogue;
 use crate::finding::{Finding, Link, Step};
 use crate::judgement::explain::{configuration, counted_cases, follows, place, qualified};
@@ -75,9 +75,7 @@ pub(super) fn fit(
         }
     }
     lines.truncate(LINES_MAX);
-    let mut out = lines.join("\n");
-    out.push('\n');
-    out
+    inert(&(lines.join("\n") + "\n"))
 }
 
 fn blocks(

@@ -8,6 +8,7 @@ use crate::facts::promises::{Promises, is_printed};
 use crate::judgement::Judge;
 use crate::options::Options;
 use crate::report::Judgement;
+use crate::words;
 use perjury_history::{
     Acks, Event, F, Header, HistoryBuilder, IsolationLevel, Mop, OpError, Record, Scalar, SubVia,
 };
@@ -127,6 +128,8 @@ impl Live {
                 self.keys.name(n),
                 how(self.keys.get(n).places.get(offset).is_some_and(|p| p.polled)),
                 how(polled),
+                value = words::value(value),
+                seen = words::value(&seen)
             );
             self.keys.get_mut(n).is_odd = true;
             let about = (n, Some(offset), Some(value));
@@ -156,6 +159,7 @@ impl Live {
         let text = format!(
             "Value {value} of {} is at offset {other} and, as operation {event} shows, at offset {offset}.",
             self.keys.name(n),
+            value = words::value(value)
         );
         self.keys.get_mut(n).is_odd = true;
         let ops = sender.into_iter().chain([event]).collect();
@@ -167,6 +171,7 @@ impl Live {
         let text = format!(
             "Operation {read} returned value {value} of {}, although operation {failed} had failed to send it.",
             self.keys.name(n),
+            value = words::value(value)
         );
         self.violate("G1a", vec![read, failed], (n, None, Some(value)), text);
     }
@@ -187,6 +192,7 @@ impl Live {
             "Operation {acknowledged} was acknowledged at offset {above} of {} before value {value} was sent, which comes before it, at \
              offset {offset}.",
             self.keys.name(n),
+            value = words::value(value)
         );
         let ops = vec![acknowledged, self.at()];
         self.violate("realtime-order", ops, (n, Some(offset), Some(value)), text);
@@ -208,6 +214,7 @@ impl Live {
              offset {offset}.",
             self.keys.name(n),
             self.at(),
+            value = words::value(value)
         );
         self.violate(anomaly, vec![event, self.at()], (n, Some(offset), Some(value)), text);
     }
@@ -229,7 +236,8 @@ impl Live {
         if offset <= before {
             let text = format!(
                 "After offset {before} of {name} (operation {event}), operation {at} read value {value} at offset \
-                 {offset}."
+                 {offset}.",
+                value = words::value(value)
             );
             return self.violate(back, vec![event, at], about, text);
         }
@@ -237,7 +245,8 @@ impl Live {
         let text = format!(
             "From offset {before} of {name} (operation {event}) operation {at} continued at offset {offset}; value {} is at offset \
              {missed}, as operation {} showed.",
-            place.value, place.event,
+            words::value(&place.value),
+            place.event,
         );
         let ops = vec![event, place.event, at];
         self.violate(skip, ops, about, text);
@@ -270,14 +279,16 @@ impl Live {
         if unsent {
             let text = format!(
                 "Operation {at} returned value {value} of {}, which no operation had sent.",
-                self.keys.name(n)
+                self.keys.name(n),
+                value = words::value(value)
             );
             self.violate("phantom-read", vec![at], (n, record.offset, Some(value)), text);
         }
         if let Some(what) = record.meta.as_ref().and_then(|m| m.corrupt.as_deref()) {
             let text = format!(
                 "Operation {at} returned value {value} of {}; its {what} is not what was sent.",
-                self.keys.name(n)
+                self.keys.name(n),
+                value = words::value(value)
             );
             self.violate("corrupt-record", vec![at], (n, record.offset, Some(value)), text);
         }
@@ -330,7 +341,7 @@ impl Live {
                 let at = self.at();
                 let text = format!(
                     "Operation {at} polled value {} of {key}, which it sent itself.",
-                    record.value
+                    words::value(&record.value)
                 );
                 let about = (n, record.offset, Some(&record.value));
                 return self.violate("precommitted-read", vec![at], about, text);

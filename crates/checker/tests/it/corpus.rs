@@ -133,6 +133,13 @@ fn junit_and_sarif_count_the_violations() {
         let errors = results.iter().filter(|r| r["level"] == "error").count();
         assert_eq!(errors, violated, "{}", case.name);
         assert_eq!(results.len(), report.anomalies.len(), "{}", case.name);
+        assert!(sarif["$schema"].as_str().unwrap().ends_with("sarif-2.1.0.json"));
+        for result in results {
+            // The header is the first line, and event 0 the second.
+            let line = result["properties"]["events"][0].as_u64().map_or(1, |event| event + 2);
+            let region = &result["locations"][0]["physicalLocation"]["region"];
+            assert_eq!(region["startLine"], line, "{}", case.name);
+        }
     }
 }
 

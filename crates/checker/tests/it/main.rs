@@ -19,3 +19,4 @@ mod shrink;
 mod stream;
 mod support;
 mod tickets;
+mod values;

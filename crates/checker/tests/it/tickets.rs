@@ -15,7 +15,7 @@ fn reports() -> impl Iterator<Item = (String, Report)> {
 fn ticket(report: &Report) -> String {
     let origin = render::Origin { bundle: Some("e.zip".into()), ..Default::default() };
     let text = render::markdown_from(report, &origin).replace('\\', "");
-    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&#64;", "@"), ("&amp;", "&")];
+    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
     entities.into_iter().fold(text, |text, (entity, plain)| text.replace(entity, plain))
 }
 

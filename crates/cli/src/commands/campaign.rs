@@ -247,7 +247,7 @@ fn conclusion(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> 
     let left = overview
         .remaining_ms
         .map(|ms| format!(", about {} left", style::span(Duration::from_millis(ms))));
-    let text = textwrap::fill(&style::printable(&overview.conclusion), style::wrapped(COLUMNS));
+    let text = style::wrapped(&overview.conclusion, COLUMNS).join("\n");
     let (state, colour) = (campaign.state.as_str(), style::of(overview.tone).bold());
     let (id, left) = (&campaign.id, left.unwrap_or_default());
     let mut all = format!("{id}: {state}{left}\n{colour}{text}{colour:#}");

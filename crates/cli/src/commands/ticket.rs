@@ -69,10 +69,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let create = target.create(&Ticket::new(args.tracker, &made));
     if args.dry_run {
-        print!("{}", shown(&create, args.tracker));
+        output::write(&shown(&create, args.tracker))?;
         let example = perjury_evidence::ticket::Created { id: "ISSUE".into(), url: String::new() };
         if let Some(attach) = target.attach(&example, &made) {
-            print!("\n{}", shown(&attach, args.tracker));
+            output::write(&format!("\n{}", shown(&attach, args.tracker)))?;
         }
         return Ok(ExitCode::from(exit::VALID));
     }

@@ -5,7 +5,6 @@ use crate::exit::{self, usage};
 use anyhow::Result;
 use perjury_evidence::{BUNDLE_BYTES_MAX, PublicKey, Rechecked, Verification, verify};
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -53,10 +52,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
             format!("{value:#}\n")
         }
     };
-    match std::io::stdout().lock().write_all(text.as_bytes()) {
-        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => return Err(error.into()),
-        _ => {}
-    }
+    crate::output::write(&text)?;
     Ok(ExitCode::from(conclusion(&found).1))
 }
 

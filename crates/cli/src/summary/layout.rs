@@ -1,6 +1,6 @@
 //! Fits labelled texts into a number of rows.
 
-use crate::style::{COLUMNS, printable, wrapped};
+use crate::style::{COLUMNS, wrapped};
 use anstyle::Style;
 use textwrap::core::display_width;
 
@@ -25,9 +25,7 @@ impl Entry {
 
     /// Adds a text that begins in a row of its own.
     pub(super) fn with(mut self, text: &str, style: Style) -> Entry {
-        let text = printable(text);
-        let rows = textwrap::wrap(&text, wrapped(self.width()));
-        self.rows.extend(rows.into_iter().map(|row| (row.into_owned(), style)));
+        self.rows.extend(wrapped(text, self.width()).into_iter().map(|row| (row, style)));
         self
     }
 

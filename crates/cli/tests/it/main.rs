@@ -34,4 +34,5 @@ mod support;
 mod terminal;
 mod transactions;
 mod trust;
+mod values;
 mod workloads;

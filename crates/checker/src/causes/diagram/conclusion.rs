@@ -39,8 +39,11 @@ pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
             let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
             sketch.add(sketch.of(next), producer, label).coming_from(log);
         }
-        let what =
-            case.example.value.as_ref().map_or("it".into(), |value| format!("value {value}"));
+        let what = case
+            .example
+            .value
+            .as_ref()
+            .map_or("it".into(), |value| format!("value {}", words::value(value)));
         sketch.add(Moment::MAX, log, format!("no consumer ever receives {what}")).untimed();
     }
     let found = of_records(ctx, case, last)
@@ -67,7 +70,8 @@ fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -
     let values = case.example.more.get("values")?.as_array()?;
     let (log, rows) = (sketch.part(case.key), [case.rows().next()?, last]);
     for ((verb, row), value) in ["sends", "then sends"].into_iter().zip(rows).zip(values) {
-        let (sent, value) = (sketch.ctx.invoked(row)?, Scalar::deserialize(value).ok()?);
+        let (sent, value) =
+            (sketch.ctx.invoked(row)?, words::value(&Scalar::deserialize(value).ok()?));
         let producer = sketch.client("producer", row);
         sketch.add(sketch.at(sent), producer, format!("{verb} value {value}")).going_to(log);
     }
@@ -81,7 +85,7 @@ pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, Stri
     let table = ctx.index.key(key);
     let mut others = slots(ctx, key, offset, None).into_iter();
     if let Some((row, other)) = others.find_map(|slot| Some((table.first_read(slot)?, slot))) {
-        let (found, lost) = (ctx.value(table, other), case.example.value.as_ref()?);
+        let (found, lost) = (ctx.quoted(table, other), words::value(case.example.value.as_ref()?));
         return Some((row, format!("receives value {found} at offset {offset}, not value {lost}")));
     }
     let (row, next) = read_after(ctx, key, offset)?;
@@ -95,14 +99,16 @@ pub(super) fn copies(case: &Case<'_>) -> Option<[i64; 2]> {
 }
 
 pub(super) fn copies_excerpt(sketch: &mut Sketch<'_, '_>, case: &Case<'_>) {
-    if let (Some([first, second]), Some(value)) = (copies(case), &case.example.value) {
+    if let (Some([first, second]), Some(value)) =
+        (copies(case), case.example.value.as_ref().map(words::value))
+    {
         let again = damaged(second, second, format!("value {value} again"));
         sketch.excerpt(case.key, [plain(first, format!("value {value}")), again]);
     }
 }
 
 fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
-    let (offset, value) = (case.example.offset?, case.example.value.as_ref()?);
+    let (offset, value) = (case.example.offset?, words::value(case.example.value.as_ref()?));
     let it = |fate: &str| vec![damaged(offset, offset, format!("value {value}: {fate}"))];
     Some(match case.anomaly {
         "lost-write" => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
@@ -154,7 +160,7 @@ fn before_jump(
     ctx: &Context<'_>,
     case: &Case<'_>,
     records: impl Fn(usize, &mut dyn FnMut(KeyId, Slot, Option<i64>)),
-) -> Option<(Scalar, i64)> {
+) -> Option<(String, i64)> {
     let value = Scalar::deserialize(case.example.more.get("values")?.get(0)?).ok()?;
     let (key, mut found) = (ctx.key_named(case.key)?, None);
     records(case.rows().next()?, &mut |of, slot, offset| {
@@ -162,7 +168,7 @@ fn before_jump(
             found = offset.or(found);
         }
     });
-    Some((value, found?))
+    Some((words::value(&value), found?))
 }
 
 fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {

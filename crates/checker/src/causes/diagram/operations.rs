@@ -83,7 +83,7 @@ fn named(
         chosen.extend(records.iter().find(is_there));
     }
     let (what, records) = match chosen.first() {
-        Some((slot, _)) => (format!("value {}", ctx.value(table, *slot)), chosen.as_slice()),
+        Some((slot, _)) => (format!("value {}", ctx.quoted(table, *slot)), chosen.as_slice()),
         None => (words::counted(records.len() as u64, "record", "records"), records),
     };
     let mut offsets: Vec<i64> = records.iter().filter_map(|(_, offset)| *offset).collect();

@@ -12,7 +12,7 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
     let is_retry = case.anomaly == "duplicate" && case.cause != Some("old-producer-accepted");
     let (key, slot) = case.record(ctx).filter(|_| is_retry && !case.chain.is_empty())?;
     let ([first, second], table) = (copies(case)?, ctx.index.key(key));
-    let (sent, value) = (table.sent_at(slot)?, ctx.value(table, slot));
+    let (sent, value) = (table.sent_at(slot)?, ctx.quoted(table, slot));
     let seen = Observations::collect(ctx, [(key, first), (key, second)]);
     let [one, two] = [first, second].map(|offset| seen.get(key, offset, slot));
 
