@@ -18,15 +18,22 @@ async fn ack_before_replication_loses_what_it_acknowledged() {
     let mut cluster = Cluster::start(&[Bug::AckBeforeReplication]).await;
     let view = cluster.create_topic("queue", &[]).await;
     let survivor = view.leader % 3 + 1;
+    cluster.produce_acked(view.leader, "queue", &["first"]).await;
+    cluster.wait_in_sync("queue", &[1, 2, 3]).await;
+    // Followers that run would copy everything whenever the kill comes a moment late.
+    let followers: Vec<u32> = (1..=3).filter(|id| *id != view.leader).collect();
     let mut client = cluster.client(view.leader).await.unwrap();
-    let mut acked = Vec::new();
-    for number in 0..200 {
-        let value = format!("value-{number}");
-        let (code, _) = client.produce("queue", -1, None, &[&value]).await.unwrap();
-        assert_eq!(code, 0);
-        acked.push(value);
+    for id in &followers {
+        cluster.pause(*id).await;
+    }
+    // The response to a pending fetch may still carry the first to a stopped follower.
+    for value in ["perhaps", "lost"] {
+        assert_eq!(client.produce("queue", -1, None, &[value]).await.unwrap().0, 0);
     }
     cluster.kill(&[view.leader]);
+    for id in &followers {
+        cluster.resume(*id);
+    }
     let elected = |after: &View| after.leader != view.leader;
     cluster.wait_view(survivor, "queue", "another leader", elected).await;
     cluster.produce_acked(survivor, "queue", &["after"]).await;
@@ -34,10 +41,7 @@ async fn ack_before_replication_loses_what_it_acknowledged() {
     cluster.wait_in_sync("queue", &[1, 2, 3]).await;
     let kept = cluster.read_all(survivor, "queue").await;
     let kept = values(&kept);
-    let lost: Vec<&String> = acked.iter().filter(|value| !kept.contains(value.as_str())).collect();
-    assert!(!lost.is_empty());
-    // It is the tail that is lost.
-    assert_eq!(lost.last(), Some(&&acked[199]));
+    assert!(kept.contains("after") && !kept.contains("lost"), "{kept:?}");
 }
 
 #[tokio::test]
