@@ -280,11 +280,7 @@ async fn the_glossary_explains_each_anomaly_in_sentences_for_users() {
 #[tokio::test]
 async fn retention_says_what_would_go_and_takes_it_only_when_asked() {
     let served = Served::with_rules(Retention { days: None, newest: Some(0) });
-    let clean = "fine/20261121T000000.000Z";
-    let fine = json!({"schema": "perjury.report/1", "verdict": "valid", "operations": 5});
-    fs::write(served.place(clean).join("report.json"), fine.to_string()).unwrap();
-    let header = "{\"perjury\":\"history\",\"format\":\"1.0\"}\n";
-    fs::write(served.place(clean).join("history.jsonl"), header).unwrap();
+    let clean = "clean/20261121T000000.000Z";
     let outlook = served.ok("/api/v1/retention").await;
     assert_eq!((&outlook["active"], &outlook["rules"]), (&json!(true), &json!({"newest": 0})));
     assert_eq!(outlook["would_go"], json!([clean]), "the others broke a promise or are unreadable");
@@ -299,8 +295,8 @@ async fn retention_says_what_would_go_and_takes_it_only_when_asked() {
     assert_eq!(ask("POST", "/api/v1/retention").await.json()["gone"], 0);
     assert_eq!(ask("DELETE", &pin).await.status, StatusCode::NO_CONTENT);
     assert_eq!(ask("POST", "/api/v1/retention").await.json()["runs"], json!([clean]));
-    assert_eq!(names(&served.ok("/api/v1/runs").await), ["lost", "broken", "clean"]);
-    let trend = served.ok("/api/v1/trends?name=fine").await;
+    assert_eq!(names(&served.ok("/api/v1/runs").await), ["lost", "broken"]);
+    let trend = served.ok("/api/v1/trends?name=clean").await;
     assert_eq!((&trend["judged"], &trend["points"][0]["gone"]), (&json!(1), &json!(true)));
     let after = served.ok("/api/v1/retention").await;
     assert_eq!((&after["total"], &after["last"]["gone"]), (&json!(0), &json!(1)));

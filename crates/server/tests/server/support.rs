@@ -188,9 +188,10 @@ fn report(verdict: &str) -> Value {
             "judgement": "violation", "count": 1, "why": SCRIPT, "chain": []}]),
         _ => json!([]),
     };
+    let judgement = if verdict == "invalid" { "violation" } else { "allowed" };
     json!({
         "schema": "perjury.report/1", "verdict": verdict, "operations": 5, "headline": SCRIPT,
-        "findings": findings, "anomalies": {"lost-write": {"count": 1, "judgement": "violation", "examples": [
+        "findings": findings, "anomalies": {"lost-write": {"count": 1, "judgement": judgement, "examples": [
             {"sentence": SCRIPT, "key": "orders-2", "offset": 1, "ops": [3, 9]}]}},
     })
 }
