@@ -1,9 +1,10 @@
 //! `cargo xtask test`: all tests, Rust, web and Python, and the report page in a real Chromium.
 
-use crate::process::{cargo, code, command, debian, exists, run as step, sh, target};
+use crate::process::{Ended, cargo, code, command, debian, exists, run as step, sh, target};
+use crate::purity::PURE;
 use crate::web::{self, npm};
 use crate::{browser, wheel};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use std::path::Path;
 
 /// What to skip during development. CI skips nothing.
@@ -21,7 +22,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     web::build()?;
     step(&mut npm(&["run", "check"]))?;
     step(&mut npm(&["run", "test"]))?;
-    sh(&cargo(), &["test", "--workspace", "--no-fail-fast"])?;
+    rust()?;
     let program = target("debug").join("perjury");
     wheel::test(&program)?;
     if let Some(chromium) = chromium {
@@ -32,6 +33,29 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         if args.skip_browser { "without the browser" } else { "browser" }
     );
     Ok(())
+}
+
+/// Runs Rust's tests. Those of the pure crates only compute and the others mostly wait for clusters, so the first run beside the second,
+/// at a low priority. Their output follows at the end.
+fn rust() -> Result<()> {
+    let all = ["test", "--workspace", "--no-fail-fast"];
+    sh(&cargo(), &["test", "--workspace", "--no-run"])?;
+    let pure = PURE.map(|folder| format!("perjury-{folder}")).join("|");
+    // A runner picks the packages. With `--package`, cargo would select other features and compile everything again.
+    let lane = |cases: String| {
+        let runner = ["sh", "-c", &format!("case $CARGO_PKG_NAME in {cases} esac"), "sh"];
+        let runner = format!("target.'cfg(all())'.runner={}", serde_json::json!(runner));
+        command(&cargo(), &[&all[..], &["--tests", "--config", &runner]].concat())
+    };
+    let log = tempfile::NamedTempFile::new()?;
+    let mut computing = lane(format!(r#"{pure}) exec nice "$@";;"#));
+    computing.stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
+    let mut computing = Ended(computing.spawn()?);
+    let waiting = code(&mut lane(format!(r#"{pure}) ;; *) exec "$@";;"#)))?;
+    let computed = computing.0.wait()?;
+    print!("{}", String::from_utf8_lossy(&std::fs::read(log.path())?));
+    ensure!(waiting == 0 && computed.success(), "Rust's tests failed: see above");
+    sh(&cargo(), &[&all[..], &["--doc"]].concat())
 }
 
 /// Installs what starts Apache Kafka and fetches its jars, where it is missing.
