@@ -3,7 +3,7 @@
 use crate::catalogue::Rules;
 use crate::elle::{Workload, consistency_models};
 use crate::linearizable::ModelName;
-use perjury_history::{Configuration, SubVia};
+use perjury_history::{Claim, Configuration, SubVia, UnknownClaim};
 use std::collections::BTreeMap;
 
 /// Which promises a history is judged by.
@@ -143,6 +143,8 @@ pub struct Options {
     pub config: BTreeMap<String, String>,
     /// Which anomalies to check.
     pub rules: Rules,
+    /// The claims that the user assumes to hold, or not to hold, whatever the history says.
+    pub assume: BTreeMap<Claim, bool>,
 }
 
 impl Options {
@@ -174,6 +176,16 @@ impl Options {
         Ok(self)
     }
 
+    /// Assumes a claim by its name, or withdraws it as `no-NAME`.
+    ///
+    /// # Errors
+    /// If there is no such claim.
+    pub fn with_assumption(mut self, name: &str) -> Result<Self, UnknownClaim> {
+        let withdrawn = name.strip_prefix("no-");
+        self.assume.insert(withdrawn.unwrap_or(name).parse()?, withdrawn.is_none());
+        Ok(self)
+    }
+
     /// What a verdict depends on besides the contract, as options of `perjury check`.
     pub(crate) fn words(&self) -> Vec<String> {
         let via = |via: &SubVia| match via {
@@ -187,6 +199,10 @@ impl Options {
         let via = self.sub_via.iter().map(via).collect::<Vec<_>>().join(",");
         words.extend((!via.is_empty()).then(|| format!("--sub-via={via}")));
         words.extend(self.config.iter().map(|(name, value)| format!("--config={name}={value}")));
+        let assumed = |(claim, holds): (&Claim, &bool)| {
+            format!("--assume={}{claim}", if *holds { "" } else { "no-" })
+        };
+        words.extend(self.assume.iter().map(assumed));
         let mut budgets = self.budgets;
         let declared =
             |(name, ms): (&str, &mut Option<u64>)| Some(format!("--budget={name}={}", (*ms)?));
@@ -214,6 +230,10 @@ impl Options {
         match word.split_once('=').unwrap_or((word, "")) {
             ("--config", pair) => return self.with_setting(pair),
             ("--budget", pair) => return self.with_budget(pair),
+            ("--assume", names) => {
+                let all = names.split(',').try_fold(self, Options::with_assumption);
+                return all.map_err(|error| error.to_string());
+            }
             ("--model", name) => self.model = Some(name.parse()?),
             ("--consistency-model", names) => {
                 let names: Vec<String> = names.split(',').map(str::to_owned).collect();
@@ -252,6 +272,7 @@ impl Default for Options {
             budgets: Budgets::default(),
             config: BTreeMap::new(),
             rules: Rules::default(),
+            assume: BTreeMap::new(),
         }
     }
 }

@@ -332,6 +332,22 @@ pub struct RuleReport {
     pub rule: String,
 }
 
+/// One claim about the history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClaimReport {
+    /// Its name, as `--assume` takes it.
+    pub claim: String,
+    /// What it guarantees.
+    pub meaning: String,
+    /// Whether it holds.
+    pub holds: bool,
+    /// Who says so.
+    pub source: perjury_history::ClaimSource,
+    /// Whether it does not hold, and the verdict is open for that reason.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub would_settle: bool,
+}
+
 /// The contract that was applied.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ContractReport {
@@ -351,6 +367,9 @@ pub struct ContractReport {
     /// The strongest well-known consistency models that it does not refute.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub strongest: Vec<String>,
+    /// What the recorder guarantees and what it does not: the verdict rests on the claims that hold.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<ClaimReport>,
     /// One rule for each anomaly of the catalogue, by name.
     pub rules: Vec<RuleReport>,
 }

@@ -15,6 +15,7 @@
 //! This crate is pure: readers take `std::io::BufRead`, and nothing here opens a file, reads a clock or uses randomness.
 #![warn(clippy::disallowed_methods)]
 
+pub mod claims;
 pub mod columns;
 pub mod config;
 pub mod edn;
@@ -39,6 +40,7 @@ mod read_error;
 mod replica;
 mod weight;
 
+pub use claims::{Claim, ClaimSource, Claims, UnknownClaim};
 pub use columns::{
     Extra, ExtraId, FunctionId, Heads, History, HistoryBuilder, MopRef, NO_TIME, PROCESS_MAX,
     Place, PollRef, ProcessCode, RecordsRef, Row, Shard,
