@@ -5,8 +5,10 @@
 
 use crate::formats::{Format, SOURCE};
 use crate::header::Header;
+use crate::read_error::excerpt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The header field that states claims: `{"all-producers": true, "one-clock": false}`.
@@ -137,6 +139,16 @@ impl std::fmt::Display for Claim {
     }
 }
 
+impl Header {
+    /// This header, stating that these claims hold and no others beyond those of its format.
+    #[must_use]
+    pub fn claiming(mut self, claims: impl IntoIterator<Item = Claim>) -> Self {
+        let stated = claims.into_iter().map(|claim| (claim.to_string(), Value::Bool(true)));
+        self.other.insert(CLAIMS.into(), Value::Object(stated.collect()));
+        self
+    }
+}
+
 /// A name that is no claim.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a claim; there are {names}", names = names())]
@@ -151,6 +163,31 @@ impl std::str::FromStr for Claim {
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         let found = Claim::ALL.iter().find(|claim| claim.as_str() == name);
         found.copied().ok_or_else(|| UnknownClaim(name.into()))
+    }
+}
+
+/// What is wrong with the claims of a header.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Flaw {
+    #[error("they must be an object, not {}", excerpt(.0))]
+    Shape(String),
+    #[error("{0} must be true or false, not {value}", value = excerpt(.1))]
+    Value(Claim, String),
+    #[error(transparent)]
+    Unknown(UnknownClaim),
+}
+
+/// The flaws of a header's claims. Ignoring one would judge the history by a guarantee that its recorder meant to withdraw.
+pub(crate) fn flaws(header: &Header) -> Vec<Flaw> {
+    let flaw = |(name, holds): (&String, &Value)| match name.parse() {
+        Ok(_) if holds.is_boolean() => None,
+        Ok(claim) => Some(Flaw::Value(claim, holds.to_string())),
+        Err(unknown) => Some(Flaw::Unknown(unknown)),
+    };
+    match header.other.get(CLAIMS) {
+        None | Some(Value::Null) => Vec::new(),
+        Some(Value::Object(stated)) => stated.iter().filter_map(flaw).collect(),
+        Some(other) => vec![Flaw::Shape(other.to_string())],
     }
 }
 
@@ -181,11 +218,11 @@ impl Claims {
         let format = header.other.get(SOURCE).and_then(|name| name.as_str()?.parse().ok());
         let implied = |at: usize| (Claim::ALL[at].follows_from(format), ClaimSource::Format);
         let mut claims = Claims(std::array::from_fn(implied));
+        let stated = header.other.get(CLAIMS).and_then(Value::as_object);
         // Perjury's recorder kept its claims before it wrote them down.
-        if header.versions.contains_key("perjury") {
+        if stated.is_none() && header.versions.contains_key("perjury") {
             Claims::of_perjury().for_each(|claim| claims.set(claim, true, ClaimSource::Header));
         }
-        let stated = header.other.get(CLAIMS).and_then(|stated| stated.as_object());
         for (name, holds) in stated.into_iter().flatten() {
             if let Some((claim, holds)) = name.parse().ok().zip(holds.as_bool()) {
                 claims.set(claim, holds, ClaimSource::Header);
@@ -194,7 +231,7 @@ impl Claims {
         claims
     }
 
-    /// What Perjury's own recorder guarantees.
+    /// What Perjury's own recorder guarantees on a cluster of its own.
     pub fn of_perjury() -> impl Iterator<Item = Claim> {
         Claim::ALL.iter().copied().filter(|claim| *claim != Claim::ZeroedRegisters)
     }

@@ -35,7 +35,7 @@ pub struct Header {
     /// The seed that determines operations and faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// The workload's name.
+    /// The workload's name. It is only a name: what a recorder guarantees is in its [claims](crate::claims).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<String>,
     /// The requested faults. If empty, none were requested and none are expected.

@@ -27,9 +27,11 @@ pub mod intern;
 pub mod jsonl;
 pub mod note;
 pub mod parts;
+pub mod schema;
 pub mod wellformed;
 
 mod deprecated;
+mod errors;
 mod event_json;
 mod extras;
 mod formation;
@@ -46,6 +48,7 @@ pub use columns::{
     Place, PollRef, ProcessCode, RecordsRef, Row, Shard,
 };
 pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
+pub use errors::ErrorMeaning;
 pub use event::{
     Event, F, Kind, Mop, OpError, Payload, PolledKey, Process, Record, RecordMeta, Scalar,
 };

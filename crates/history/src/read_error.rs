@@ -112,6 +112,9 @@ pub enum ReadErrorKind {
     /// A Parquet file is damaged, or does not hold a history.
     #[error("this is not a Parquet file that holds a Perjury history: {0}")]
     Parquet(String),
+    /// The claims of a header are malformed, or name one that does not exist.
+    #[error("the header's claims cannot be read: {0}")]
+    BadClaims(String),
 }
 
 impl ReadErrorKind {
@@ -127,6 +130,9 @@ impl ReadErrorKind {
             }
             ReadErrorKind::BadHeader(_) => {
                 "If the file comes from another tool, name its format with --format; otherwise restore its first line"
+            }
+            ReadErrorKind::BadClaims(_) => {
+                "Write them like this: \"claims\": {\"all-producers\": true, \"one-clock\": false}"
             }
             ReadErrorKind::NewerVersion { .. } => {
                 "Read it with the version of perjury that wrote it, or a later one"

@@ -7,6 +7,7 @@ use super::rows::OTHERS;
 use super::{
     Extra, History, KEY_MASK, MopRow, NONE, POLL_DONE, POLL_OPEN, PROCESS_MAX, SEND_DONE, SEND_OPEN,
 };
+use crate::errors::ErrorMeaning;
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, RecordMeta, Scalar};
 use crate::header::{Header, PROCESSES, TORN};
 use crate::intern::{KeyId, ValueId};
@@ -26,7 +27,7 @@ pub struct HistoryBuilder {
     pub(super) functions: FxHashMap<F, FunctionId>,
     /// The ids of the most common functions, by class.
     pub(super) common_functions: [Option<FunctionId>; OTHERS + 1],
-    /// For each extra, whether its error says that a record was not written.
+    /// For each extra, whether its error says that no broker can ever accept a record.
     pub(super) refusals: Vec<bool>,
     logs: Logs,
     polled: Polled,
@@ -184,7 +185,8 @@ impl HistoryBuilder {
                 self.history.fields.insert(name.clone());
             }
         }
-        self.refusals.push(extra.error.as_ref().is_some_and(OpError::rules_out));
+        let meaning = extra.error.as_ref().map(OpError::meaning);
+        self.refusals.push(meaning == Some(ErrorMeaning::Unacceptable));
         self.history.extras.push(extra);
         ExtraId(id)
     }

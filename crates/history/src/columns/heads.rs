@@ -108,7 +108,8 @@ impl HistoryBuilder {
         self.begin_row();
     }
 
-    /// Whether a row sent one record, and its error says that the record was not written.
+    /// Whether a row sent one record, that no broker can ever accept. No other error settles what a recorder left open: its client,
+    /// or the application, may have made an attempt before.
     fn is_refused(&self, row: usize, ExtraId(extra): ExtraId) -> bool {
         let h = &self.history;
         *h.f(row) == F::Send && h.mops(row).len() == 1 && self.refusals[extra as usize]

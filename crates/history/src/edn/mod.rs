@@ -17,7 +17,7 @@ pub use write::write_edn;
 use crate::columns::{History, HistoryBuilder};
 use crate::forms::Forms;
 use crate::header::Header;
-use crate::jsonl::ReadOptions;
+use crate::jsonl::{ReadOptions, parse_header};
 use crate::numbering::Numbering;
 use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use row::RowReader;
@@ -49,7 +49,7 @@ pub(crate) fn read_numbered(
     let mut reader = RowReader::default();
     let history = read_forms(source, name, options, |text, builder| {
         if builder.is_empty()
-            && let Some(header) = header_in(text)
+            && let Some(header) = header_in(text)?
         {
             *builder = HistoryBuilder::new(header);
         }
@@ -88,7 +88,9 @@ pub(crate) fn read_forms(
     Ok(builder.finish())
 }
 
-fn header_in(text: &str) -> Option<Header> {
-    let line = text.lines().next()?.strip_prefix(HEADER_COMMENT)?;
-    serde_json::from_str(line).ok()
+/// Without its header a history would have other settings and claims, so one that cannot be read is an error.
+fn header_in(text: &str) -> Result<Option<Header>, Fault> {
+    let line = text.lines().next().and_then(|line| line.strip_prefix(HEADER_COMMENT));
+    let header = line.map(|line| parse_header(line.as_bytes())).transpose();
+    header.map_err(|fault| Fault { at: fault.at + HEADER_COMMENT.len(), ..fault })
 }

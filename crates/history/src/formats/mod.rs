@@ -427,7 +427,8 @@ fn recorded((history, numbering): (History, Numbering), format: Format) -> Histo
     }
     let times: Vec<i64> = (0..history.len()).filter_map(|i| history.time(i)).collect();
     if !times.is_sorted() {
-        history.header.other.insert(SOURCE.into(), format.as_str().into());
+        // What was converted from another format claims no more than that one.
+        history.header.other.entry(SOURCE).or_insert(format.as_str().into());
     }
     history
 }

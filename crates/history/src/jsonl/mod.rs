@@ -12,6 +12,7 @@ mod write;
 pub use spread::is_spread;
 pub use write::{write, write_event, write_header, write_row};
 
+use crate::claims::{self, Flaw};
 use crate::columns::{History, HistoryBuilder};
 use crate::event::Event;
 use crate::formats::SOURCE;
@@ -253,9 +254,10 @@ pub(crate) fn parse_header(bytes: &[u8]) -> Result<Header, Fault> {
     }
     let found = raw.get("format").and_then(|v| v.as_str()).unwrap_or_default();
     let place = text.find("\"format\"").map_or(skipped, |n| n + skipped);
-    match major(found) {
+    let (stated, known) = (version(found), version(FORMAT));
+    match stated {
         None => return Err(bad(place, format!("format {found:?} is not major.minor"))),
-        Some(m) if Some(m) > major(FORMAT) => {
+        Some((major, _)) if known.is_some_and(|(known, _)| major > known) => {
             let kind = ReadErrorKind::NewerVersion { found: found.into(), known: FORMAT };
             return Err(Fault { at: place, kind });
         }
@@ -268,11 +270,16 @@ pub(crate) fn parse_header(bytes: &[u8]) -> Result<Header, Fault> {
     };
     let mut header: Header = header.map_err(|e| bad(at(&e), e.to_string()))?;
     header.config.set_named(&raw["config"]).map_err(|e| bad(skipped, e.to_string()))?;
+    // A newer minor version may have claims that this one does not know.
+    let is_tolerated = |flaw: &Flaw| stated > known && matches!(flaw, Flaw::Unknown(_));
+    if let Some(flaw) = claims::flaws(&header).into_iter().find(|flaw| !is_tolerated(flaw)) {
+        let at = skipped + text.find("\"claims\"").unwrap_or(0);
+        return Err(Fault { at, kind: ReadErrorKind::BadClaims(flaw.to_string()) });
+    }
     Ok(header)
 }
 
-fn major(version: &str) -> Option<u32> {
-    let (major, minor) = version.split_once('.')?;
-    minor.parse::<u32>().ok()?;
-    major.parse().ok()
+fn version(text: &str) -> Option<(u32, u32)> {
+    let (major, minor) = text.split_once('.')?;
+    major.parse().ok().zip(minor.parse().ok())
 }

@@ -1,6 +1,7 @@
 //! Every format, read and written: by example, against small model-labelled files, and on damaged input.
 
 mod cases;
+mod claims;
 mod common;
 mod formats;
 mod fuzz;
@@ -9,3 +10,4 @@ mod kafka_tools;
 mod malformed;
 mod notes;
 mod parquet;
+mod schema;

@@ -5,7 +5,7 @@ use super::options::{KeyNames, Options};
 use perjury_history::note::{
     ClusterNote, Election, FaultNote, FaultPhase, LeaderChange, Observation, RunPhase, Witness,
 };
-use perjury_history::{Acks, Configuration, FaultKind, Header, IsolationLevel};
+use perjury_history::{Acks, Claims, Configuration, FaultKind, Header, IsolationLevel};
 use rand::Rng;
 use serde_json::json;
 
@@ -34,6 +34,7 @@ pub(super) fn header(options: &Options) -> Header {
         cluster: json!({"driver": "sim", "nodes": [1, 2, 3], "bugs": bugs}),
         ..Header::default()
     }
+    .claiming(Claims::of_perjury())
 }
 
 /// The faults of a run and how far they are.

@@ -348,6 +348,8 @@ fn build(logs: Logs, strangers: Vec<(Scalar, Scalar)>, open: Vec<Value>) -> Hist
         match act {
             Act::Send { key, value, offset, error } => {
                 let (kind, offset) = match &error {
+                    // A program prints the error, and leaves the outcome to its reader.
+                    Some(error) if error.rules_out() => (Kind::Fail, None),
                     Some(_) => (Kind::Info, None),
                     None => (Kind::Ok, Some(offset)),
                 };
