@@ -61,7 +61,7 @@ const PAGES: &[Page] = &[
             ("check producer.log consumer.log", "logs of Kafka's verifiable clients"),
             ("check history.jsonl -o junit", "for continuous integration"),
         ],
-        common: &["config", "fail_on", "output", "explain", "keep"],
+        common: &["config", "assume", "fail_on", "output", "explain", "keep"],
     },
     Page {
         command: &["doctor"],

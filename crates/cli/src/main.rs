@@ -82,6 +82,8 @@ enum Command {
     Shrink(commands::shrink::Args),
     /// Convert a history to JSONL, Jepsen's EDN or Parquet.
     Convert(commands::convert::Args),
+    /// Print the JSON Schema of the history format.
+    Schema(commands::schema::Args),
     /// Pack a run into one file that anybody can open and check again.
     Evidence(commands::evidence::Args),
     /// Check an evidence file: its hashes, its signature and its verdict.
@@ -137,6 +139,7 @@ fn main() -> ExitCode {
         Command::Man(man) => commands::manuals::man(&man),
         Command::Shrink(shrink) => commands::shrink::run(&shrink, args.quiet),
         Command::Convert(convert) => commands::convert::run(&convert, args.quiet),
+        Command::Schema(schema) => commands::schema::run(&schema),
         Command::Demo(demo) => commands::demo::run(&demo, args.quiet),
         Command::Doctor(doctor) => commands::doctor::run(&doctor, args.quiet),
         Command::Evidence(evidence) => commands::evidence::run(&evidence, args.quiet),

@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 use perjury_campaign::EXAMPLE_PLANS;
 use perjury_checker::linearizable::ModelName;
 use perjury_checker::{Options, glossary};
-use perjury_history::{Acks, FaultKind, Format, IsolationLevel};
+use perjury_history::{Acks, Claim, FaultKind, Format, IsolationLevel};
 use perjury_run::{DRIVERS, NAMED_RUNS, NamedRun, Workload};
 use perjury_sim::Defect;
 use perjury_testbed::Bug;
@@ -69,9 +69,10 @@ fn checks(option: &str, name: &str) -> bool {
 /// The values that the parser does not list. Their former names are in no list either, so each pinned one is tried.
 #[test]
 fn the_names_that_options_take_stay() {
-    let listed: [(&str, Vec<&str>); 11] = [
+    let listed: [(&str, Vec<&str>); 12] = [
         ("anomaly", glossary().iter().map(|entry| entry.name).collect()),
         ("bug", Bug::ALL.map(Bug::name).into()),
+        ("claim", Claim::ALL.iter().map(|claim| claim.as_str()).collect()),
         ("cluster", DRIVERS.into()),
         ("defect", Defect::ALL.map(Defect::as_str).into()),
         ("example-plan", EXAMPLE_PLANS.iter().map(|plan| plan.name).collect()),
@@ -89,6 +90,7 @@ fn the_names_that_options_take_stay() {
         ("anomaly", name) => checks("--ignore", name),
         ("budget", name) => checks("--budget", &format!("{name}=1")),
         ("bug", name) => parses::<Bug>(name),
+        ("claim", name) => checks("--assume", name),
         ("consistency-model", name) => checks("--consistency-model", name),
         ("contract", name) => checks("--contract", name),
         ("defect", name) => parses::<Defect>(name),

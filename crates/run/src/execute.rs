@@ -299,6 +299,7 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         versions: versions.into_iter().map(|(name, version)| (name.to_owned(), version)).collect(),
         ..Header::default()
     }
+    .claiming(plan.claims())
 }
 
 fn note_cut(recorder: &Recorder, cut: &Interruption, console: &dyn Console) {

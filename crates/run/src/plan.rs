@@ -2,8 +2,9 @@
 
 use perjury_checker::Options;
 use perjury_cluster::Placement;
-use perjury_history::Configuration;
+use perjury_history::{Claim, Claims, Configuration};
 use perjury_worker::plan::WorkerPlan;
+use perjury_worker::workloads::Workload;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -194,6 +195,18 @@ impl RunPlan {
         config
     }
 
+    /// What the recorder can vouch for. A run always creates its topics, and ends if one exists. But others may operate a cluster
+    /// that outlives it, and other runs may join the one group whose name is not the topic's.
+    pub(crate) fn claims(&self) -> impl Iterator<Item = Claim> {
+        let is_shared = self.cluster.outlives_runs();
+        let shares_group = is_shared && self.worker.workload == Workload::Group;
+        Claims::of_perjury().filter(move |claim| match claim {
+            Claim::AllFaults => !is_shared,
+            Claim::AllPolls => !shares_group,
+            _ => true,
+        })
+    }
+
     /// The expected duration of the run in milliseconds: the time limit, plus the time to form the cluster, recover from the last
     /// fault and read to the end.
     pub fn expected_ms(&self) -> u64 {
@@ -237,6 +250,7 @@ impl RunPlan {
 mod tests {
     use crate::clusters::{Author, Clusters};
     use crate::settings::Settings;
+    use perjury_history::{Claim, Claims};
 
     #[test]
     fn what_would_have_no_effect_or_no_end_is_refused() {
@@ -254,6 +268,21 @@ mod tests {
             let plan = settings.resolve(None, 1, Clusters::default().for_author(Author::User));
             assert!(format!("{:?}", plan.unwrap_err()).contains(words), "{toml}");
         }
+    }
+
+    #[test]
+    fn a_run_vouches_for_less_on_a_cluster_that_others_use() {
+        let unclaimed = |toml: &str| {
+            let settings: Settings = toml::from_str(toml).unwrap();
+            let plan = settings.resolve(None, 1, Clusters::default().for_author(Author::User));
+            let claims: Vec<Claim> = plan.unwrap().claims().collect();
+            Claims::of_perjury().filter(|claim| !claims.contains(claim)).collect::<Vec<_>>()
+        };
+        let attached = "cluster = 'attach'\nbootstrap_server = '127.0.0.1:1'";
+        assert_eq!(unclaimed("workload = 'group'"), []);
+        assert_eq!(unclaimed(attached), [Claim::AllFaults]);
+        let group = format!("{attached}\nworkload = 'group'");
+        assert_eq!(unclaimed(&group), [Claim::AllPolls, Claim::AllFaults]);
     }
 
     #[test]

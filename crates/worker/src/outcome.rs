@@ -1,94 +1,56 @@
-//! The outcome table: what a librdkafka error says about an operation.
+//! The outcome of an operation that ended with an error of librdkafka. What an error means is in [`ErrorMeaning`].
 //!
-//! An error is *fail* only when no attempt can have reached the log: the message never left this client, or every broker refuses
+//! A send is *fail* only when no attempt can have reached the log: the message never left this client, or every broker refuses
 //! it whatever the attempt. Everything else is *info*, because librdkafka retries inside and reports the last attempt only: an
 //! earlier one may have been appended. Recording a successful write as failed would make the checker report an aborted read on a
 //! correct broker; recording it as unknown merely loses a little sensitivity.
 
-use perjury_history::Kind;
+use perjury_history::{ErrorMeaning, Kind, OpError};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 
-/// One row of the table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Row {
-    /// The error.
-    pub code: Code,
-    /// Kafka's or librdkafka's name of it.
-    pub name: &'static str,
-    /// [`Kind::Fail`] or [`Kind::Info`].
-    pub outcome: Kind,
-    /// Why that is the outcome of a send.
-    pub reason: &'static str,
-}
-
-const fn fail(code: Code, name: &'static str, reason: &'static str) -> Row {
-    Row { code, name, outcome: Kind::Fail, reason }
-}
-
-const fn info(code: Code, name: &'static str, reason: &'static str) -> Row {
-    Row { code, name, outcome: Kind::Info, reason }
-}
-
-const LOCAL: &str = "the message never left this client";
-const REFUSED: &str = "every broker refuses this message, on every attempt";
-const EARLIER: &str = "an earlier attempt may have been appended";
-const UNANSWERED: &str = "the request may have been appended although no answer came";
-
-/// Every error whose meaning for a send is known. Errors that are not listed are info and counted as unmapped.
-pub const TABLE: &[Row] = &[
-    fail(Code::QueueFull, "_QUEUE_FULL", LOCAL),
-    fail(Code::InvalidArgument, "_INVALID_ARG", LOCAL),
-    fail(Code::UnknownTopic, "_UNKNOWN_TOPIC", LOCAL),
-    fail(Code::UnknownPartition, "_UNKNOWN_PARTITION", LOCAL),
-    fail(Code::PurgeQueue, "_PURGE_QUEUE", LOCAL),
-    fail(Code::State, "_STATE", LOCAL),
-    fail(Code::Fatal, "_FATAL", "the producer refuses new messages after a fatal error"),
-    fail(Code::InvalidMessageSize, "INVALID_FETCH_SIZE", REFUSED),
-    fail(Code::MessageSizeTooLarge, "MESSAGE_TOO_LARGE", REFUSED),
-    fail(Code::MessageBatchTooLarge, "RECORD_LIST_TOO_LARGE", REFUSED),
-    fail(Code::InvalidTopic, "INVALID_TOPIC_EXCEPTION", REFUSED),
-    fail(Code::InvalidRequiredAcks, "INVALID_REQUIRED_ACKS", REFUSED),
-    fail(Code::TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED", REFUSED),
-    fail(Code::ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED", REFUSED),
-    fail(Code::UnsupportedForMessageFormat, "UNSUPPORTED_FOR_MESSAGE_FORMAT", REFUSED),
-    fail(Code::PolicyViolation, "POLICY_VIOLATION", REFUSED),
-    fail(Code::InvalidTimestamp, "INVALID_TIMESTAMP", REFUSED),
-    info(Code::MessageTimedOut, "_MSG_TIMED_OUT", UNANSWERED),
-    info(Code::OperationTimedOut, "_TIMED_OUT", UNANSWERED),
-    info(Code::TimedOutQueue, "_TIMED_OUT_QUEUE", UNANSWERED),
-    info(Code::BrokerTransportFailure, "_TRANSPORT", UNANSWERED),
-    info(Code::AllBrokersDown, "_ALL_BROKERS_DOWN", UNANSWERED),
-    info(Code::PurgeInflight, "_PURGE_INFLIGHT", UNANSWERED),
-    info(Code::BrokerDestroy, "_DESTROY", UNANSWERED),
-    info(Code::Inconsistent, "_INCONSISTENT", EARLIER),
-    info(Code::GaplessGuarantee, "_GAPLESS_GUARANTEE", EARLIER),
-    info(Code::Fenced, "_FENCED", EARLIER),
-    info(
-        Code::RequestTimedOut,
-        "REQUEST_TIMED_OUT",
-        "appended at the leader, not acknowledged by enough replicas in time",
-    ),
-    info(
-        Code::NotEnoughReplicasAfterAppend,
-        "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
-        "appended at the leader, the in-sync set shrank",
-    ),
-    info(Code::NotEnoughReplicas, "NOT_ENOUGH_REPLICAS", EARLIER),
-    info(
-        Code::NotLeaderForPartition,
-        "NOT_LEADER_OR_FOLLOWER",
-        "perhaps appended before the leader was deposed (KAFKA-13574)",
-    ),
-    info(Code::LeaderNotAvailable, "LEADER_NOT_AVAILABLE", EARLIER),
-    info(Code::UnknownTopicOrPartition, "UNKNOWN_TOPIC_OR_PARTITION", EARLIER),
-    info(Code::NetworkException, "NETWORK_EXCEPTION", UNANSWERED),
-    info(Code::KafkaStorageError, "KAFKA_STORAGE_ERROR", EARLIER),
-    info(Code::InvalidMessage, "CORRUPT_MESSAGE", EARLIER),
-    info(Code::OutOfOrderSequenceNumber, "OUT_OF_ORDER_SEQUENCE_NUMBER", EARLIER),
-    info(Code::DuplicateSequenceNumber, "DUPLICATE_SEQUENCE_NUMBER", EARLIER),
-    info(Code::InvalidProducerEpoch, "INVALID_PRODUCER_EPOCH", EARLIER),
-    info(Code::UnknownProducerId, "UNKNOWN_PRODUCER_ID", EARLIER),
-    info(Code::Unknown, "UNKNOWN_SERVER_ERROR", EARLIER),
+/// Kafka's or librdkafka's names of the errors of sends. The names of Rust's binding differ from both.
+const NAMES: &[(Code, &str)] = &[
+    (Code::QueueFull, "_QUEUE_FULL"),
+    (Code::InvalidArgument, "_INVALID_ARG"),
+    (Code::UnknownTopic, "_UNKNOWN_TOPIC"),
+    (Code::UnknownPartition, "_UNKNOWN_PARTITION"),
+    (Code::PurgeQueue, "_PURGE_QUEUE"),
+    (Code::State, "_STATE"),
+    (Code::Fatal, "_FATAL"),
+    (Code::InvalidMessageSize, "INVALID_FETCH_SIZE"),
+    (Code::MessageSizeTooLarge, "MESSAGE_TOO_LARGE"),
+    (Code::MessageBatchTooLarge, "RECORD_LIST_TOO_LARGE"),
+    (Code::InvalidTopic, "INVALID_TOPIC_EXCEPTION"),
+    (Code::InvalidRequiredAcks, "INVALID_REQUIRED_ACKS"),
+    (Code::TopicAuthorizationFailed, "TOPIC_AUTHORIZATION_FAILED"),
+    (Code::ClusterAuthorizationFailed, "CLUSTER_AUTHORIZATION_FAILED"),
+    (Code::UnsupportedForMessageFormat, "UNSUPPORTED_FOR_MESSAGE_FORMAT"),
+    (Code::PolicyViolation, "POLICY_VIOLATION"),
+    (Code::InvalidTimestamp, "INVALID_TIMESTAMP"),
+    (Code::MessageTimedOut, "_MSG_TIMED_OUT"),
+    (Code::OperationTimedOut, "_TIMED_OUT"),
+    (Code::TimedOutQueue, "_TIMED_OUT_QUEUE"),
+    (Code::BrokerTransportFailure, "_TRANSPORT"),
+    (Code::AllBrokersDown, "_ALL_BROKERS_DOWN"),
+    (Code::PurgeInflight, "_PURGE_INFLIGHT"),
+    (Code::BrokerDestroy, "_DESTROY"),
+    (Code::Inconsistent, "_INCONSISTENT"),
+    (Code::GaplessGuarantee, "_GAPLESS_GUARANTEE"),
+    (Code::Fenced, "_FENCED"),
+    (Code::RequestTimedOut, "REQUEST_TIMED_OUT"),
+    (Code::NotEnoughReplicasAfterAppend, "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
+    (Code::NotEnoughReplicas, "NOT_ENOUGH_REPLICAS"),
+    (Code::NotLeaderForPartition, "NOT_LEADER_OR_FOLLOWER"),
+    (Code::LeaderNotAvailable, "LEADER_NOT_AVAILABLE"),
+    (Code::UnknownTopicOrPartition, "UNKNOWN_TOPIC_OR_PARTITION"),
+    (Code::NetworkException, "NETWORK_EXCEPTION"),
+    (Code::KafkaStorageError, "KAFKA_STORAGE_ERROR"),
+    (Code::InvalidMessage, "CORRUPT_MESSAGE"),
+    (Code::OutOfOrderSequenceNumber, "OUT_OF_ORDER_SEQUENCE_NUMBER"),
+    (Code::DuplicateSequenceNumber, "DUPLICATE_SEQUENCE_NUMBER"),
+    (Code::InvalidProducerEpoch, "INVALID_PRODUCER_EPOCH"),
+    (Code::UnknownProducerId, "UNKNOWN_PRODUCER_ID"),
+    (Code::Unknown, "UNKNOWN_SERVER_ERROR"),
 ];
 
 /// The outcome of a send that ended with this error.
@@ -100,44 +62,35 @@ pub struct Outcome {
     pub code: String,
     /// Why.
     pub reason: String,
-    /// Whether the table has a row for it.
+    /// Whether the error is one that sends are known to end with.
     pub mapped: bool,
 }
 
-/// Looks an error of a send up in [`TABLE`].
+/// The outcome for a message that librdkafka did not take into its queue. Whatever the error, it was never sent.
 pub fn of_send(error: &KafkaError) -> Outcome {
-    let Some(code) = error.rdkafka_error_code() else {
-        return Outcome {
-            kind: Kind::Info,
-            code: "unmapped".into(),
-            reason: error.to_string(),
-            mapped: false,
-        };
-    };
-    match TABLE.iter().find(|row| row.code == code) {
-        Some(row) => Outcome {
-            kind: row.outcome,
-            code: row.name.into(),
-            reason: row.reason.into(),
-            mapped: true,
-        },
-        None => Outcome {
-            kind: Kind::Info,
-            code: format!("{code:?}"),
-            reason: "not in the outcome table, so unknown".into(),
-            mapped: false,
-        },
-    }
+    let reason = "the message never left this client".into();
+    Outcome { kind: Kind::Fail, reason, ..of_delivery(error) }
 }
 
 /// The outcome for a message that librdkafka had accepted and returns with an error. An error about its own queue does not prove
 /// that the message was never sent: it may have been requeued, and its topic may have been deleted meanwhile.
 pub fn of_delivery(error: &KafkaError) -> Outcome {
-    let outcome = of_send(error);
-    if outcome.reason != LOCAL {
-        return outcome;
-    }
-    Outcome { kind: Kind::Info, reason: EARLIER.into(), ..outcome }
+    let Some(code) = error.rdkafka_error_code() else {
+        let (code, reason) = ("unmapped".into(), error.to_string());
+        return Outcome { kind: Kind::Info, code, reason, mapped: false };
+    };
+    let name = NAMES.iter().find(|(known, _)| *known == code).map(|(_, name)| (*name).to_owned());
+    let mapped = name.is_some();
+    let error =
+        OpError { code: name.unwrap_or_else(|| format!("{code:?}")), message: String::new() };
+    let (kind, reason) = match error.meaning() {
+        ErrorMeaning::Unacceptable | ErrorMeaning::Refused => {
+            (Kind::Fail, "every broker refuses this message, on every attempt")
+        }
+        ErrorMeaning::Ambiguous => (Kind::Info, "the message may have been appended"),
+        _ => (Kind::Info, "an earlier attempt may have been appended"),
+    };
+    Outcome { kind, code: error.code, reason: reason.into(), mapped }
 }
 
 /// What an error of a consumer means for its process.
@@ -173,39 +126,38 @@ pub fn of_poll(error: &KafkaError) -> (PollError, String) {
 mod tests {
     use super::*;
 
-    #[test]
-    fn each_code_has_one_row_and_is_fail_or_info() {
-        for (i, row) in TABLE.iter().enumerate() {
-            assert!(matches!(row.outcome, Kind::Fail | Kind::Info), "{}", row.name);
-            assert!(
-                TABLE[i + 1..].iter().all(|other| other.code != row.code),
-                "{} twice",
-                row.name
-            );
-            assert!(!row.reason.is_empty());
-        }
+    fn delivered(code: Code) -> Outcome {
+        of_delivery(&KafkaError::MessageProduction(code))
     }
 
     #[test]
-    fn a_timeout_and_a_deposed_leader_are_unknown_and_a_full_queue_is_not() {
-        let kind = |code| of_send(&KafkaError::MessageProduction(code)).kind;
-        assert_eq!(kind(Code::MessageTimedOut), Kind::Info);
-        assert_eq!(kind(Code::NotLeaderForPartition), Kind::Info);
-        assert_eq!(kind(Code::NotEnoughReplicas), Kind::Info);
-        assert_eq!(kind(Code::QueueFull), Kind::Fail);
+    fn a_message_that_was_queued_fails_only_if_every_attempt_is_refused() {
+        let failed = NAMES.iter().filter(|(code, _)| delivered(*code).kind == Kind::Fail);
+        assert_eq!(
+            failed.map(|(_, name)| *name).collect::<Vec<_>>(),
+            [
+                "MESSAGE_TOO_LARGE",
+                "RECORD_LIST_TOO_LARGE",
+                "INVALID_TOPIC_EXCEPTION",
+                "INVALID_REQUIRED_ACKS",
+                "TOPIC_AUTHORIZATION_FAILED",
+                "CLUSTER_AUTHORIZATION_FAILED",
+                "UNSUPPORTED_FOR_MESSAGE_FORMAT",
+                "POLICY_VIOLATION",
+            ]
+        );
     }
 
     #[test]
     fn a_message_that_comes_back_from_the_queue_may_have_been_sent_before() {
-        let error = |code| KafkaError::MessageProduction(code);
-        assert_eq!(of_send(&error(Code::UnknownPartition)).kind, Kind::Fail);
-        assert_eq!(of_delivery(&error(Code::UnknownPartition)).kind, Kind::Info);
-        assert_eq!(of_delivery(&error(Code::MessageSizeTooLarge)).kind, Kind::Fail);
+        let refused = of_send(&KafkaError::MessageProduction(Code::UnknownPartition));
+        assert_eq!((refused.kind, refused.code.as_str()), (Kind::Fail, "_UNKNOWN_PARTITION"));
+        assert_eq!(delivered(Code::UnknownPartition).kind, Kind::Info);
     }
 
     #[test]
-    fn an_error_without_a_row_is_unknown_and_says_so() {
-        let outcome = of_send(&KafkaError::MessageProduction(Code::SSL));
+    fn an_error_without_a_name_is_unknown_and_says_so() {
+        let outcome = delivered(Code::SSL);
         assert_eq!((outcome.kind, outcome.mapped), (Kind::Info, false));
     }
 }

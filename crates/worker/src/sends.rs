@@ -218,7 +218,7 @@ fn times(answers: &[Answer], now: i64) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::of_send;
+    use crate::outcome::{of_delivery, of_send};
     use crate::recorder::Recorder;
     use perjury_history::{Event, Header};
     use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
@@ -227,7 +227,7 @@ mod tests {
     use std::time::{Duration, Instant};
 
     fn error(code: Code) -> client::Answer {
-        Err(of_send(&KafkaError::MessageProduction(code)).into())
+        Err(of_delivery(&KafkaError::MessageProduction(code)).into())
     }
 
     #[tokio::test]
@@ -268,7 +268,8 @@ mod tests {
 
     #[test]
     fn an_operation_is_ok_when_any_record_was_acknowledged_and_names_what_is_open() {
-        let (full, late) = (error(Code::QueueFull), error(Code::MessageTimedOut));
+        let full = Err(of_send(&KafkaError::MessageProduction(Code::QueueFull)).into());
+        let (full, late): (client::Answer, _) = (full, error(Code::MessageTimedOut));
         let kind = |answers: &[Answer]| {
             let (kind, trouble) = verdict(answers);
             (kind, trouble.map(|outcome| outcome.code.clone()))

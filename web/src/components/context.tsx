@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { Json, JsonObject, RealtimeLag } from "../api/types";
+import { claimGroups } from "../lib/claims";
 import { clock, nanos } from "../lib/format";
 import { object, plain } from "../lib/json";
 import { place } from "../lib/state";
@@ -61,6 +62,7 @@ export function Context() {
         {report?.worst_realtime_lag && <Pairs title="Worst real-time lag" of={lagFacts(report.worst_realtime_lag)} />}
       </div>
       <Contract />
+      <Claims />
       <Source title="Plan" of={detail.plan ?? header["plan"]} />
       <Source title="Brokers and their configuration" of={nodes} />
       <NodeLog />
@@ -110,6 +112,34 @@ function Contract() {
           </tbody>
         </table>
       </Scroll>
+    </details>
+  );
+}
+
+function Claims() {
+  const all = useRun().report?.contract.claims ?? [];
+  if (all.length === 0) return null;
+  return (
+    <details>
+      <summary>
+        What the recorder guarantees ({all.filter((c) => c.holds).length} of {all.length} claims hold)
+      </summary>
+      <dl class="entry-facts">
+        {claimGroups(all).map(({ title, claims }) => (
+          <div key={title}>
+            <dt>{title}</dt>
+            <dd>
+              <ul>
+                {claims.map(({ claim, meaning }) => (
+                  <li key={claim}>
+                    <code>{claim}</code> {meaning}
+                  </li>
+                ))}
+              </ul>
+            </dd>
+          </div>
+        ))}
+      </dl>
     </details>
   );
 }

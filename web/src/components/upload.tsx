@@ -23,10 +23,11 @@ const LEVELS = [
 export function Upload() {
   const [file, setFile] = useState<File | null>(null);
   const [level, setLevel] = useState("");
+  const [assume, setAssume] = useState("");
   const send = useAction(async () => {
     if (file === null) return;
     const name = file.name.replace(/\.(jsonl|json|edn|txt|zip|log)$/i, "").replace(/[^\w.-]+/g, "-") || "history";
-    const { id } = await service.upload(name, level, file);
+    const { id } = await service.upload(name, level, assume, file);
     go(`/runs/${runPath(id)}`);
   });
   const tooBig = file !== null && file.size > MAX;
@@ -51,6 +52,18 @@ export function Upload() {
               <option key={name}>{name}</option>
             ))}
           </select>
+        </label>
+      )}
+      {file !== null && (
+        <label>
+          Claims to assume{" "}
+          <input
+            type="text"
+            value={assume}
+            placeholder="all-producers,no-one-clock"
+            spellcheck={false}
+            onInput={(e) => setAssume(e.currentTarget.value)}
+          />
         </label>
       )}
       <button class="button" disabled={file === null || tooBig || send.busy}>

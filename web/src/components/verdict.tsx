@@ -1,6 +1,7 @@
 // The first screen: the verdict and the answer, what can be done with it, four facts, and the picture that proves it.
 
 import type { Report, RunSummary } from "../api/types";
+import { settlement } from "../lib/claims";
 import { factsOf } from "../lib/facts";
 import { lookOf } from "../lib/ledger";
 import { currentCase } from "../lib/report";
@@ -36,6 +37,7 @@ export function Verdict({ drawn }: { drawn: boolean }) {
       )}
       {report && (
         <>
+          <Settlement report={report} />
           <dl class="hero-facts">
             {factsOf(report).map(({ name, value, note }) => (
               <div key={name}>
@@ -79,6 +81,17 @@ function missing(summary: RunSummary): string {
   if (summary.status === "unchecked") return "The history has not been checked yet.";
   if (summary.status === "interrupted") return "The run was interrupted before it was checked.";
   return "There is no report.";
+}
+
+/** The claim that an open verdict lacks. */
+function Settlement({ report }: { report: Report }) {
+  const text = report.verdict === "unknown" ? settlement(report.contract.claims ?? []) : null;
+  if (text === null) return null;
+  return (
+    <p class="hero-problem">
+      <Prose text={text} />
+    </p>
+  );
 }
 
 /** What else kept the run from a verdict, and what a reader should know. The first reason is the headline. */

@@ -58,6 +58,13 @@ def test_options_are_those_of_the_command_line():
     assert report.anomalies["lost-write"]["judgement"] == "allowed"
 
 
+def test_claims_can_be_assumed_and_withdrawn():
+    report = perjury.check(LOST, assume=["send-order", "no-one-clock"])
+    assert report.data["contract"]["options"] == ["--assume=no-one-clock", "--assume=send-order"]
+    with pytest.raises(perjury.InputError, match="is not a claim"):
+        perjury.check(LOST, assume="everything")
+
+
 def test_fail_on_is_stricter_than_the_contract():
     history, config = HISTORIES / "lost-write/passed-over.jsonl", {"acks": 1}
     assert perjury.check(history, config=config, fail_on="duplicates")

@@ -12,7 +12,7 @@ use chrono::Utc;
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, check_shard};
 use perjury_history::formats::{self, Format};
-use perjury_history::{Header, History, jsonl};
+use perjury_history::{Claim, Header, History, jsonl};
 use perjury_run::{CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
@@ -103,6 +103,9 @@ pub(crate) struct CheckConfigArgs {
     /// Setting of the cluster or clients, if the history does not say: acks=1, retention.ms=4000, …. Repeatable.
     #[arg(long, value_name = "NAME=VALUE")]
     config: Vec<String>,
+    /// What the recorder guarantees, whatever the history says, comma-separated. no-CLAIM withdraws a claim.
+    #[arg(long, value_delimiter = ',', value_name = "CLAIM", long_help = claims_help())]
+    assume: Vec<String>,
     /// Infer write-write dependencies between operations. With --contract jepsen this allows G1c.
     #[arg(long)]
     ww_deps: bool,
@@ -125,6 +128,14 @@ pub(crate) struct CheckConfigArgs {
     threads: Option<usize>,
 }
 
+fn claims_help() -> String {
+    let names: Vec<&str> = Claim::ALL.iter().map(|claim| claim.as_str()).collect();
+    format!(
+        "What the recorder guarantees, whatever the history says, comma-separated. no-CLAIM withdraws a claim.\n\nThe claims: {}.",
+        names.join(", ")
+    )
+}
+
 impl CheckConfigArgs {
     /// How to check, with these further options on which the verdict depends.
     pub(crate) fn check_config(
@@ -137,6 +148,7 @@ impl CheckConfigArgs {
             ("--model", self.model.clone()),
             ("--consistency-model", list(&self.consistency_model)),
             ("--sub-via", list(&self.sub_via)),
+            ("--assume", list(&self.assume)),
             ("--only", list(&self.only)),
             ("--ignore", list(&self.ignore)),
         ];

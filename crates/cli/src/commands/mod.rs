@@ -15,6 +15,7 @@ pub(crate) mod manuals;
 pub(crate) mod open;
 pub(crate) mod run;
 pub(crate) mod runs;
+pub(crate) mod schema;
 pub(crate) mod serve;
 pub(crate) mod shrink;
 pub(crate) mod store;

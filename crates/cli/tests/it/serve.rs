@@ -91,6 +91,10 @@ fn a_history_that_is_handed_in_is_checked_and_becomes_a_run() {
     assert_eq!(hand_in("skew&consistency_model=strong", &skew).0, 400);
     assert_eq!(hand_in("facts&config=retention.ms%3D1,acks%3D1", &history).0, 201);
     assert_eq!(hand_in("facts&config=speed%3D9", &history).0, 400);
+    let (_, _, made) = hand_in("claims&assume=no-one-clock", &history);
+    let (_, run) = service.get(&format!("/api/v1/runs/{}", made["id"].as_str().unwrap()));
+    assert_eq!(run["report"]["contract"]["options"], json!(["--assume=no-one-clock"]));
+    assert_eq!(hand_in("claims&assume=everything", &history).0, 400);
 
     let whole = packed("x/history.jsonl", |file| file.write_all(&history).unwrap());
     assert_eq!(hand_in("packed", &whole).1, "invalid");

@@ -44,6 +44,18 @@ fn the_summary_is_short_and_comes_last_and_has_colours_only_on_a_terminal() {
 }
 
 #[test]
+fn assumptions_are_options_of_the_report_and_a_wrong_one_lists_the_claims() {
+    let assumed = perjury(&["check", LOST, "--assume", "send-order,no-one-clock", "-o", "json"]);
+    let report: Value = serde_json::from_slice(&assumed.stdout).unwrap();
+    let options = report["contract"]["options"].as_array().unwrap();
+    assert_eq!(options[..], ["--assume=no-one-clock", "--assume=send-order"]);
+    let wrong = perjury(&["check", LOST, "--assume", "all-producer"]);
+    assert_eq!(wrong.status.code(), Some(254));
+    let says = "--assume: \"all-producer\" is not a claim; there are all-producers, started-empty";
+    assert!(stderr(&wrong).contains(says), "{}", stderr(&wrong));
+}
+
+#[test]
 fn fail_on_changes_the_exit_code_and_not_the_verdict() {
     for (history, config, tolerated, failed) in [
         (LOST, "acks=1", "duplicates", "1 record lost (--fail-on loss)"),

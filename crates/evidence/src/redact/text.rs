@@ -2,7 +2,10 @@
 
 use crate::redact::dictionary::{DERIVED, Dictionary, RECORD_KEY, is_peek};
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
-use perjury_history::{Event, Header, Mop, OpError, Payload, Process};
+use perjury_checker::Options;
+use perjury_history::claims::CLAIMS;
+use perjury_history::formats::SOURCE;
+use perjury_history::{Event, Format, Header, Mop, OpError, Payload, Process};
 use perjury_secrets::Secrets;
 use regex::Regex;
 use serde_json::{Map, Value};
@@ -122,8 +125,8 @@ impl Cleaner {
         }
     }
 
-    /// The header with pseudonyms and without secrets. Its format and the configuration stay, even if a record's value is `1.0` or
-    /// `all`: they hold nothing of the user's but the names of their sources.
+    /// The header with pseudonyms and without secrets. Its format, the configuration and the claims stay, even if a record's value
+    /// is `1.0`, `all` or `ended`: they hold nothing of the user's but the names of their sources.
     pub(crate) fn header(&self, header: &Header) -> Header {
         let text = |text: &String| self.text(text);
         let json = |value: &Value| {
@@ -137,15 +140,29 @@ impl Cleaner {
         };
         let mut config = header.config.clone();
         config.sources.values_mut().for_each(|source| *source = self.text(source));
+        let mut other = fields(&header.other);
+        if let Some(claims) = header.other.get(CLAIMS) {
+            other.insert(CLAIMS.into(), claims.clone());
+        }
+        // The format that it was converted from implies claims.
+        let source = header.other.get(SOURCE).and_then(Value::as_str);
+        if let Some(format) = source.filter(|name| name.parse::<Format>().is_ok()) {
+            other.insert(SOURCE.into(), format.into());
+        }
+        let option = |word: &String| {
+            let is_claim =
+                word.starts_with("--assume=") && Options::default().with_argument(word).is_ok();
+            if is_claim { word.clone() } else { self.text(word) }
+        };
         Header {
             name: header.name.as_ref().map(text),
             workload: header.workload.as_ref().map(text),
             nemesis: header.nemesis.iter().map(text).collect(),
-            check_options: header.check_options.iter().map(text).collect(),
+            check_options: header.check_options.iter().map(option).collect(),
             plan: json(&header.plan),
             cluster: json(&header.cluster),
             versions: fields(&header.versions),
-            other: fields(&header.other),
+            other,
             config,
             ..header.clone()
         }
@@ -176,5 +193,22 @@ impl Cleaner {
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use perjury_history::{Claims, formats};
+
+    #[test]
+    fn claims_stay_when_topics_and_values_have_their_names() {
+        let text = r#"{"perjury":"history","format":"1.0","source":"verifiable","claims":{"ended":false},"check_options":["--assume=all-polls"]}
+{"type":"ok","process":0,"f":"send","value":[["send","ended",[0,"verifiable"]],["send","polls-0",[0,"all"]]]}"#;
+        let history = formats::read_any(text.as_bytes(), "h", None).unwrap();
+        let dictionary = Dictionary::of(&history, "kafka", "values,keys".parse().unwrap());
+        let clean = Cleaner::new(Secrets::default(), dictionary).header(&history.header);
+        assert_eq!(Claims::of(&clean), Claims::of(&history.header));
+        assert_eq!(clean.check_options, history.header.check_options);
     }
 }

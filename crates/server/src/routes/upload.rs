@@ -47,6 +47,8 @@ pub(crate) struct UploadQuery {
     budget: Option<String>,
     /// How consumers got their partitions, separated by commas: assign, subscribe.
     sub_via: Option<String>,
+    /// What the recorder guarantees, separated by commas; no-CLAIM withdraws a claim: all-producers,no-one-clock.
+    assume: Option<String>,
 }
 
 /// A run whose history was checked.
@@ -101,6 +103,7 @@ fn facts(query: &UploadQuery) -> Result<Vec<String>, ApiError> {
         ("--config", pairs(query.config.as_deref()), "Give NAME=VALUE: ?config=acks=1."),
         ("--budget", pairs(query.budget.as_deref()), "Give NAME=MS: ?budget=delivery_ms=5000."),
         ("--sub-via", list(&query.sub_via), "Give one or both: ?sub_via=assign,subscribe."),
+        ("--assume", list(&query.assume), "Give names: ?assume=all-producers,no-one-clock."),
     ] {
         for value in values {
             let word = format!("{option}={value}");

@@ -101,7 +101,8 @@ def check(
     themselves, each a dict with ``process``, ``type``, ``f`` and ``value``.
 
     ``options`` are those of ``perjury check``, with underscores: ``only=["lost-write"]``, ``config={"acks": 1}``,
-    ``consistency_model="snapshot-isolation"``, ``memory="2GiB"``, ``fail_on=["loss", "duplicates"]``.
+    ``consistency_model="snapshot-isolation"``, ``memory="2GiB"``, ``fail_on=["loss", "duplicates"]``,
+    ``assume=["all-producers", "no-one-clock"]``.
 
     Raises `InputError` if the history cannot be read or an option is wrong, and `CheckError` if there is no verdict for
     another reason, such as too little memory.
