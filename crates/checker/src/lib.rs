@@ -77,6 +77,7 @@ pub mod linearizable;
 mod options;
 mod par;
 mod peers;
+mod phrases;
 pub mod render;
 pub mod report;
 mod rules;

@@ -3,6 +3,7 @@
 use crate::catalogue;
 use crate::finding::Finding;
 use crate::ledger::{Answer, Ledger, Place};
+use crate::phrases;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -527,6 +528,25 @@ impl Report {
     pub fn violations(&self) -> impl Iterator<Item = (&str, &Anomaly)> {
         let all = self.anomalies.iter().map(|(name, a)| (name.as_str(), a));
         all.filter(|(_, a)| a.judgement == Judgement::Violation)
+    }
+
+    /// Adds a reason why the verdict cannot be *valid* that the history does not show, such as that its run was interrupted.
+    pub fn add_reason(&mut self, code: &str, message: &str) {
+        self.verdict = self.verdict.and(Verdict::Unknown);
+        if !self.reasons.iter().any(|reason| reason == code) {
+            self.reasons.insert(0, code.into());
+            self.reason_details
+                .insert(0, ReasonDetail { code: code.into(), message: message.into() });
+        }
+        if let Some((answer, ledger)) = self.answer.as_mut().zip(self.ledger.as_ref()) {
+            answer.tone = phrases::tone(self.verdict, &ledger.fates);
+        }
+        if self.verdict == Verdict::Unknown {
+            let fates = self.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+            let lost = (fates.lost > 0).then(|| phrases::lost(&fates));
+            let twice = (fates.duplicated > 0).then(|| phrases::duplicated(&fates));
+            self.headline = phrases::unknown_headline(lost.into_iter().chain(twice), message);
+        }
     }
 
     /// Renumbers the events of a report on a part of a history to match the whole history. `first` is the index of the part's first

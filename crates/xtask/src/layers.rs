@@ -11,7 +11,10 @@ const SOURCES: &str = "crates/checker/src";
 
 /// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
 const LAYERS: [(&str, &[&str]); 9] = [
-    ("the catalogue", &["catalogue", "finding", "ledger", "report", "par", "peers", "words"]),
+    (
+        "the catalogue",
+        &["catalogue", "finding", "ledger", "report", "par", "peers", "phrases", "words"],
+    ),
     ("the algorithms", &["calls", "elle", "graph", "linearizable"]),
     ("the options", &["options"]),
     ("the facts", &["facts"]),

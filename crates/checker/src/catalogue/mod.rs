@@ -7,6 +7,7 @@
 //! To add an anomaly, write its entry, rank it in [`RANKED`], add its rule to `rules/`, and add histories to the corpus.
 
 pub(crate) mod availability;
+pub(crate) mod brief;
 mod clause;
 pub(crate) mod durability;
 pub(crate) mod groups;

@@ -6,7 +6,6 @@
 //! one finding. If no cause is proved, the finding says what evidence is missing.
 
 mod answers;
-mod brief;
 mod chain;
 mod copies;
 mod diagram;
@@ -19,9 +18,8 @@ mod reads;
 mod transactions;
 mod writes;
 
-pub(crate) use brief::brief;
-
 use self::folding::{Group, Named};
+use crate::catalogue::brief::{self, brief};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::{Finding, Link};

@@ -4,22 +4,13 @@ use crate::facts::Context;
 use crate::facts::fates::Damaged;
 use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
-use crate::ledger::{Answer, Fates, Tone};
-use crate::report::{Judgement, Report, Verdict};
+use crate::ledger::{Answer, Fates};
+use crate::phrases::{OF_LOSS, duplicated, lost, tone};
+use crate::report::{Judgement, Report};
 use crate::words;
 use perjury_history::{Acks, KeyId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-
-/// The anomalies that show records to be lost.
-pub(crate) const OF_LOSS: [&str; 6] = [
-    "lost-write",
-    "lost-tail",
-    "lost-head",
-    "lost-last-value",
-    "truncated-log",
-    "inconsistent-offsets",
-];
 
 /// A setting under which Kafka may lose or duplicate records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -189,27 +180,6 @@ fn in_force<'a>(
     };
     let acks = Weakness::of_acks(ctx.acks(record.writer).or(promises.config.acks));
     (promises, acks)
-}
-
-/// "33 acknowledged records lost".
-pub(crate) fn lost(fates: &Fates) -> String {
-    words::counted(fates.lost, "acknowledged record lost", "acknowledged records lost")
-}
-
-/// "4 acknowledged records duplicated".
-pub(crate) fn duplicated(fates: &Fates) -> String {
-    let (one, many) = ("acknowledged record duplicated", "acknowledged records duplicated");
-    words::counted(fates.duplicated, one, many)
-}
-
-/// How worried the reader of a report with this verdict and ledger should be.
-pub(crate) fn tone(verdict: Verdict, fates: &Fates) -> Tone {
-    match verdict {
-        Verdict::Invalid => Tone::Bad,
-        _ if fates.lost + fates.duplicated > 0 => Tone::Warning,
-        Verdict::Unknown => Tone::Unknown,
-        Verdict::Valid => Tone::Good,
-    }
 }
 
 /// The answer of a report that has its verdict; none without a ledger.

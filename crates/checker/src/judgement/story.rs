@@ -1,11 +1,11 @@
 //! The story: the verdict in three to eight sentences, with each finding told once.
 
-use super::answer::OF_LOSS;
-use super::explain::{
-    SummaryWriter, configuration, counted, counted_cases, counted_together, follows, legal_if,
-    place, qualified, violations,
-};
+use super::explain::SummaryWriter;
 use crate::catalogue::{self, Entry};
+use crate::phrases::{
+    OF_LOSS, configuration, counted, counted_cases, counted_together, follows, legal_if, place,
+    qualified, violations,
+};
 use crate::report::{Anomaly, Judgement, Report, Sentence};
 use crate::words;
 use perjury_history::SubVia;

@@ -2,12 +2,12 @@
 
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
-use super::explain::{SummaryWriter, unknown_headline};
+use super::explain::SummaryWriter;
 use super::{answer, places};
 use crate::catalogue::{self, Clause, Entry, Origin};
 use crate::facts::tally::Excuse;
 use crate::options::Contract;
-use crate::report::{Anomaly, Example, Judgement, ReasonDetail, Report, RuleReport, Verdict};
+use crate::report::{Anomaly, Example, Judgement, Report, RuleReport, Verdict};
 use crate::rules::Found;
 use perjury_history::History;
 use std::collections::BTreeSet;
@@ -125,23 +125,5 @@ fn mark_harmless(report: &mut Report) {
         let is_consequence = report.findings.iter().any(|finding| finding.explains.contains(name));
         anomaly.harmless = (is_explained && !is_consequence)
             || (anomaly.judgement != Judgement::Violation && entry.clause.is_harmless());
-    }
-}
-
-impl Report {
-    /// Adds a reason why the verdict cannot be *valid* that the history does not show, such as that its run was interrupted.
-    pub fn add_reason(&mut self, code: &str, message: &str) {
-        self.verdict = self.verdict.and(Verdict::Unknown);
-        if !self.reasons.iter().any(|reason| reason == code) {
-            self.reasons.insert(0, code.into());
-            self.reason_details
-                .insert(0, ReasonDetail { code: code.into(), message: message.into() });
-        }
-        if let Some((answer, ledger)) = self.answer.as_mut().zip(self.ledger.as_ref()) {
-            answer.tone = answer::tone(self.verdict, &ledger.fates);
-        }
-        if self.verdict == Verdict::Unknown {
-            self.headline = unknown_headline(self, &answer::Allowances::default(), message);
-        }
     }
 }

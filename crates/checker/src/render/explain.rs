@@ -5,7 +5,7 @@
 use super::{Named, answer, folded, inert, judged, plain};
 use crate::catalogue::{self, Entry};
 use crate::facts::observed::{Observed, seeks, to_text};
-use crate::judgement::explain::legal_if;
+use crate::phrases::legal_if;
 use crate::report::{Anomaly, Example, Judgement, Report, Verdict};
 use crate::words;
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};

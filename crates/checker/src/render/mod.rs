@@ -30,7 +30,7 @@ pub use sarif::{sarif, sarif_from};
 pub use subject::{signature, title};
 pub use text::{figures, text};
 
-use crate::judgement::explain::follows;
+use crate::phrases::follows;
 use crate::report::{Anomaly, Judgement, Report};
 
 /// An anomaly with its name.

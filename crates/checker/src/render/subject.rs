@@ -3,8 +3,7 @@
 use super::{is_harmless, plain};
 use crate::catalogue;
 use crate::finding::Finding;
-use crate::judgement::answer::{self, OF_LOSS};
-use crate::judgement::explain::{self, proved, qualified};
+use crate::phrases::{self, OF_LOSS, proved, qualified};
 use crate::report::{Anomaly, Report, Verdict};
 use crate::words;
 
@@ -87,9 +86,9 @@ fn damage(report: &Report) -> Option<String> {
     let fates = report.ledger.as_ref()?.fates;
     Some(match (fates.lost, fates.duplicated) {
         (0, 0) => return None,
-        (0, _) => answer::duplicated(&fates),
-        (_, 0) => answer::lost(&fates),
-        (_, twice) => format!("{} and {} duplicated", answer::lost(&fates), words::count(twice)),
+        (0, _) => phrases::duplicated(&fates),
+        (_, 0) => phrases::lost(&fates),
+        (_, twice) => format!("{} and {} duplicated", phrases::lost(&fates), words::count(twice)),
     })
 }
 
@@ -103,5 +102,5 @@ pub(super) fn counted(report: &Report, name: &str, anomaly: &Anomaly) -> String 
             |v| format!("{}: {}", entry.title, words::value(v)),
         );
     }
-    explain::counted(report, entry, anomaly)
+    phrases::counted(report, entry, anomaly)
 }

@@ -6,8 +6,8 @@ use super::subject::{Subject, counted, title};
 use super::{Named, folded, inert, is_harmless, paragraph};
 use crate::catalogue;
 use crate::finding::{Finding, Link, Step};
-use crate::judgement::explain::{configuration, counted_cases, follows, place, qualified};
 use crate::ledger::Fates;
+use crate::phrases::{configuration, counted_cases, follows, place, qualified};
 use crate::report::{Judgement, Report};
 use crate::words;
 

@@ -3,7 +3,7 @@
 use serde::de::{Deserialize, Deserializer, Error};
 
 /// The name of a cause.
-pub(super) type Cause = &'static str;
+pub(crate) type Cause = &'static str;
 
 /// Each cause, as the end of "33 acknowledged records lost: …".
 const BRIEF: [(&str, &str); 39] = [
@@ -54,7 +54,7 @@ pub(crate) fn brief(cause: &str) -> Option<&'static str> {
 }
 
 /// Reads the name of a cause that another shard proved.
-pub(super) fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
+pub(crate) fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
     let cause = String::deserialize(from)?;
     let known = BRIEF.iter().map(|(name, _)| *name).find(|name| *name == cause);
     known.ok_or_else(|| D::Error::custom(format!("no cause is called {cause}")))
