@@ -48,9 +48,12 @@
 //! ```
 //!
 //! # Layers
-//! The *catalogue* names and explains the anomalies. *Facts* are what a history shows, independent of any rule. A *rule* takes facts and
+//! The *catalogue* of `perjury_report` names and explains the anomalies. *Facts* are what a history shows, independent of any rule. A *rule* takes facts and
 //! returns the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* decides which cases the contract prohibits,
 //! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
+//!
+//! # Other crates
+//! [`check`] hands histories that are not Kafka's to `perjury_general`. `perjury_render` turns a report into text and other formats.
 //!
 //! # Shards, streams and shrinking
 //! [`check_shard`] checks one history on several machines. [`Stream`] takes a history event by event and reports definite violations at any
@@ -60,41 +63,35 @@
 //! No I/O, no clock, no randomness, no async. The same history produces the same bytes, whatever the number of threads.
 #![warn(clippy::disallowed_methods)]
 
-mod calls;
-mod catalogue;
 mod causes;
 mod check;
 mod deprecated;
-pub mod elle;
+mod explain;
 mod facts;
-pub mod finding;
 mod general;
 pub mod graph;
 mod judged;
 mod judgement;
-pub mod ledger;
-pub mod linearizable;
 mod options;
 mod par;
-mod peers;
-mod phrases;
-pub mod render;
-pub mod report;
 mod rules;
 mod shrink;
 mod stream;
-mod words;
+
+use perjury_graph::peers;
+use perjury_report::{catalogue, phrases, words};
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
 pub use check::{check, check_shard, check_within};
-pub use deprecated::glossary::FormerGlossaryFields;
 #[expect(deprecated, reason = "the paths of earlier releases")]
-pub use deprecated::{linear, slices};
+pub use deprecated::{elle, linear, linearizable, render, slices};
+pub use explain::explain;
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use judged::CheckArguments;
 pub use options::{Budgets, Contract, Model, Options};
 pub use peers::{Exchange, ExchangeError};
 pub use perjury_linear::{Budget, Exhausted, Limits};
+pub use perjury_report::{FormerGlossaryFields, finding, ledger, report};
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
 pub use shrink::{Progress, ShrinkError, Shrunk, shrink};
 pub use stream::{Live, LiveOptions, LiveViolation, Status, Stream};

@@ -1,8 +1,8 @@
 //! The options of a check.
 
 use crate::catalogue::Rules;
-use crate::elle::{Workload, consistency_models};
-use crate::linearizable::ModelName;
+use perjury_general::elle::{Workload, consistency_models};
+use perjury_general::linearizable::ModelName;
 use perjury_history::{Claim, Configuration, SubVia, UnknownClaim};
 use std::collections::BTreeMap;
 

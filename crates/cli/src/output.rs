@@ -5,10 +5,10 @@ use crate::{style, summary};
 use anstream::adapter::strip_str;
 use anstream::{AutoStream, ColorChoice};
 use anyhow::{Context, Result};
-use perjury_checker::render::Origin;
-use perjury_checker::{Report, render};
+use perjury_checker::Report;
 use perjury_history::jsonl::{self, ReadOptions};
 use perjury_history::{Header, History};
+use perjury_render::{self as render, Origin};
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
@@ -66,7 +66,11 @@ pub(crate) fn print(
 /// Prints the long form of a report, which goes before its summary.
 pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
     let rule = "─".repeat(style::COLUMNS);
-    write(&format!("{}{}{rule}", render::explain(report, history), render::figures(report)))
+    write(&format!(
+        "{}{}{rule}",
+        perjury_checker::explain(report, history),
+        render::figures(report)
+    ))
 }
 
 /// Writes a text to stdout, so that no terminal or workflow takes any of it for a command.

@@ -5,8 +5,8 @@ mod pinned;
 
 use clap::{Arg, Command};
 use perjury_campaign::EXAMPLE_PLANS;
-use perjury_checker::linearizable::ModelName;
 use perjury_checker::{Options, glossary};
+use perjury_general::linearizable::ModelName;
 use perjury_history::{Acks, Claim, FaultKind, Format, IsolationLevel};
 use perjury_run::{DRIVERS, NAMED_RUNS, NamedRun, Workload};
 use perjury_sim::Defect;

@@ -3,7 +3,7 @@
 use anstyle::{AnsiColor, Style};
 use indicatif::HumanCount;
 use perjury_checker::ledger::Tone;
-use perjury_checker::render::inert;
+use perjury_render::inert;
 use std::time::Duration;
 
 /// The width of the terminal that texts are made for.

@@ -10,8 +10,8 @@ use crate::source::Source;
 use crate::texts::{self, pretty, texts};
 use crate::{CheckArguments, Outcome};
 use perjury_checker::Report;
-use perjury_checker::render::Origin;
-use perjury_checker::render::inert;
+use perjury_render::Origin;
+use perjury_render::inert;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

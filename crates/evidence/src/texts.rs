@@ -2,8 +2,8 @@
 
 use crate::prepared::Prepared;
 use perjury_checker::Report;
-use perjury_checker::render::{self, Origin};
 use perjury_history::History;
+use perjury_render::{self as render, Origin};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;

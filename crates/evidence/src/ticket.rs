@@ -12,7 +12,7 @@
 use crate::bundle::Bundle;
 use crate::hash::sha256;
 use perjury_checker::Report;
-use perjury_checker::render::{self, Origin};
+use perjury_render::{self as render, Origin};
 use serde_json::{Value, json};
 use std::fmt;
 use std::str::FromStr;

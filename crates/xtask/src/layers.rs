@@ -15,13 +15,13 @@ const LAYERS: [(&str, &[&str]); 9] = [
         "the catalogue",
         &["catalogue", "finding", "ledger", "report", "par", "peers", "phrases", "words"],
     ),
-    ("the algorithms", &["calls", "elle", "graph", "linearizable"]),
+    ("the algorithms", &["graph"]),
     ("the options", &["options"]),
     ("the facts", &["facts"]),
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
-    ("the checks", &["check", "general", "judged", "render", "shrink", "stream"]),
+    ("the checks", &["check", "explain", "general", "judged", "shrink", "stream"]),
     ("the deprecated aliases", &["deprecated"]),
 ];
 

@@ -6,8 +6,20 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The folders of the pure crates.
-pub(crate) const PURE: [&str; 7] =
-    ["history", "isolation", "linear", "checker", "sim", "secrets", "view"];
+pub(crate) const PURE: [&str; 12] = [
+    "history",
+    "isolation",
+    "linear",
+    "report",
+    "graph",
+    "general",
+    "render",
+    "spec",
+    "checker",
+    "sim",
+    "secrets",
+    "view",
+];
 
 /// The crates that must not be in their dependency trees, grouped by the impurity that they bring.
 const IMPURE: [(&str, &[&str]); 3] = [

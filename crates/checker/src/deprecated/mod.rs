@@ -3,23 +3,37 @@
 //! `#[deprecated]` has no effect on a `pub use`, so functions are wrapped: a program that calls one is told what to use.
 #![expect(deprecated, reason = "the aliases refer to one another")]
 
-pub(crate) mod glossary;
 pub(crate) mod graph;
-#[deprecated(since = "0.2.0", note = "use `perjury_checker::linearizable` and `perjury_linear`")]
+#[deprecated(since = "0.2.0", note = "use `perjury_general::linearizable` and `perjury_linear`")]
 pub mod linear;
 #[deprecated(since = "0.2.0", note = "use `check`, or `check_shard` on several machines")]
 pub mod slices;
 
-use crate::report::{Report, Verdict};
+/// Transactions over lists and registers, and a few small workloads.
+#[deprecated(since = "0.3.0", note = "use `perjury_general::elle`")]
+pub mod elle {
+    pub use perjury_general::elle::{
+        GeneralAnomaly, GeneralExample, GeneralReason, GeneralReport, GeneralVerdict, Options,
+        Workload, canonical_model, check, consistency_models, excluded_by, model_names,
+        prohibited_by, recognise,
+    };
+}
 
-impl Report {
-    /// Jepsen's exit codes: 0 valid, 1 invalid, 2 unknown.
-    #[deprecated(since = "0.2.0", note = "match on `verdict`")]
-    pub fn exit_code(&self) -> u8 {
-        match self.verdict {
-            Verdict::Valid => 0,
-            Verdict::Invalid => 1,
-            Verdict::Unknown => 2,
-        }
-    }
+/// Checks histories for linearizability.
+#[deprecated(since = "0.3.0", note = "use `perjury_general::linearizable`")]
+pub mod linearizable {
+    pub use perjury_general::linearizable::{
+        FailedCas, Initial, ModelName, ObjectOutcome, Options, Outcome, decide, decide_unordered,
+        recognise,
+    };
+}
+
+/// Renders a report.
+#[deprecated(since = "0.3.0", note = "use `perjury_render`, and `perjury_checker::explain`")]
+pub mod render {
+    pub use crate::explain::explain;
+    pub use perjury_render::{
+        Origin, annotations, figures, inert, jira, junit, junit_from, kcat, markdown,
+        markdown_from, sarif, sarif_from, signature, text, title,
+    };
 }

@@ -1,9 +1,8 @@
 //! Where the cases of an anomaly are: all of them, however few are listed as examples.
 
 use crate::ledger::Place;
-use crate::phrases::places_of;
+use crate::phrases::{places_of, ranked};
 use crate::rules::Found;
-use crate::words;
 use perjury_history::History;
 
 /// The places of the violations among these cases, or else of all cases; those with the most cases first. There are none if
@@ -11,7 +10,7 @@ use perjury_history::History;
 pub(super) fn of(history: &History, found: &Found, only_sound: bool) -> Vec<Place> {
     let wanted = if only_sound { found.sound } else { found.count };
     let listed = usize::try_from(wanted).ok().and_then(|wanted| found.cases.get(..wanted));
-    let mut places: Vec<Place> = match listed {
+    let places: Vec<Place> = match listed {
         Some(all) => places_of(all.iter().map(|case| &case.example)),
         None => {
             let spots = found.spots.of(only_sound);
@@ -24,9 +23,5 @@ pub(super) fn of(history: &History, found: &Found, only_sound: bool) -> Vec<Plac
                 .collect()
         }
     };
-    if places.iter().map(|place| place.count).sum::<u64>() != wanted {
-        return Vec::new();
-    }
-    places.sort_by_cached_key(|place| (std::cmp::Reverse(place.count), words::natural(&place.key)));
-    places
+    ranked(places, wanted)
 }

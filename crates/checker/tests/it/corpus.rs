@@ -2,7 +2,8 @@
 
 use crate::support;
 
-use perjury_checker::{Contract, Judgement, Report, Verdict, render};
+use perjury_checker::{Contract, Judgement, Report, Verdict};
+use perjury_render as render;
 use std::collections::BTreeSet;
 
 #[test]

@@ -4,8 +4,9 @@ use crate::causes::{
     commits, ended, fault, given, leads, member, replaced, report, said, seen, send, worst,
 };
 use crate::support;
+use perjury_checker::Report;
 use perjury_checker::finding::diagram::{Diagram, Event, Mark, State};
-use perjury_checker::{Report, render};
+use perjury_render as render;
 use serde_json::json;
 
 fn diagram(report: &Report) -> &Diagram {

@@ -2,13 +2,11 @@
 
 use crate::support;
 
-use perjury_checker::render;
-
 #[test]
 fn every_history_has_a_story() {
     for case in support::corpus() {
         let (history, report) = case.judged();
-        let story = render::explain(&report, &history);
+        let story = perjury_checker::explain(&report, &history);
         assert!(story.lines().all(|l| l.chars().count() <= 130), "{}:\n{story}", case.name);
         for (name, _) in report.violations() {
             let told = story.contains(name) && story.contains("Allowed with");

@@ -2,8 +2,9 @@
 
 use crate::support;
 
-use perjury_checker::{Judgement, Model, Options, Report, Verdict, check, render};
+use perjury_checker::{Judgement, Model, Options, Report, Verdict, check};
 use perjury_history::{Event, Header, History, HistoryBuilder};
+use perjury_render as render;
 use serde_json::{Value, json};
 
 fn report(rows: &[Value]) -> Report {

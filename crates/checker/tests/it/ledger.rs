@@ -3,8 +3,9 @@
 use crate::support;
 
 use perjury_checker::ledger::{Fates, Tone};
-use perjury_checker::{Contract, Report, Verdict, render};
+use perjury_checker::{Contract, Report, Verdict};
 use perjury_history::{Event, Header, History, HistoryBuilder};
+use perjury_render as render;
 use serde_json::{Value, json};
 
 /// A history of the partitions of topic `t`, one operation after the other.
@@ -333,7 +334,7 @@ fn a_long_value_is_shortened_in_sentences() {
         .read_of("t-0", json!([[0, long("b")]]));
     let (history, report) = (run.history(), run.report());
     assert_eq!(report.verdict, Verdict::Invalid);
-    for text in [render::text(&report), render::explain(&report, &history)] {
+    for text in [render::text(&report), perjury_checker::explain(&report, &history)] {
         assert!(text.len() < 10_000 && text.contains("(100,000"), "{text:.2000}");
     }
 }

@@ -3,6 +3,7 @@
 mod causes;
 mod contract;
 mod corpus;
+mod cycles;
 mod diagrams;
 mod exact;
 mod explain;

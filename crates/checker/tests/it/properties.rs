@@ -220,7 +220,7 @@ proptest! {
     fn nothing_is_held_against_a_correct_log(seed in any::<u64>(), steps in 2u64..120) {
         let report = support::judge(&history(&World::new(seed).run(steps)));
         let others: Vec<_> = report.anomalies.keys().filter(|n| *n != "unseen").collect();
-        prop_assert!(others.is_empty(), "{others:?}\n{}", perjury_checker::render::text(&report));
+        prop_assert!(others.is_empty(), "{others:?}\n{}", perjury_render::text(&report));
         prop_assert_ne!(report.verdict, Verdict::Invalid);
     }
 

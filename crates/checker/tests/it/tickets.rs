@@ -2,7 +2,8 @@
 
 use crate::support;
 use perjury_checker::finding::{Link, Step};
-use perjury_checker::{Report, Verdict, render};
+use perjury_checker::{Report, Verdict};
+use perjury_render as render;
 
 fn reports() -> impl Iterator<Item = (String, Report)> {
     support::corpus().into_iter().map(|case| {

@@ -2,8 +2,9 @@
 
 use crate::support;
 
-use perjury_checker::{Options, Report, Stream, check, render};
+use perjury_checker::{Options, Report, Stream, check};
 use perjury_history::{History, Mop, Payload, Scalar};
+use perjury_render as render;
 use serde_json::Value;
 
 /// Stands only where no shortened value reaches.
@@ -47,7 +48,7 @@ fn prose(value: &Value, is_prose: bool) -> Vec<&str> {
 }
 
 fn texts(report: &Report, history: &History) -> [String; 5] {
-    let explained = render::explain(report, history);
+    let explained = perjury_checker::explain(report, history);
     [
         explained,
         render::text(report),

@@ -4,7 +4,7 @@ use crate::commands::check::{self, CheckConfigArgs};
 use crate::exit::usage;
 use crate::output;
 use anyhow::{Context, Result};
-use perjury_checker::{Options, Progress, Shrunk, check as judge, render, shrink};
+use perjury_checker::{Options, Progress, Shrunk, check as judge, shrink};
 use perjury_history::formats::Format;
 use perjury_history::{History, jsonl};
 use serde_json::{Value, json};
@@ -109,7 +109,7 @@ fn summary(small: &Shrunk, whole: &History) -> String {
 fn text(small: &Shrunk, whole: &History, options: &Options, out: Option<&Path>) -> Result<String> {
     let report = judge(&small.history, options);
     let mut text = format!("{}\n\n", summary(small, whole));
-    text.push_str(&render::explain(&report, &small.history));
+    text.push_str(&perjury_checker::explain(&report, &small.history));
     match out {
         Some(out) => text.push_str(&format!("\nThe small history is in {}.\n", out.display())),
         None => text.push_str(&format!("\n{}", rows(&small.history)?)),

@@ -3,18 +3,18 @@
 pub mod models;
 pub mod queue;
 
-pub use crate::linearizable::{FailedCas, Initial};
 pub use outcome::{
     Answer, Attempt, Decision, Method, ModelName, ObjectOutcome, Outcome, Unknown, Violation,
 };
+pub use perjury_general::linearizable::{FailedCas, Initial};
 pub use perjury_linear::{Budget, Exhausted, Limits, Unlimited, budget, log, op};
 
-use crate::linearizable;
+use perjury_general::linearizable;
 use perjury_history::History;
 
 /// The result of a check: the answer and its certificate.
 pub mod outcome {
-    pub use crate::linearizable::{ModelName, ObjectOutcome, Outcome};
+    pub use perjury_general::linearizable::{ModelName, ObjectOutcome, Outcome};
     pub use perjury_linear::outcome::{Answer, Attempt, Decision, Method, Unknown, Violation};
 }
 

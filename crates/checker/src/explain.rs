@@ -1,0 +1,47 @@
+//! The explanation of a report, which claims no promise to be kept that the history could not have broken.
+
+use crate::facts::observed::{Observed, seeks};
+use crate::report::{Report, Verdict};
+use perjury_history::History;
+
+/// The whole explanation, as plain text that ends with a newline. `history` must be the one that the report is about.
+pub fn explain(report: &Report, history: &History) -> String {
+    let mut tried = Vec::new();
+    if report.verdict == Verdict::Valid && report.contract.models.is_empty() {
+        let observed = Observed::read(history, |_| None);
+        let names = report.analyses.keys().map(String::as_str);
+        tried.extend(names.filter(|name| was_tried(history, &observed, report, name)));
+    }
+    perjury_render::explain(report, history, &tried)
+}
+
+/// Whether the history holds anything that this anomaly could show in: what it does not cover was not checked.
+fn was_tried(history: &History, observed: &Observed, report: &Report, name: &str) -> bool {
+    match name {
+        "commit-regression" => !observed.committed.is_empty(),
+        "phantom-commit" => {
+            !observed.committed.is_empty() && report.contract.config.auto_commit == Some(false)
+        }
+        "skipped-past-commit" | "redelivery-outside-window" => !observed.starts.is_empty(),
+        "double-ownership" => observed.assignments.iter().any(|a| a.generation.is_some()),
+        "zombie-commit" => observed.claims.iter().any(|claim| claim.generation.is_some()),
+        "misplaced-commit" => !observed.claims.is_empty(),
+        "lost-head" => {
+            let listed = observed.ends.iter().any(|ends| ends.beginning.is_some());
+            listed || (0..history.len()).any(|row| seeks(history, row))
+        }
+        "wrong-offset-for-time" => {
+            (0..history.len()).any(|row| history.f(row).as_str() == "offsets-for-times")
+        }
+        "deleted-record-read" => !observed.deletions.is_empty(),
+        "lost-last-value" => report.contract.config.compacted == Some(true),
+        "zombie-write" => !observed.inits.is_empty(),
+        "exactly-once-violation" => !observed.derived.is_empty(),
+        "offset-regression" | "hanging-transaction" => !observed.ends.is_empty(),
+        "precommitted-read" | "torn-transaction" => {
+            let txns = report.counts.txns;
+            txns.ok + txns.fail + txns.info > 0
+        }
+        _ => true,
+    }
+}

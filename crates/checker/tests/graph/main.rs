@@ -1,4 +1,0 @@
-//! Cycles of dependencies: against an enumeration, and in Kafka histories.
-
-mod kafka;
-mod oracle;

@@ -1,0 +1,4 @@
+//! Histories of transactions, small workloads and single objects.
+
+mod elle;
+mod linear;

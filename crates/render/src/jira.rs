@@ -1,0 +1,77 @@
+//! The report in Jira's wiki markup: at most 60 lines, readable without attachments.
+
+use super::origin::Origin;
+use super::plain;
+use super::ticket::{Block, fit};
+use perjury_report::report::Report;
+use perjury_report::words;
+
+/// The report in Jira's wiki markup, at most 60 lines, ending with a newline.
+pub fn jira(report: &Report, origin: &Origin) -> String {
+    fit(report, origin, block)
+}
+
+fn block(block: &Block) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    match block {
+        Block::Title(title) => return vec![format!("h2. {}", escape(title))],
+        Block::Answer(text) => lines.push(format!("bq. {}", escape(text))),
+        Block::Point(word, text) => lines.push(format!("*{word}:* {}", escape(text))),
+        Block::Story(sentences) => {
+            lines.extend(sentences.iter().map(|text| format!("# {}", escape(text))));
+        }
+        // Jira draws none.
+        Block::Diagram(_) => return Vec::new(),
+        Block::Chain(chain) => {
+            lines.push("||time||event||".to_owned());
+            lines.extend(chain.iter().map(|link| {
+                let at = link.time.map_or_else(|| " ".to_owned(), words::seconds);
+                format!("|{at}|{}|", escape(&link.text))
+            }));
+        }
+        Block::Table(rows) => {
+            // An empty cell would be read as the start of a heading cell.
+            let shown = |value: &str| if value.is_empty() { " ".to_owned() } else { escape(value) };
+            lines.extend(rows.iter().map(|(name, value)| format!("||{name}|{}|", shown(value))));
+        }
+        Block::Literally(sentence, literal) => {
+            lines.extend([(*sentence).to_owned(), "{noformat}".to_owned()]);
+            lines.extend(literal.iter().map(|l| plain(l).replace("{noformat}", "(noformat)")));
+            lines.push("{noformat}".to_owned());
+        }
+        Block::Evidence(file, sha256) => {
+            let hash =
+                sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 {hash})"));
+            let file = escape(file);
+            lines.push(format!(
+                "*Evidence:* {file}{hash} holds every operation and the whole report. Check it with {{{{perjury verify {file}}}}}."
+            ));
+        }
+    }
+    lines
+}
+
+/// Escapes what Jira would read as markup, a mention or a link.
+fn escape(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in plain(text).chars() {
+        if matches!(
+            c,
+            '*' | '_' | '{' | '}' | '[' | ']' | '|' | '!' | '^' | '~' | '+' | '#' | '\\' | '@'
+        ) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::escape;
+
+    #[test]
+    fn text_from_outside_is_no_markup() {
+        assert_eq!(escape("{code}[~admin]|x_y\n"), "\\{code\\}\\[\\~admin\\]\\|x\\_y ");
+    }
+}

@@ -1,0 +1,116 @@
+//! The report as Markdown of GitHub and Gitea: at most 60 lines, readable without attachments.
+
+use super::origin::Origin;
+use super::plain;
+use super::sequence::sequence;
+use super::ticket::{Block, fit};
+use perjury_report::report::Report;
+use perjury_report::words;
+
+/// The report as Markdown, at most 60 lines, ending with a newline.
+pub fn markdown(report: &Report) -> String {
+    markdown_from(report, &Origin::default())
+}
+
+/// The Markdown report with details of the run: seed, versions, evidence, and commands to run it again.
+pub fn markdown_from(report: &Report, origin: &Origin) -> String {
+    fit(report, origin, block)
+}
+
+fn block(block: &Block) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    match block {
+        Block::Title(title) => return vec![format!("## {}", escape(title))],
+        Block::Answer(text) => lines.push(format!("> {}", escape(text))),
+        Block::Point(word, text) => lines.push(format!("**{word}:** {}", escape(text))),
+        Block::Story(sentences) => {
+            let numbered = sentences.iter().enumerate();
+            lines.extend(numbered.map(|(i, text)| format!("{}. {}", i + 1, escape(text))));
+        }
+        Block::Diagram(finding) => {
+            lines.push("```mermaid".to_owned());
+            lines.extend(sequence(finding));
+            lines.push("```".to_owned());
+        }
+        Block::Chain(chain) => {
+            lines.extend(["| time | event |", "|--:|---|"].map(str::to_owned));
+            lines.extend(chain.iter().map(|link| {
+                let at = link.time.map_or_else(String::new, words::seconds);
+                format!("| {at} | {} |", escape(&link.text))
+            }));
+        }
+        Block::Table(rows) => {
+            lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
+            lines
+                .extend(rows.iter().map(|(name, value)| format!("| {name} | {} |", escape(value))));
+        }
+        Block::Literally(sentence, literal) => {
+            lines.extend([(*sentence).to_owned(), "```".to_owned()]);
+            // Nothing ends a fence but a line of backticks.
+            lines.extend(literal.iter().map(|line| plain(line).replace("```", "'''")));
+            lines.push("```".to_owned());
+        }
+        Block::Evidence(file, sha256) => {
+            let hash =
+                sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 `{hash}`)"));
+            lines.push(format!(
+                "**Evidence:** `{file}`{hash} holds every operation and the whole report. Check it with `perjury verify {file}`."
+            ));
+        }
+    }
+    lines
+}
+
+/// Escapes what Markdown or HTML would read as markup. What a tracker would turn into a link or a mention goes into a code span, since
+/// trackers look for these after escapes and entities are resolved.
+fn escape(text: &str) -> String {
+    // A backtick would end a code span, and a bar the cell of a table.
+    let divides = |c: char| c.is_whitespace() || matches!(c, '`' | '|');
+    let mut out = String::with_capacity(text.len());
+    for piece in plain(text).split_inclusive(divides) {
+        let word = piece.trim_end_matches(|c: char| divides(c) || ".,;:)".contains(c));
+        let rest = if links(word) {
+            out.extend(["`", word, "`"]);
+            &piece[word.len()..]
+        } else {
+            piece
+        };
+        for c in rest.chars() {
+            match c {
+                '<' => out.push_str("&lt;"),
+                '>' => out.push_str("&gt;"),
+                '&' => out.push_str("&amp;"),
+                '|' | '`' | '*' | '_' | '[' | ']' | '\\' | '#' | '~' => out.extend(['\\', c]),
+                other => out.push(other),
+            }
+        }
+    }
+    out
+}
+
+/// Whether the word may name a person, an issue, a pull request or an address.
+fn links(word: &str) -> bool {
+    let word = word.to_ascii_lowercase();
+    let numbers = |sign: &str| {
+        word.split(sign).skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+    };
+    ["@", "://", "www."].iter().any(|sign| word.contains(sign))
+        || ["#", "!", "gh-"].into_iter().any(numbers)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::escape;
+
+    #[test]
+    fn text_from_outside_is_no_markup() {
+        assert_eq!(escape("<b>|x_y\n"), "&lt;b&gt;\\|x\\_y ");
+    }
+
+    #[test]
+    fn text_from_outside_links_nothing() {
+        assert_eq!(escape("@all #1, a/b#2 GH-3."), "`@all` `#1`, `a/b#2` `GH-3`.");
+        assert_eq!(escape("https://a.example/x_y #x"), "`https://a.example/x_y` \\#x");
+        assert_eq!(escape("`@a`|@b"), "\\``@a`\\`\\|`@b`");
+    }
+}

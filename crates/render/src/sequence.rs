@@ -1,0 +1,84 @@
+//! A finding as a sequence diagram in Mermaid, which GitHub, GitLab and Gitea draw in tickets.
+
+use perjury_report::finding::diagram::{Diagram, Event, Excerpt, Lane, Mark};
+use perjury_report::finding::{Finding, Link, Step};
+use perjury_report::words;
+use std::borrow::Cow;
+
+/// The lines of the diagram: a participant for each lane, a message or a note for each event, and a note for each log.
+pub(crate) fn sequence(finding: &Finding) -> Vec<String> {
+    let stored = finding.diagram.as_deref().map(Cow::Borrowed);
+    let diagram = stored.unwrap_or_else(|| Cow::Owned(of_chain(&finding.chain)));
+    let mut lines = vec!["sequenceDiagram".to_owned()];
+    let lanes = diagram.lanes.iter().enumerate();
+    lines.extend(lanes.map(|(n, lane)| format!("  participant L{n} as {}", label(&lane.name))));
+    lines.extend(diagram.events.iter().map(event));
+    let last = diagram.lanes.len().saturating_sub(1);
+    lines.extend(diagram.logs.iter().map(|log| note(0, last, &excerpt(log))));
+    lines
+}
+
+fn event(event: &Event) -> String {
+    let at = event.time.map_or_else(String::new, |time| format!("{}: ", words::seconds(time)));
+    let sign = match event.mark {
+        Mark::Plain => "",
+        Mark::Fault => "⚡ ",
+        Mark::Damage => "❌ ",
+    };
+    let inferred = if event.inferred { " (inferred)" } else { "" };
+    let text = format!("{sign}{at}{}{inferred}", event.label);
+    let line = if event.inferred { "--" } else { "-" };
+    let head = if event.lost { "x" } else { ">>" };
+    let own = event.lane;
+    match event.from.map(|from| (from, own)).or(event.to.map(|to| (own, to))) {
+        Some((from, to)) => format!("  L{from}{line}{head}L{to}: {}", label(&text)),
+        None => {
+            let lanes = event.also.iter().copied();
+            note(lanes.clone().fold(own, usize::min), lanes.fold(own, usize::max), &text)
+        }
+    }
+}
+
+fn note(first: usize, last: usize, text: &str) -> String {
+    let over = if first == last { format!("L{first}") } else { format!("L{first},L{last}") };
+    format!("  Note over {over}: {}", label(text))
+}
+
+fn excerpt(log: &Excerpt) -> String {
+    let cells = log.cells.iter().map(|cell| format!("{} ({})", cell.offsets(), cell.label));
+    format!("{}: {}", log.key, Vec::from_iter(cells).join(", "))
+}
+
+/// The diagram of a finding that has none, as in the reports of earlier releases.
+fn of_chain(chain: &[Link]) -> Diagram {
+    let mut diagram = Diagram::default();
+    for link in chain {
+        let mut lane = |name: String, client: bool| {
+            diagram.lanes.iter().position(|lane| lane.name == name).unwrap_or_else(|| {
+                diagram.lanes.push(Lane { name, client, periods: Vec::new() });
+                diagram.lanes.len() - 1
+            })
+        };
+        let client = link.process.map(|n| lane(format!("client {n}"), true));
+        let broker = link.node.map(|n| lane(format!("broker {n}"), false));
+        diagram.events.extend(client.or(broker).map(|lane| Event {
+            lane,
+            from: client.and(broker),
+            time: link.time,
+            label: link.label.clone(),
+            mark: if link.step == Step::Fault { Mark::Fault } else { Mark::Plain },
+            ..Event::default()
+        }));
+    }
+    diagram
+}
+
+/// Text that ends neither a statement nor the diagram.
+fn label(text: &str) -> String {
+    let kept = |c: char| match c {
+        ';' => ',',
+        _ if c.is_control() || "#`<>".contains(c) => ' ',
+        _ => c,
+    };
+    text.chars().map(kept).collect()
+}

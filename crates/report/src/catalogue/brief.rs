@@ -1,0 +1,61 @@
+//! Short descriptions of causes, for headlines.
+
+use serde::de::{Deserialize, Deserializer, Error};
+
+/// The name of a cause.
+pub type Cause = &'static str;
+
+/// Each cause, as the end of "33 acknowledged records lost: …".
+const BRIEF: [(&str, &str); 39] = [
+    ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
+    ("aborted-records-served", "consumers were not told of aborted transactions"),
+    ("acknowledged-early", "acknowledged before replication"),
+    ("batch-written-in-part", "batches were only partly written"),
+    ("batches-reordered", "batches of one producer overtook each other"),
+    ("beginning-deleted", "a leader deleted the start of its log"),
+    ("beginning-kept", "a leader deleted less than it acknowledged"),
+    ("commit-taken-for-last", "groups resume one record too late"),
+    ("commits-lost-with-coordinator", "a new coordinator did not know what was committed"),
+    ("compaction-kept-older", "compaction kept older values"),
+    ("deposed-leader-answers", "a deposed leader kept answering"),
+    ("divergent-log-kept", "a replica kept what its leader did not have"),
+    ("end-of-log-committed", "the log end was stored instead of the committed offset"),
+    ("fetch-begins-too-late", "fetches were answered from a later offset"),
+    ("late-end-of-transaction", "a late request ended the next transaction"),
+    ("leader-cut-its-log", "a new leader truncated its own log"),
+    ("marker-missing", "a partition was not told that its transaction had ended"),
+    ("markers-differ", "committed on some partitions, aborted on others"),
+    ("missing-batch-accepted", "batches were accepted after a missing one"),
+    ("new-leader-behind", "a new leader answered before it had caught up"),
+    ("new-records-withheld", "consumers were told that there was nothing new"),
+    ("not-on-disk", "acknowledged before reaching the disk"),
+    ("old-generation-accepted", "the coordinator accepts members of earlier generations"),
+    ("old-producer-accepted", "a replaced producer was not fenced"),
+    ("older-commit-answered", "the coordinator returned an older commit"),
+    ("open-transaction-served", "consumers received records of open transactions"),
+    ("producer-epoch-raised", "the client retried in a new producer epoch"),
+    ("producers-forgotten", "a new leader had forgotten the producers' sequence numbers"),
+    ("rebalance-did-not-wait", "a rebalance did not wait for the previous members"),
+    ("record-changed-by-leader", "changed by the leader"),
+    ("retention", "deleted by retention"),
+    ("retry-appended-again", "retried batches were appended again"),
+    ("retry-without-idempotence", "retries of producers that are not idempotent"),
+    ("served-uncommitted", "consumers were served before replication"),
+    ("taken-for-retry", "new batches were mistaken for retries"),
+    ("time-search-passes-over", "the lookup by time skips records"),
+    ("topic-forgotten", "the leader forgot the topic and deleted its log"),
+    ("unclean-election", "a replica that was not in sync became leader"),
+    ("waiting-fetch-skips", "waiting consumers received only the newest records"),
+];
+
+/// What a headline says of this cause.
+pub fn brief(cause: &str) -> Option<&'static str> {
+    BRIEF.iter().find(|(name, _)| *name == cause).map(|(_, brief)| *brief)
+}
+
+/// Reads the name of a cause that another shard proved.
+pub fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
+    let cause = String::deserialize(from)?;
+    let known = BRIEF.iter().map(|(name, _)| *name).find(|name| *name == cause);
+    known.ok_or_else(|| D::Error::custom(format!("no cause is called {cause}")))
+}

@@ -1,0 +1,15 @@
+//! What a check says: the [`Report`] as data, the [`catalogue`] of anomalies, and the [`words`] and [`phrases`] of its sentences.
+//!
+//! The checks fill a report in and the renderers read it, so neither needs to know the other.
+#![warn(clippy::disallowed_methods)]
+
+pub mod catalogue;
+mod deprecated;
+pub mod finding;
+pub mod ledger;
+pub mod phrases;
+pub mod report;
+pub mod words;
+
+pub use deprecated::FormerGlossaryFields;
+pub use report::{Judgement, ReasonDetail, Report, Verdict};
