@@ -16,22 +16,26 @@ const INCIDENTAL: [&str; 7] = [
     "UnwindSafe",
 ];
 
-/// The pins of these crates: every path, and under its shortest path what each item consists of.
-pub(super) fn pins(crates: &[Value]) -> Result<Vec<String>> {
+/// An item, by its number in the description of a crate.
+type Located<'a> = (&'a Value, &'a Value);
+
+/// The pins of these libraries: every path, and under its shortest path what each item consists of. `crates` are the libraries,
+/// followed by the crates whose items they export or mention.
+pub(super) fn pins(libraries: &[Value], crates: &[Value]) -> Result<Vec<String>> {
     let mut exported = Exported::new();
     for krate in crates {
-        for (path, id) in paths(krate) {
-            exported.entry(definition(krate, id)).or_insert(path);
+        for (path, (owner, id)) in paths(krate, crates) {
+            exported.entry(definition(owner, id)).or_insert(path);
         }
     }
     let mut pins = Vec::new();
-    for krate in crates {
-        let syntax = Syntax { krate, exported: &exported, this: "Self" };
-        let mut paths = paths(krate);
+    for library in libraries {
+        let mut paths = paths(library, crates);
         paths.sort_by(|a, b| a.0.cmp(&b.0));
-        for (path, id) in paths {
+        for (path, (krate, id)) in paths {
             pins.push(format!("use {path} as _;"));
             if exported.get(&definition(krate, id)) == Some(&path) {
+                let syntax = Syntax { krate, exported: &exported, this: "Self" };
                 let uses = uses(syntax, &path, item(krate, id)).with_context(|| path.clone())?;
                 pins.extend(uses.iter().map(|code| format!("const _: () = {{ {code} }};")));
             }
@@ -44,24 +48,44 @@ fn item<'a>(krate: &'a Value, id: &Value) -> &'a Value {
     &krate["index"][id.to_string()]
 }
 
+/// The item in the crate that defines it, if that is among these. A crate describes only its own items.
+fn at_home<'a>((krate, id): Located<'a>, crates: &'a [Value]) -> Located<'a> {
+    if !item(krate, id).is_null() {
+        return (krate, id);
+    }
+    let wanted = &krate["paths"][id.to_string()];
+    let find = |home: &'a Value| {
+        let mut ids = home["index"].as_object()?.values().map(|item| &item["id"]);
+        let is_it = |id: &&Value| {
+            let own = &home["paths"][id.to_string()];
+            !own.is_null() && own["path"] == wanted["path"] && own["kind"] == wanted["kind"]
+        };
+        Some((home, ids.find(is_it)?))
+    };
+    crates.iter().find_map(find).unwrap_or((krate, id))
+}
+
 /// The public paths of a crate with their items, shortest first. What is deprecated was pinned by an earlier release.
-fn paths(krate: &Value) -> Vec<(String, &Value)> {
-    let root = &krate["root"];
-    let mut open = VecDeque::from([(text(&item(krate, root)["name"]).to_owned(), root)]);
+fn paths<'a>(library: &'a Value, crates: &'a [Value]) -> Vec<(String, Located<'a>)> {
+    let root = &library["root"];
+    let name = text(&item(library, root)["name"]).to_owned();
+    let mut open = VecDeque::from([(name, (library, root))]);
     let mut found = Vec::new();
-    while let Some((path, id)) = open.pop_front() {
+    while let Some((path, located)) = open.pop_front() {
+        let (krate, id) = at_home(located, crates);
         if !item(krate, id)["deprecation"].is_null() {
             continue;
         }
         for member in list(&item(krate, id)["inner"]["module"]["items"]) {
             let named = item(krate, member);
-            open.push_back(match named["inner"].get("use") {
+            let (path, id) = match named["inner"].get("use") {
                 Some(import) if import["is_glob"] == true => (path.clone(), &import["id"]),
                 Some(import) => (format!("{path}::{}", text(&import["name"])), &import["id"]),
                 None => (format!("{path}::{}", text(&named["name"])), member),
-            });
+            };
+            open.push_back((path, (krate, id)));
         }
-        found.push((path, id));
+        found.push((path, (krate, id)));
     }
     found
 }
@@ -220,4 +244,42 @@ fn implement(syntax: Syntax, path: &str, of: &Value, all: bool) -> Result<String
     }
     let members = members.join(" ");
     Ok(format!("struct Pin<Like>(Like); impl<Like: {path}> {path} for Pin<Like> {{ {members} }}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn what_a_library_exports_from_another_crate_is_pinned_under_the_librarys_path() {
+        let module = |id, name, items: &[u8]| json!({"id": id, "name": name, "inner": {"module": {"items": items}}});
+        let at = |kind, path: &[&str]| json!({"kind": kind, "path": path});
+        let export = json!({"id": 1, "inner": {"use": {"name": "report", "id": 7}}});
+        let library = json!({
+            "root": 0,
+            "index": {"0": module(0, "library", &[1]), "1": export},
+            "paths": {"0": at("module", &["library"]), "7": at("module", &["part", "report"])},
+        });
+        let constant =
+            json!({"id": 2, "name": "MAX", "inner": {"constant": {"type": {"primitive": "u8"}}}});
+        let part = json!({
+            "root": 0,
+            "index": {"0": module(0, "part", &[1]), "1": module(1, "report", &[2]), "2": constant},
+            "paths": {
+                "0": at("module", &["part"]),
+                "1": at("module", &["part", "report"]),
+                "2": at("constant", &["part", "report", "MAX"]),
+            },
+        });
+        let crates = [library, part];
+        assert_eq!(
+            super::pins(&crates[..1], &crates).unwrap(),
+            [
+                "use library as _;",
+                "use library::report as _;",
+                "use library::report::MAX as _;",
+                "const _: () = { const _: u8 = library::report::MAX; };",
+            ]
+        );
+    }
 }

@@ -13,6 +13,8 @@ use std::collections::BTreeSet;
 
 /// The crates whose public items stay.
 const LIBRARIES: [&str; 3] = ["perjury-history", "perjury-linear", "perjury-checker"];
+/// The crates that define some of these items. Theirs stay as far as the libraries export them.
+const PARTS: [&str; 3] = ["perjury-report", "perjury-graph", "perjury-general"];
 const PINS: &str = "crates/checker/tests/releases/public-items.pins";
 
 /// Appends the pins that today's libraries add to those of earlier releases.
@@ -20,20 +22,24 @@ pub(crate) fn extend() -> Result<()> {
     // Build scripts watch RUSTC_BOOTSTRAP: in the usual folder, the next build would start from nothing.
     let folder = target("pins");
     let mut doc = command(&cargo(), &["doc", "--quiet", "--no-deps", "--lib"]);
-    doc.args(LIBRARIES.iter().flat_map(|name| ["--package", name]))
+    doc.args(LIBRARIES.iter().chain(&PARTS).flat_map(|name| ["--package", name]))
         .env("CARGO_TARGET_DIR", &folder)
         .env("RUSTC_BOOTSTRAP", "1")
         .env("RUSTDOCFLAGS", "-Zunstable-options --output-format json --document-hidden-items");
     step(&mut doc)?;
     let mut crates = Vec::new();
-    for name in LIBRARIES {
+    for name in LIBRARIES.iter().chain(&PARTS) {
         let file = folder.join("doc").join(name.replace('-', "_")).with_extension("json");
         let json =
             std::fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
         crates.push(serde_json::from_slice::<Value>(&json)?);
     }
     let before = std::fs::read_to_string(root().join(PINS))?;
-    let after = extended(&before, env!("CARGO_PKG_VERSION"), &items::pins(&crates)?);
+    let after = extended(
+        &before,
+        env!("CARGO_PKG_VERSION"),
+        &items::pins(&crates[..LIBRARIES.len()], &crates)?,
+    );
     println!("{PINS}: {} lines added", after.lines().count() - before.lines().count());
     Ok(std::fs::write(root().join(PINS), after)?)
 }
