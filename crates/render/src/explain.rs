@@ -2,7 +2,7 @@
 //! promise, what would have made it legal, and what usually causes it. Without a violation: what was checked, and what
 //! is missing.
 
-use super::{Named, answer, folded, inert, judged, plain};
+use super::{Named, answer, claims, folded, inert, judged, plain};
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};
 use perjury_report::catalogue::{self, Entry};
 use perjury_report::phrases::legal_if;
@@ -84,6 +84,9 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
     }
     for note in &report.notes {
         para(&mut out, "", &format!("Note: {}", plain(note)));
+    }
+    if let Some(claims) = claims::remarkable(report) {
+        para(&mut out, "", &plain(&claims));
     }
     inert(&out)
 }

@@ -1,6 +1,6 @@
 //! The report for a terminal.
 
-use super::{answer, folded, inert, judged, plain};
+use super::{answer, claims, folded, inert, judged, plain};
 use perjury_report::ledger::{Fates, PartitionLedger};
 use perjury_report::report::{Anomaly, Confidence, FaultReport, Report, Verdict};
 use perjury_report::words;
@@ -35,6 +35,9 @@ pub fn text(report: &Report) -> String {
     }
     if !report.reasons.is_empty() {
         line(&mut out, &format!("Not known: {}", report.reasons.join(", ")));
+    }
+    if let Some(claims) = claims::remarkable(report) {
+        line(&mut out, &plain(&claims));
     }
     out
 }

@@ -3,7 +3,7 @@
 
 use super::origin::Origin;
 use super::subject::{Subject, counted, title};
-use super::{Named, folded, inert, is_harmless, paragraph};
+use super::{Named, claims, folded, inert, is_harmless, paragraph};
 use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
 use perjury_report::ledger::Fates;
@@ -252,6 +252,7 @@ fn settings(report: &Report, origin: &Origin) -> Vec<(&'static str, String)> {
         ("versions", Some(origin.versions_line()).filter(|versions| !versions.is_empty())),
         ("run", Some(done)),
         ("verdict", Some(report.verdict.to_string())),
+        ("claims", claims::holding(report)),
         ("not known", Some(report.reasons.join(", ")).filter(|reasons| !reasons.is_empty())),
     ];
     listed.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()

@@ -123,3 +123,28 @@ fn harmless_observations_are_not_presented_as_anomalies() {
     }
     assert!(observations > 0);
 }
+
+#[test]
+fn a_ticket_names_the_claims_that_hold_and_the_terminal_those_that_are_news() {
+    use perjury_checker::report::ClaimReport;
+    use perjury_history::ClaimSource::{Format, Option, Rows};
+    let claim = |name: &str, holds, source| ClaimReport {
+        claim: name.into(),
+        meaning: String::new(),
+        holds,
+        source,
+        would_settle: name == "all-producers",
+    };
+    let (_, mut report) = reports().find(|(_, report)| report.verdict == Verdict::Invalid).unwrap();
+    report.contract.claims =
+        vec![claim("all-producers", false, Format), claim("ended", true, Format)];
+    assert!(!render::text(&report).contains("Claims"));
+    report.verdict = Verdict::Unknown;
+    report
+        .contract
+        .claims
+        .extend([claim("all-seeks", true, Option), claim("one-clock", false, Rows)]);
+    let line = "Claims: assumed all-seeks; withdrawn one-clock; --assume all-producers would settle the verdict";
+    assert_eq!(render::text(&report).lines().last(), Some(line));
+    assert!(ticket(&report).contains("| claims | ended, all-seeks |"), "{}", ticket(&report));
+}
