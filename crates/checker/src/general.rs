@@ -5,14 +5,13 @@ use crate::facts::faults::FaultTimeline;
 use crate::facts::index::is_client;
 use crate::facts::observed::{has_failed, is_known};
 use crate::judgement::Judge;
-use crate::judgement::coverage::is_native;
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
 use crate::words;
 use perjury_general::elle::{self, Workload};
 use perjury_general::linearizable::{self, ModelName};
 use perjury_general::{Asked, Object, function, how_to_name, models_that_know, unknown_value};
-use perjury_history::{F, History, Kind, wellformed};
+use perjury_history::{Claims, F, History, Kind, wellformed};
 use perjury_linear::Budget;
 
 pub(crate) use perjury_general::{failed_unanswered, numbers_as_text};
@@ -55,10 +54,15 @@ fn unknown_function(model: Model, history: &History, row: usize) -> Option<&str>
     (!known).then(|| history.f(row).as_str())
 }
 
+/// Whether Perjury recorded the history, and so chose its functions.
+fn is_own(history: &History) -> bool {
+    history.header.versions.contains_key("perjury")
+}
+
 /// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they did,
 /// the model cannot explain the answers of others. Perjury's recorders know their model.
 pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<ReasonDetail> {
-    if is_native(history) {
+    if is_own(history) {
         return None;
     }
     if model != Model::Kafka
@@ -116,7 +120,7 @@ pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<Reaso
 
 /// Why nothing can be judged if records, topics or offsets were removed in a way that is not known.
 pub(crate) fn unfollowed(history: &History, around: &FaultTimeline) -> Option<ReasonDetail> {
-    let row = around.unfollowed.filter(|_| history.header.workload.is_none())?;
+    let row = around.unfollowed.filter(|_| !is_own(history))?;
     let message = format!(
         "`{}` (event {}) may have removed records, topics or offsets, and Perjury cannot tell which. Record it as a client's \
          `delete-records` with {{key: offset}}, or as `delete-topics` or `delete-groups` with a list of names.",
@@ -133,9 +137,10 @@ pub(crate) fn reconfigures(history: &History, around: &FaultTimeline) -> bool {
     around.described.is_empty() && ended.any(|row| !has_failed(history, row, false))
 }
 
-fn asked(options: &Options) -> Asked<'_> {
+fn asked<'a>(history: &History, options: &'a Options) -> Asked<'a> {
     let Options { consistency_models, rules, examples_max, .. } = options;
-    Asked { consistency_models, rules, examples_max: *examples_max }
+    let claims = Claims::of(&history.header).assuming(&options.assume);
+    Asked { consistency_models, claims, rules, examples_max: *examples_max }
 }
 
 /// Decides linearizability and puts the answer into the report. Returns what is undecided.
@@ -151,7 +156,7 @@ pub(crate) fn decide(
         Some(_) => Object::Chosen(model),
         None => Object::Recognised(model),
     };
-    let asked = Asked { examples_max, ..asked(judge.options) };
+    let asked = Asked { examples_max, ..asked(history, judge.options) };
     let rule = judge.rule(&catalogue::models::NONLINEARIZABLE).rule;
     perjury_general::check_objects(history, object, &asked, rule, budget, report)
 }
@@ -164,5 +169,5 @@ pub(crate) fn transactions(
     budget: &mut dyn Budget,
     report: &mut Report,
 ) -> Vec<ReasonDetail> {
-    perjury_general::check_transactions(history, workload, &asked(options), budget, report)
+    perjury_general::check_transactions(history, workload, &asked(history, options), budget, report)
 }

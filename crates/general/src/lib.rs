@@ -18,6 +18,7 @@ pub use recording::{
 };
 pub use transactions::check_transactions;
 
+use perjury_history::Claims;
 use perjury_report::catalogue::Rules;
 
 /// What a check is asked for.
@@ -25,6 +26,8 @@ use perjury_report::catalogue::Rules;
 pub struct Asked<'a> {
     /// The consistency models that the history must satisfy, by any of their names.
     pub consistency_models: &'a [String],
+    /// What the recorder guarantees, with what the user assumes.
+    pub claims: Claims,
     /// Which anomalies to check.
     pub rules: &'a Rules,
     /// How many examples to list for each anomaly.

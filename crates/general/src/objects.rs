@@ -2,9 +2,9 @@
 
 use crate::calls::{datum, function};
 use crate::elle::{self, Workload};
-use crate::linearizable::{self, ModelName, ObjectOutcome, Outcome};
+use crate::linearizable::{self, FailedCas, Initial, ModelName, ObjectOutcome, Outcome};
 use crate::{Asked, check_transactions};
-use perjury_history::{History, formats};
+use perjury_history::{Claim, Claims, History, formats};
 use perjury_linear::Budget;
 use perjury_linear::outcome::{Attempt, Violation};
 use perjury_report::catalogue::models::NONLINEARIZABLE;
@@ -24,13 +24,15 @@ pub enum Object {
 
 /// What operations on registers mean to their recorder. In logs of the etcd test a register is initially empty, and a failed
 /// compare-and-set found another value; elsewhere the initial value is inferred, and a failed compare-and-set did not happen.
-fn meaning(history: &History) -> linearizable::Options {
+/// The claim that registers began at 0 goes before both.
+fn meaning(history: &History, model: ModelName, claims: Claims) -> linearizable::Options {
     let (initial, failed_cas) = match formats::source(history) {
-        Some(formats::Format::EtcdLog) => {
-            (linearizable::Initial::Nil, linearizable::FailedCas::Differs)
-        }
-        _ => (linearizable::Initial::Infer, linearizable::FailedCas::Nothing),
+        Some(formats::Format::EtcdLog) => (Initial::Nil, FailedCas::Differs),
+        _ => (Initial::Infer, FailedCas::Nothing),
     };
+    let is_zeroed = claims.has(Claim::ZeroedRegisters)
+        && matches!(model, ModelName::CasRegister | ModelName::MultiRegister);
+    let initial = if is_zeroed { Initial::Value(0.into()) } else { initial };
     linearizable::Options { initial, failed_cas, ..linearizable::Options::default() }
 }
 
@@ -51,7 +53,7 @@ pub fn check_objects(
         Object::Chosen(model) => (model, Some(model)),
         Object::Recognised(model) => (model, None),
     };
-    let options = linearizable::Options { model: chosen, ..meaning(history) };
+    let options = linearizable::Options { model: chosen, ..meaning(history, model, asked.claims) };
     let mut outcome = linearizable::decide(history, &options, budget);
     let is_about_order =
         |(_, v): (_, &Violation)| matches!(v.rule, "overtaken" | "cannot-be-placed");

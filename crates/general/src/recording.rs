@@ -6,6 +6,10 @@ use perjury_history::{History, Kind, OpError};
 use perjury_report::ReasonDetail;
 use serde_json::Value;
 
+/// The note on a violation that disappears if the registers began at 0, which nobody has claimed.
+pub(crate) const IF_ZEROED: &str = "Nothing is violated if the registers held 0 when the history began. If they did, check again with \
+                                    --assume zeroed-registers.";
+
 /// The functions that each model of single objects knows.
 const FUNCTIONS: [(&str, &[&str]); 9] = [
     ("cas-register", &["read", "write", "cas", "delete"]),

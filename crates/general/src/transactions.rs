@@ -23,7 +23,7 @@ pub fn check_transactions(
         examples_max: options.examples_max,
         ..elle::Options::default()
     };
-    let mut found = elle::check(history, &asked, budget);
+    let mut found = elle::check_under(history, options.claims, &asked, budget);
     let asked_for = capital(&words::list(options.consistency_models));
     if !workload.is_promised_by(options.consistency_models) && !found.anomalies.is_empty() {
         leave_open(&mut found, workload, &asked_for);

@@ -139,3 +139,57 @@ fn a_history_without_operations_is_unknown() {
     assert_eq!(report.verdict, Verdict::Unknown);
     assert_eq!(report.reasons, ["empty-history"]);
 }
+
+/// Histories that need registers to have begun with `first`, which somebody also writes: each with its model.
+fn needing_a_start_at(first: i64) -> [(History, &'static str); 3] {
+    let txn = |process, mops: Value| {
+        [row(process, "invoke", "txn", mops.clone()), row(process, "ok", "txn", mops)]
+    };
+    let read = [row(0, "invoke", "read", Value::Null), row(0, "ok", "read", json!(first))];
+    let write = ["invoke", "ok"].map(|kind| row(0, kind, "write", json!(first)));
+    let skew = [
+        row(0, "ok", "txn", json!([["w", "x", first], ["w", "y", first]])),
+        row(1, "ok", "txn", json!([["r", "x", first], ["w", "y", 1]])),
+        row(2, "ok", "txn", json!([["r", "y", first], ["w", "x", 1]])),
+    ];
+    let early = [txn(0, json!([["r", "x", first]])), txn(1, json!([["w", "x", first]]))];
+    [
+        (history(&skew), "rw-register"),
+        (history(&[read, write].concat()), "cas-register"),
+        (history(&early.concat()), "multi-register"),
+    ]
+}
+
+#[test]
+fn registers_begin_at_0_only_if_somebody_says_so() {
+    for first in [0, 5] {
+        for (history, model) in needing_a_start_at(first) {
+            let options = Options { model: Some(model.parse().unwrap()), ..Options::default() };
+            let report = check(&history, &options);
+            assert_eq!(report.verdict, Verdict::Invalid, "{model} at {first}");
+            let hints = report.notes.iter().any(|note| note.contains("--assume zeroed-registers"));
+            assert_eq!(hints, first == 0, "{model}: {:?}", report.notes);
+            let zeroed = check(&history, &options.with_assumption("zeroed-registers").unwrap());
+            let expected = if first == 0 { Verdict::Valid } else { Verdict::Invalid };
+            assert_eq!(zeroed.verdict, expected, "{model} at {first}, zeroed");
+        }
+    }
+}
+
+#[test]
+fn the_name_of_a_workload_does_not_hide_an_unknown_function() {
+    let rows = [("write", 1), ("increment", 1), ("read", 2)]
+        .map(|(f, value)| ["invoke", "ok"].map(|kind| row(0, kind, f, json!(value))));
+    let mut history = history(&rows.concat());
+    history.header.workload = Some("register".into());
+    let report = support::judge(&history);
+    assert_eq!(report.verdict, Verdict::Unknown);
+    assert!(report.reasons.contains(&"unknown-function".into()), "{:?}", report.reasons);
+}
+
+#[test]
+fn jepsens_contract_demands_linearizability_too() {
+    let [_, (history, _), _] = needing_a_start_at(5);
+    let report = support::under(&history, perjury_checker::Contract::Jepsen);
+    assert_eq!(report.verdict, Verdict::Invalid);
+}

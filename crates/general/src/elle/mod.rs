@@ -23,10 +23,11 @@ pub use txns::unknown_function;
 
 pub use report::{GeneralAnomaly, GeneralExample, GeneralReason, GeneralReport, GeneralVerdict};
 
+use crate::recording::IF_ZEROED;
 use edges::TxnGraph;
 use list::{AppendedTwice, Lists};
 use perjury_graph::{self as graph, Findings, Rel};
-use perjury_history::{Format, History, formats};
+use perjury_history::{Claim, Claims, History};
 use perjury_linear::Budget;
 use perjury_report::words::capital;
 use register::Registers;
@@ -162,8 +163,17 @@ pub fn recognise(history: &History) -> Option<Workload> {
     }
 }
 
-/// Checks a general history.
+/// Checks a general history, under the claims of its header.
 pub fn check(history: &History, options: &Options, budget: &mut dyn Budget) -> GeneralReport {
+    check_under(history, Claims::of(&history.header), options, budget)
+}
+
+pub(crate) fn check_under(
+    history: &History,
+    claims: Claims,
+    options: &Options,
+    budget: &mut dyn Budget,
+) -> GeneralReport {
     let Some(workload) = options.workload.or_else(|| recognise(history)) else {
         let message = "No general workload matches the operations of this history.";
         return GeneralReport::unknown("unrecognised", "unrecognised", message.to_owned());
@@ -174,7 +184,7 @@ pub fn check(history: &History, options: &Options, budget: &mut dyn Budget) -> G
     }
     match workload {
         Workload::ListAppend => check_lists(history, options, budget),
-        Workload::RwRegister => check_registers(history, options, budget),
+        Workload::RwRegister => check_registers(history, claims, options, budget),
         small => simple::check(history, small, options.examples_max),
     }
 }
@@ -259,7 +269,12 @@ fn undecided(options: &Options, is_decided: impl Fn(&str) -> bool) -> Option<Gen
     })
 }
 
-fn check_registers(history: &History, options: &Options, budget: &mut dyn Budget) -> GeneralReport {
+fn check_registers(
+    history: &History,
+    claims: Claims,
+    options: &Options,
+    budget: &mut dyn Budget,
+) -> GeneralReport {
     let txns = Txns::read(history, Shape::Registers);
     if txns.are_unanswered() {
         return unanswered("rw-register");
@@ -270,28 +285,18 @@ fn check_registers(history: &History, options: &Options, budget: &mut dyn Budget
                        clients wrote them.";
         return GeneralReport::unknown("rw-register", "values-not-told", message.to_owned());
     }
-    if formats::source(history) == Some(Format::TxnText) {
-        return judge_registers(&txns, registers.begun_as_defined(), options, budget);
+    // A claim that only follows from the format gives way to what the reads show.
+    let claim = Claim::ZeroedRegisters;
+    if claims.has(claim) {
+        let holds = claims.states(claim) || !registers.show_first_value();
+        let registers = if holds { registers.zeroed() } else { registers };
+        return judge_registers(&txns, registers, options, budget);
     }
-    let registers = registers.begun_with_rows();
-    let is_doubtful = registers.are_rows_doubtful();
-    let mut report = judge_registers(&txns, registers, options, budget);
-    if is_doubtful && report.verdict == GeneralVerdict::Valid {
-        let message = "Half or more of the registers started at 0, and others at a value that nobody wrote. Either these rows existed \
-                       before the test, or the store invented the values. Record the writes that filled them.";
-        report.verdict = GeneralVerdict::Unknown;
-        report
-            .reasons
-            .push(GeneralReason { code: "first-values-not-known".into(), message: message.into() });
-    }
-    // The history does not record the registers' initial value.
-    if report.verdict == GeneralVerdict::Invalid
-        && let Some(registers) = Registers::new(&txns).begun_at_zero()
-    {
-        let again = judge_registers(&txns, registers, options, budget);
-        if again.verdict == GeneralVerdict::Valid {
-            return again;
-        }
+    let may_be_zeroed = registers.may_be_zeroed();
+    let mut report = judge_registers(&txns, registers.begun_with_rows(), options, budget);
+    if report.verdict == GeneralVerdict::Invalid && may_be_zeroed {
+        let zeroed = judge_registers(&txns, Registers::new(&txns).zeroed(), options, budget);
+        report.notes.extend((zeroed.verdict == GeneralVerdict::Valid).then(|| IF_ZEROED.into()));
     }
     report
 }

@@ -123,20 +123,26 @@ impl<'t> Registers<'t> {
         self
     }
 
-    /// Whether half of the rows or more held 0: then all may have, and the other values come from nowhere.
-    pub(super) fn are_rows_doubtful(&self) -> bool {
-        let zero = self.txns.values.int(0);
-        let at_zero = self.rows.values().filter(|v| Some(**v) == zero).count();
-        at_zero > 0 && 2 * at_zero >= self.rows.len()
-    }
-
-    /// Assumes the format's initial value 0, unless nil was read or several keys show one other initial value.
-    pub(super) fn begun_as_defined(mut self) -> Self {
-        let reads = || self.external.iter().flat_map(|e| &e.reads);
+    /// Whether several keys show one initial value that nobody wrote to them.
+    pub(super) fn show_first_value(&self) -> bool {
         let is_first =
             |(k, v): &&(u32, u32)| *v == self.initial && !self.writers.contains_key(&pair(*k, *v));
-        let keys: FxHashSet<u32> = reads().filter(is_first).map(|(k, _)| *k).collect();
-        if keys.len() < 2 && reads().all(|(_, v)| *v != NIL) {
+        let reads = self.external.iter().flat_map(|e| &e.reads);
+        reads.filter(is_first).map(|(k, _)| *k).collect::<FxHashSet<u32>>().len() > 1
+    }
+
+    /// Whether somebody read 0 and nobody nil, as if registers had begun at 0.
+    pub(super) fn may_be_zeroed(&self) -> bool {
+        self.txns.values.int(0).is_some_and(|zero| self.was_read(zero)) && !self.was_read(NIL)
+    }
+
+    fn was_read(&self, value: u32) -> bool {
+        self.external.iter().flat_map(|e| &e.reads).any(|(_, v)| *v == value)
+    }
+
+    /// Every register starts at 0, unless a read of nil shows that they start empty.
+    pub(super) fn zeroed(mut self) -> Self {
+        if !self.was_read(NIL) {
             self.initial = self.txns.values.int(0).unwrap_or(NIL);
         }
         self
@@ -151,23 +157,6 @@ impl<'t> Registers<'t> {
     pub(super) fn note(&self) -> Option<String> {
         let text = "Values that nobody wrote, one for each key, count as rows that were there before the test.";
         (!self.rows.is_empty()).then(|| text.to_owned())
-    }
-
-    /// Assumes that every register starts at 0, if that is plausible: nil was never read, and 0 was read where no write of it had
-    /// failed.
-    pub(super) fn begun_at_zero(mut self) -> Option<Self> {
-        let zero = self.txns.values.int(0).filter(|zero| self.initial != *zero)?;
-        let all = || self.txns.txns.iter().zip(&self.external);
-        let reads = || all().flat_map(|(txn, e)| e.reads.iter().map(move |(k, v)| (txn, *k, *v)));
-        let had_failed = |key: u32, read: u64| {
-            let failed = self.writers.get(&pair(key, zero)).and_then(|w| w.failed);
-            let failed = failed.map(|w| &self.txns.txns[w as usize]);
-            failed.is_some_and(|w| w.invoke.unwrap_or(w.event) < read)
-        };
-        let shows = reads().any(|(txn, k, v)| v == zero && !had_failed(k, txn.event));
-        (shows && reads().all(|(_, _, v)| v != NIL)).then_some(())?;
-        self.initial = zero;
-        Some(self)
     }
 
     /// The transactions that may have happened, with their numbers among all.

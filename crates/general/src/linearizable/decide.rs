@@ -2,6 +2,7 @@
 
 use super::convert::{self, Kvs, Malformed, MultiHistory, NIL, Object, Registers};
 use super::outcome::{ModelName, ObjectOutcome, Outcome};
+use crate::recording::IF_ZEROED;
 use perjury_history::{History, Scalar, ValueId};
 use perjury_linear::log::{self, Holes, Log};
 use perjury_linear::op::Op;
@@ -11,7 +12,7 @@ use perjury_linear::register::{self, Register, RegisterCall};
 use perjury_linear::search::automata::{Access, KvCall, MultiRegister, Mutex, MutexCall, ReadKv};
 use perjury_linear::search::{self, Automaton};
 use perjury_linear::{Budget, Unknown};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
 /// What a register holds before anything is written to it.
@@ -22,8 +23,8 @@ pub enum Initial {
     Nil,
     /// This value.
     Value(Scalar),
-    /// Infers the initial value: nil, or, if that fails and nil was never read, the one value that was read but never written,
-    /// or 0. All registers get the same value, and a note reports it.
+    /// Infers the initial value: nil, or, if that fails and nil was never read, the one value that was read but never written.
+    /// All registers get the same value, and a note reports it.
     Infer,
 }
 
@@ -137,13 +138,7 @@ fn decide_registers(
     };
     let mut seen = seen_of(&registers);
     // These are tried, too, and say nothing of their registers.
-    let tried = not_swapped.into_iter().map(|tried| Seen {
-        register: u32::MAX,
-        found: None,
-        tried: Some(tried),
-        failed: true,
-    });
-    seen.extend(tried);
+    seen.extend(not_swapped.into_iter().map(|tried| Seen { found: None, tried: Some(tried) }));
     let name = |code: u32| codes.name(code);
     let mut decide = |initial: u32| -> Vec<ObjectOutcome> {
         let decided = registers.iter_mut().map(|Object { key, body }| {
@@ -158,13 +153,20 @@ fn decide_registers(
     let mut notes = Vec::new();
     if options.initial == Initial::Infer
         && broken(&objects) > 0
-        && let Some(other) = inferred(&seen, codes.int(0))
+        && let Some(other) = inferred(&seen)
     {
         let again = decide(other);
         if broken(&again) < broken(&objects) {
             notes.push(inferred_note(&name(other)));
             objects = again;
         }
+    }
+    if options.initial == Initial::Infer
+        && broken(&objects) > 0
+        && let Some(zero) = zero_found(&seen, codes.int(0))
+        && decide(zero).iter().all(ObjectOutcome::is_linearizable)
+    {
+        notes.push(IF_ZEROED.into());
     }
     if broken(&objects) > 0 && lack_values(&seen) {
         let sentence = "No read found a value that an operation wrote. Either the history omits the values, other clients wrote as well, \
@@ -240,19 +242,19 @@ fn held_first<'k>(keys: &'k [Object<Kvs>], body: &'k Kvs) -> Option<&'k str> {
 /// What the operations on registers show about their initial value.
 fn seen_of(registers: &[Object<Register>]) -> Vec<Seen> {
     let mut seen = Vec::new();
-    for (register, Object { body, .. }) in (0u32..).zip(registers) {
+    for Object { body, .. } in registers {
         for op in &body.ops {
             let found = |value: u32| op.ret.map(|ret| (value, ret));
             let (found, tried) = match op.call {
                 RegisterCall::Read(v) => (found(v), None),
-                RegisterCall::Write(v) => (None, Some((v, op.invoke))),
-                RegisterCall::Cas(from, to) => (found(from), Some((to, op.invoke))),
+                RegisterCall::Write(v) => (None, Some(v)),
+                RegisterCall::Cas(from, to) => (found(from), Some(to)),
                 RegisterCall::Differs(_) => continue,
             };
-            seen.push(Seen { register, found, tried, failed: false });
+            seen.push(Seen { found, tried });
         }
-        let failed = body.aborted.iter().map(|(v, id)| Some((*v, id.invoke)));
-        seen.extend(failed.map(|tried| Seen { register, found: None, tried, failed: true }));
+        let failed = body.aborted.iter().map(|(v, _)| Some(*v));
+        seen.extend(failed.map(|tried| Seen { found: None, tried }));
     }
     seen
 }
@@ -261,8 +263,8 @@ fn seen_of(registers: &[Object<Register>]) -> Vec<Seen> {
 /// somebody tried to write. Where all found nothing, a store may have lost a few writes.
 fn lack_values(seen: &[Seen]) -> bool {
     const MANY: usize = 8;
-    let tried: FxHashSet<u32> = seen.iter().filter_map(|s| Some(s.tried?.0)).collect();
-    let found: Vec<u32> = seen.iter().filter_map(|s| Some(s.found?.0)).collect();
+    let tried: FxHashSet<u32> = seen.iter().filter_map(|s| s.tried).collect();
+    let found: Vec<u32> = found(seen).collect();
     let writes = if found.iter().all(|value| *value == NIL) { MANY } else { 1 };
     let is_written = |value: &u32| *value != NIL && tried.contains(value);
     tried.len() >= writes && found.len() >= MANY && !found.iter().any(is_written)
@@ -277,7 +279,7 @@ fn never_written(violation: &mut Violation, seen: &[Seen], name: &dyn Fn(u32) ->
     let Some((value, _)) = reads.find(|(value, at)| *at == ret && *value != NIL) else {
         return;
     };
-    if seen.iter().all(|s| s.tried.is_none_or(|(tried, _)| tried != value)) {
+    if seen.iter().all(|s| s.tried != Some(value)) {
         let (op, value) = (violation.op, name(value));
         violation.sentence = format!("{op} read {value}, which nobody tried to write.");
     }
@@ -292,45 +294,28 @@ fn inferred_note(value: &str) -> String {
 /// What an operation shows about the registers' initial value.
 #[derive(Debug, Clone, Copy)]
 struct Seen {
-    /// The register.
-    register: u32,
     /// The value that it found there, with the event of its return.
     found: Option<(u32, u64)>,
-    /// The value that it tried to write, with the event of its invocation.
-    tried: Option<(u32, u64)>,
-    failed: bool,
+    /// The value that it tried to write.
+    tried: Option<u32>,
 }
 
 /// The value that all registers may have held initially when it cannot have been nil: the only one that was found and that nobody
-/// tried to write; or 0, which tests begin with and write as well, unless it was found where a write of it had failed.
-fn inferred(seen: &[Seen], zero: Option<u32>) -> Option<u32> {
-    let found = || seen.iter().filter_map(|s| Some((s.register, s.found?)));
-    if found().any(|(_, (value, _))| value == NIL) {
-        return None;
-    }
-    let mut first: FxHashMap<u32, u64> = FxHashMap::default();
-    for (value, invoked) in seen.iter().filter_map(|s| s.tried) {
-        let first = first.entry(value).or_insert(invoked);
-        *first = invoked.min(*first);
-    }
-    let is_early = |(value, ret): &(u32, u64)| {
-        first.get(value).is_none_or(|tried| Some(*value) == zero && ret < tried)
-    };
-    let mut others: Vec<u32> =
-        found().map(|(_, found)| found).filter(is_early).map(|(value, _)| value).collect();
-    others.sort_unstable();
-    others.dedup();
-    match others.as_slice() {
-        [] => zero.filter(|zero| {
-            let had_failed = |register: u32, ret: u64| {
-                let failed = seen.iter().filter(|s| s.failed && s.register == register);
-                failed.filter_map(|s| s.tried).any(|(v, invoked)| v == *zero && invoked < ret)
-            };
-            found().any(|(at, (value, ret))| value == *zero && !had_failed(at, ret))
-        }),
-        [one] => Some(*one),
-        _ => None,
-    }
+/// tried to write.
+fn inferred(seen: &[Seen]) -> Option<u32> {
+    let tried: FxHashSet<u32> = seen.iter().filter_map(|s| s.tried).collect();
+    let mut others = found(seen).filter(|value| !tried.contains(value));
+    let first = others.next()?;
+    (others.all(|value| value == first) && found(seen).all(|value| value != NIL)).then_some(first)
+}
+
+fn found(seen: &[Seen]) -> impl Iterator<Item = u32> {
+    seen.iter().filter_map(|s| Some(s.found?.0))
+}
+
+/// The code of 0, if somebody found it and nobody nil, as if registers had begun at 0.
+fn zero_found(seen: &[Seen], zero: Option<u32>) -> Option<u32> {
+    zero.filter(|zero| found(seen).any(|v| v == *zero) && found(seen).all(|v| v != NIL))
 }
 
 fn decide_queues(history: &History, options: &Options, budget: &mut dyn Budget) -> Outcome {
@@ -465,39 +450,31 @@ fn decide_multi(
     let mut notes = Vec::new();
     let mut outcome = run(vec![first; registers], budget);
     let open = !matches!(options.initial, Initial::Value(_));
-    if open
-        && outcome.is_broken()
-        && let Some(other) = inferred(&seen_by(&multi), multi.values.int(0))
-    {
+    let seen = if open && outcome.is_broken() { seen_by(&multi) } else { Vec::new() };
+    if let Some(other) = inferred(&seen) {
         let again = run(vec![other; registers], budget);
         if again.is_linearizable() {
             notes.push(inferred_note(&multi.values.name(other)));
             outcome = again;
         }
     }
+    if outcome.is_broken()
+        && let Some(zero) = zero_found(&seen, multi.values.int(0))
+        && run(vec![zero; registers], budget).is_linearizable()
+    {
+        notes.push(IF_ZEROED.into());
+    }
     Ok(Outcome::of(ModelName::MultiRegister, vec![outcome], notes))
 }
 
 /// What transactions show about the registers' initial value.
 fn seen_by(multi: &MultiHistory) -> Vec<Seen> {
-    let mut seen: Vec<Seen> = multi
-        .aborted
-        .iter()
-        .map(|(register, value, invoke)| Seen {
-            register: *register,
-            found: None,
-            tried: Some((*value, *invoke)),
-            failed: true,
-        })
-        .collect();
+    let failed = multi.aborted.iter().map(|value| Seen { found: None, tried: Some(*value) });
+    let mut seen: Vec<Seen> = failed.collect();
     for op in &multi.ops {
         seen.extend(op.call.iter().map(|access| match *access {
-            Access::Read(register, v) => {
-                Seen { register, found: op.ret.map(|ret| (v, ret)), tried: None, failed: false }
-            }
-            Access::Write(register, v) => {
-                Seen { register, found: None, tried: Some((v, op.invoke)), failed: false }
-            }
+            Access::Read(_, v) => Seen { found: op.ret.map(|ret| (v, ret)), tried: None },
+            Access::Write(_, v) => Seen { found: None, tried: Some(v) },
         }));
     }
     seen

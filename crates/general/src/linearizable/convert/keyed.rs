@@ -53,8 +53,8 @@ pub(in crate::linearizable) struct Registers {
     pub(in crate::linearizable) objects: Vec<Object<Register>>,
     /// The values; code 0 is nil.
     pub(in crate::linearizable) codes: Codes,
-    /// What compare-and-sets that failed were to write, each with its invocation.
-    pub(in crate::linearizable) not_swapped: Vec<(u32, u64)>,
+    /// What compare-and-sets that failed were to write.
+    pub(in crate::linearizable) not_swapped: Vec<u32>,
 }
 
 /// The registers of a history, with its values.
@@ -90,7 +90,7 @@ pub(in crate::linearizable) fn registers(
                     register.ops.push(op(&call, RegisterCall::Cas(from, to)));
                     continue;
                 }
-                not_swapped.push((to, call.invoke));
+                not_swapped.push(to);
                 if let Some(saw) = failed(history, &call, from, failed_cas, &mut codes) {
                     let OpRef { invoke, ret } = ended(&call);
                     register.ops.push(Op { process: call.process, invoke, ret, call: saw });

@@ -11,8 +11,8 @@ use serde_json::Value;
 /// The transactions of a history, with its registers and values. Code 0 is nil.
 pub(in crate::linearizable) struct MultiHistory {
     pub(in crate::linearizable) ops: Vec<Op<Box<[Access]>>>,
-    /// Register, value and invocation of writes that failed.
-    pub(in crate::linearizable) aborted: Vec<(u32, u32, u64)>,
+    /// The values of writes that failed.
+    pub(in crate::linearizable) aborted: Vec<u32>,
     /// Register `k` of an access has code `k + 1` here.
     pub(in crate::linearizable) keys: Codes,
     pub(in crate::linearizable) values: Codes,
@@ -79,7 +79,7 @@ pub(in crate::linearizable) fn multi_register(
         }
         if did_not_happen(history, row) {
             multi.aborted.extend(accesses.iter().filter_map(|access| match *access {
-                Access::Write(register, value) => Some((register, value, event(row.invoke))),
+                Access::Write(_, value) => Some(value),
                 Access::Read(_, _) => None,
             }));
             continue;

@@ -39,7 +39,7 @@ fn one_value_that_nobody_wrote_is_what_registers_held_at_first() {
 #[test]
 fn a_failed_write_of_0_is_no_initial_value() {
     finds(&[(0, 1, Fail, "wx0"), (2, 3, Okay, "rx0")], Registers, &["G1a"]);
-    finds(&[(0, 1, Okay, "rx0"), (2, 3, Fail, "wx0"), (4, 5, Okay, "rx0")], Registers, &[]);
+    finds(&[(0, 1, Okay, "rx0"), (2, 3, Fail, "wx0"), (4, 5, Okay, "rx0")], Registers, &["G1a"]);
 }
 
 #[test]

@@ -174,7 +174,7 @@ fn one_initial_value_for_all_registers_that_nobody_tried_to_write() {
     assert_eq!(decision(&[write("fail", 5), read("b", 5)]), bad);
     assert_eq!(decision(&[read("a", 5), write("ok", 5)]), bad);
     assert_eq!(decision(&[write("fail", 0), read("a", 0)]), bad);
-    assert_eq!(decision(&[read("a", 0), write("ok", 0), read("a", 0)]), good);
+    assert_eq!(decision(&[read("a", 0), write("ok", 0), read("a", 0)]), bad);
 }
 
 #[test]
