@@ -5,8 +5,8 @@ use crate::causes;
 use crate::facts::Context;
 use crate::facts::availability;
 use crate::facts::counts;
-use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
+use crate::facts::tally::Need;
 use crate::general;
 use crate::judgement::answer::Allowances;
 use crate::judgement::cases::{CASES_MAX, by_case};
@@ -15,7 +15,11 @@ use crate::judgement::confidence;
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
+use crate::judgement::open::{self, by_claims};
 use crate::judgement::{Judge, conclude, record};
+use crate::names;
+use crate::observations;
+use crate::observations::{FaultTimeline, Recording};
 use crate::options::{Contract, Model, Options};
 use crate::par;
 use crate::peers::{Exchange, ExchangeError, Peers};
@@ -24,7 +28,8 @@ use crate::report::{
 };
 use crate::rules::cycles::{self, Cycles};
 use crate::rules::{Found, RULES, Rule};
-use perjury_history::{History, SHRUNK_FROM};
+use perjury_history::Claim;
+use perjury_history::History;
 use perjury_linear::{Budget, Limits};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -72,8 +77,9 @@ fn check_among(
     budget: &mut dyn Budget,
     peers: &Peers<'_>,
 ) -> Report {
+    let (history, around) = observations::read(history, options);
+    let history = &history;
     let (chosen, asked, options) = (options.words(), &options.rules, &fitted(options, history));
-    let around = FaultTimeline::read(history);
     let promises = Promises::new(history, &around, options).strongest();
     let model = general::model_of(history, options);
     let unfollowed = general::unfollowed(history, &around).filter(|_| model == Model::Kafka);
@@ -100,7 +106,7 @@ fn check_among(
             let own = report.counts.polled_records;
             let all = guarded(&mut gate, "counts", || peers.gather(own).into_iter().sum());
             report.counts.polled_records = all.unwrap_or(own);
-            report.contract.name = "none".into();
+            report.contract.name = names::NO_CONTRACT.into();
             report.contract.rules.clear();
         }
         Model::Kafka => {
@@ -123,6 +129,9 @@ fn check_among(
     }
     report.findings.extend(causes::unexamined(&report));
     report.coverage = gate.coverage.clone();
+    if model == Model::Kafka {
+        report.contract.claims = open::claims(history, &gate);
+    }
     report.goals =
         guarded(&mut gate, "goals", || goals::measure(history, &report)).unwrap_or_default();
     conclude(
@@ -134,7 +143,7 @@ fn check_among(
 
 /// The first draft of the report, and the doubts about it: all that needs no index. `unknown` says what the model cannot check.
 fn survey(
-    history: &History,
+    history: &Recording<'_>,
     around: &FaultTimeline,
     judge: &Judge<'_>,
     (model, judged): (Model, bool),
@@ -162,7 +171,11 @@ fn survey(
 }
 
 /// The availability that clients saw, as far as their times show it.
-fn measured(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) -> Availability {
+fn measured(
+    history: &Recording<'_>,
+    around: &FaultTimeline,
+    gate: &mut CoverageCheck,
+) -> Availability {
     if !gate.time_reversed {
         return guarded(gate, "availability", || availability::measure(history, around))
             .unwrap_or_default();
@@ -176,9 +189,8 @@ fn measured(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck)
 }
 
 /// The options for this history. Removing operations creates anomalies, so a shrunk history is checked only for those of the whole.
-fn fitted(options: &Options, history: &History) -> Options {
-    let of_whole = history.header.other.get(SHRUNK_FROM).and_then(|of| of["anomalies"].as_array());
-    let is_there = |name: &str| of_whole.is_none_or(|all| all.iter().any(|one| one == name));
+fn fitted(options: &Options, history: &Recording<'_>) -> Options {
+    let is_there = |name: &str| history.may_show(name);
     Options { rules: options.rules.among(is_there), ..options.clone() }
 }
 
@@ -249,6 +261,7 @@ fn judge_cycles(
         if let Some(entry) = catalogue::entry(name) {
             let found = by_case(&judge, ctx.history, entry, found);
             let found = by_clocks(ctx, &judge, entry, found, gate);
+            let found = by_claims(ctx, &judge, entry, found, gate);
             verdict = verdict.and(record(&judge, (ctx.history, report), entry, "cycles", found));
         }
     }
@@ -260,7 +273,7 @@ fn judge_cycles(
 }
 
 /// An empty report.
-fn blank(history: &History, judge: &Judge<'_>) -> Report {
+fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
     let asked = catalogue::all().filter(|e| judge.options.rules.looks_for(e.name));
     let rules = asked.map(|e| {
         let rule = judge.rule(e);
@@ -337,6 +350,10 @@ fn analyse(
     gate: &mut CoverageCheck,
 ) {
     let judge = Judge { promises: ctx.promises, options };
+    let superseded = guarded(gate, "compaction", || coverage::superseded(ctx)).flatten();
+    superseded.into_iter().for_each(|why| gate.waits_for(Need::CleanupPolicy, why));
+    let unstated = guarded(gate, "starts", || coverage::unstated_start(ctx)).flatten();
+    unstated.into_iter().for_each(|why| gate.waits_for(Need::Start, why));
     let own = asked_rules(ctx).zip(found).map(|((entry, _), found)| noted(gate, entry.name, found));
     let own: Vec<_> = own.collect();
     let shards = guarded(gate, "shards", || ctx.peers.gather(own)).unwrap_or_default();
@@ -357,6 +374,7 @@ fn analyse(
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
                 let found = by_clocks(ctx, &judge, entry, found, gate);
+                let found = by_claims(ctx, &judge, entry, found, gate);
                 record(&judge, (ctx.history, report), entry, entry.name, found)
             }
         };
@@ -364,16 +382,14 @@ fn analyse(
     }
     guarded(gate, "counts", || counts::values(ctx, &mut report.counts));
     repeated_values(ctx, gate);
-    let superseded = guarded(gate, "compaction", || coverage::superseded(ctx)).flatten();
-    superseded.into_iter().for_each(|why| gate.reason("superseded-or-lost", why));
-    let unstated = guarded(gate, "starts", || coverage::unstated_start(ctx)).flatten();
-    unstated.into_iter().for_each(|why| gate.reason("start-not-stated", why));
-    if coverage::is_native(ctx.history) {
+    if ctx.history.is_run() {
         guarded(gate, "final-reads", || coverage::whole_reads(ctx))
             .flatten()
             .into_iter()
             .for_each(|why| gate.reason("final-read-incomplete", why));
     }
+    let opaque = guarded(gate, "faults", || open::opaque_fault(ctx)).flatten();
+    opaque.into_iter().for_each(|why| gate.reason("unknown-function", why));
     report.worst_realtime_lag = ctx.walk.lag.filter(|_| !gate.time_reversed).map(|lag| {
         RealtimeLag { time: lag.time, process: lag.process, key: ctx.key(lag.key), lag_ns: lag.ns }
     });
@@ -386,7 +402,7 @@ fn analyse(
         .and_then(|ledger| confidence::state(&ledger.fates, kills, &clusters));
 }
 
-/// Values must be unique for a key: what several operations sent proves nothing about the cluster.
+/// What several operations sent proves less about the cluster, and is a defect of a recorder that claims unique values.
 fn repeated_values(ctx: &Context<'_>, gate: &mut CoverageCheck) {
     let Some((key, value)) = &ctx.overall.repeated else { return };
     let key = ctx.key(*key);
@@ -394,7 +410,7 @@ fn repeated_values(ctx: &Context<'_>, gate: &mut CoverageCheck) {
         "Several operations sent {} to {key}: values must be unique for a key.",
         crate::words::value(value)
     );
-    if coverage::is_native(ctx.history) {
+    if ctx.history.claims.has(Claim::UniqueValues) {
         gate.reason("values-not-unique", message);
     } else {
         gate.notes.push(message);

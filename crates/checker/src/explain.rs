@@ -1,6 +1,6 @@
 //! The explanation of a report, which claims no promise to be kept that the history could not have broken.
 
-use crate::facts::observed::{Observed, seeks};
+use crate::observations::{Observed, seeks};
 use crate::report::{Report, Verdict};
 use perjury_history::History;
 
@@ -8,7 +8,8 @@ use perjury_history::History;
 pub fn explain(report: &Report, history: &History) -> String {
     let mut tried = Vec::new();
     if report.verdict == Verdict::Valid && report.contract.models.is_empty() {
-        let observed = Observed::read(history, |_| None);
+        let (recording, _) = crate::observations::read(history, &crate::Options::default());
+        let observed = Observed::read(&recording, |_| None);
         let names = report.analyses.keys().map(String::as_str);
         tried.extend(names.filter(|name| was_tried(history, &observed, report, name)));
     }
@@ -24,8 +25,8 @@ fn was_tried(history: &History, observed: &Observed, report: &Report, name: &str
         }
         "skipped-past-commit" | "redelivery-outside-window" => !observed.starts.is_empty(),
         "double-ownership" => observed.assignments.iter().any(|a| a.generation.is_some()),
-        "zombie-commit" => observed.claims.iter().any(|claim| claim.generation.is_some()),
-        "misplaced-commit" => !observed.claims.is_empty(),
+        "zombie-commit" => observed.accepted.iter().any(|claim| claim.generation.is_some()),
+        "misplaced-commit" => !observed.accepted.is_empty(),
         "lost-head" => {
             let listed = observed.ends.iter().any(|ends| ends.beginning.is_some());
             listed || (0..history.len()).any(|row| seeks(history, row))

@@ -1,10 +1,8 @@
 //! Which model a history is judged by, and what that model cannot judge. `perjury_general` checks the histories that are not Kafka's.
 
 use crate::catalogue;
-use crate::facts::faults::FaultTimeline;
-use crate::facts::index::is_client;
-use crate::facts::observed::{has_failed, is_known};
 use crate::judgement::Judge;
+use crate::observations::{FaultTimeline, Op, Recorder, Recording, has_failed, is_client};
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
 use crate::words;
@@ -35,7 +33,7 @@ pub(crate) fn model_of(history: &History, options: &Options) -> Model {
 }
 
 /// The function of a client that a model does not know; that of a micro-operation where it is the transactions' own.
-fn unknown_function(model: Model, history: &History, row: usize) -> Option<&str> {
+fn unknown_function<'h>(model: Model, history: &'h Recording<'_>, row: usize) -> Option<&'h str> {
     let name = function(history, row);
     let known = match model {
         Model::Transactions(workload @ (Workload::ListAppend | Workload::RwRegister)) => {
@@ -48,21 +46,16 @@ fn unknown_function(model: Model, history: &History, row: usize) -> Option<&str>
         Model::Kafka if history.mops_len() == 0 && *history.f(row) == F::Txn => {
             return elle::unknown_function(history, row, None);
         }
-        Model::Kafka | Model::Linearizable(ModelName::Log) => is_known(history.f(row)),
+        Model::Kafka | Model::Linearizable(ModelName::Log) => history.op(row).is_followed(),
         object => models_that_know(name).any(|model| model == object.as_str()),
     };
     (!known).then(|| history.f(row).as_str())
 }
 
-/// Whether Perjury recorded the history, and so chose its functions.
-fn is_own(history: &History) -> bool {
-    history.header.versions.contains_key("perjury")
-}
-
 /// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they did,
 /// the model cannot explain the answers of others. Perjury's recorders know their model.
-pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<ReasonDetail> {
-    if is_own(history) {
+pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option<ReasonDetail> {
+    if history.recorder == Recorder::Perjury {
         return None;
     }
     if model != Model::Kafka
@@ -120,7 +113,7 @@ pub(crate) fn unknown_functions(history: &History, model: Model) -> Option<Reaso
 
 /// Why nothing can be judged if records, topics or offsets were removed in a way that is not known.
 pub(crate) fn unfollowed(history: &History, around: &FaultTimeline) -> Option<ReasonDetail> {
-    let row = around.unfollowed.filter(|_| !is_own(history))?;
+    let row = around.unfollowed?;
     let message = format!(
         "`{}` (event {}) may have removed records, topics or offsets, and Perjury cannot tell which. Record it as a client's \
          `delete-records` with {{key: offset}}, or as `delete-topics` or `delete-groups` with a list of names.",
@@ -131,10 +124,9 @@ pub(crate) fn unfollowed(history: &History, around: &FaultTimeline) -> Option<Re
 }
 
 /// Whether a client may have changed settings that promises depend on, and the cluster never described what they are.
-pub(crate) fn reconfigures(history: &History, around: &FaultTimeline) -> bool {
-    let alters = |f: &F| f.as_str().contains("alter") && f.as_str().contains("config");
-    let mut ended = history.client_rows(alters, Kind::is_completion);
-    around.described.is_empty() && ended.any(|row| !has_failed(history, row, false))
+pub(crate) fn reconfigures(history: &Recording<'_>, around: &FaultTimeline) -> bool {
+    let mut ended = history.client_ops(|op| op == Op::AlterConfigs, Kind::is_completion);
+    around.described.is_empty() && ended.any(|row| !has_failed(history, row))
 }
 
 fn asked<'a>(history: &History, options: &'a Options) -> Asked<'a> {

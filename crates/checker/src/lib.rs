@@ -48,7 +48,8 @@
 //! ```
 //!
 //! # Layers
-//! The *catalogue* of `perjury_report` names and explains the anomalies. *Facts* are what a history shows, independent of any rule. A *rule* takes facts and
+//! The *catalogue* of `perjury_report` names and explains the anomalies. *Observations* are what a history says, as types, and what its recorder
+//! guarantees. *Facts* are what they show, independent of any rule. A *rule* takes facts and
 //! returns the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* decides which cases the contract prohibits,
 //! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
 //!
@@ -66,14 +67,18 @@
 mod causes;
 mod check;
 mod deprecated;
+mod details;
 mod explain;
 mod facts;
 mod general;
 pub mod graph;
 mod judged;
 mod judgement;
+mod names;
+mod observations;
 mod options;
 mod par;
+mod points;
 mod rules;
 mod shrink;
 mod stream;

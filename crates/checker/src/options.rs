@@ -186,6 +186,11 @@ impl Options {
         Ok(self)
     }
 
+    /// Whether consumers without a position are said to reset by duration (KIP-1106).
+    pub(crate) fn resets_by_duration(&self) -> bool {
+        self.config.get("auto.offset.reset").is_some_and(|reset| reset.starts_with("by_duration"))
+    }
+
     /// What a verdict depends on besides the contract, as options of `perjury check`.
     pub(crate) fn words(&self) -> Vec<String> {
         let via = |via: &SubVia| match via {

@@ -7,16 +7,28 @@ use std::path::{Path, PathBuf};
 const WITHOUT_CYCLES: [&str; 4] = ["cluster", "sim", "store", "testbed"];
 
 /// The folder of the checker's sources.
-const SOURCES: &str = "crates/checker/src";
+pub(crate) const SOURCES: &str = "crates/checker/src";
 
 /// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
-const LAYERS: [(&str, &[&str]); 9] = [
+const LAYERS: [(&str, &[&str]); 10] = [
     (
         "the catalogue",
-        &["catalogue", "finding", "ledger", "report", "par", "peers", "phrases", "words"],
+        &[
+            "catalogue",
+            "details",
+            "finding",
+            "ledger",
+            "names",
+            "report",
+            "par",
+            "peers",
+            "phrases",
+            "words",
+        ],
     ),
-    ("the algorithms", &["graph"]),
+    ("the algorithms", &["graph", "points"]),
     ("the options", &["options"]),
+    ("the observations", &["observations"]),
     ("the facts", &["facts"]),
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
@@ -95,7 +107,7 @@ fn in_cycles(mut imported: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
 
 /// The path of a source file's module below the crate's root: `["facts", "losses"]`. `None` for the root itself, and for files
 /// outside `sources`.
-fn module(sources: &str, file: &Path) -> Option<Vec<String>> {
+pub(crate) fn module(sources: &str, file: &Path) -> Option<Vec<String>> {
     let inside = file.strip_prefix(sources).ok()?.with_extension("");
     let mut parts: Vec<String> =
         inside.iter().map(|part| part.to_string_lossy().into_owned()).collect();

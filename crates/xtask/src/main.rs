@@ -25,6 +25,7 @@ mod release;
 mod soak;
 mod test;
 mod tidy;
+mod typed;
 mod web;
 mod wheel;
 

@@ -1,7 +1,7 @@
 //! `cargo xtask tidy`: the project's rules that no compiler checks.
 
 use crate::process::{cargo, root};
-use crate::{layers, purity};
+use crate::{layers, purity, typed};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -204,6 +204,7 @@ fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
     if extension == "rs" {
         breaches.extend(layers::breaches(file, text));
         breaches.extend(purity::source(file, text));
+        breaches.extend(typed::breaches(file, text));
     }
     if matches!(extension, "rs" | "ts" | "tsx" | "css" | "py") {
         let lines = text.lines().count();

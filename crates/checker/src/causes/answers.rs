@@ -2,15 +2,14 @@
 
 use super::Proof;
 use super::chain::{self, did};
+use crate::details;
 use crate::facts::Context;
-use crate::facts::index::writes_count;
-use crate::facts::observed::Assignment;
-use crate::facts::replicas::Term;
 use crate::finding::Step;
+use crate::names::cause;
+use crate::observations::{Assignment, Op, Term, writes_count};
 use crate::report::Example;
 use crate::words::duration;
 use perjury_history::ReplicaStep;
-use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The leader of the topic-partition between two rows, if it was one node and no fault hit it.
@@ -24,14 +23,14 @@ fn leader<'c>(ctx: &'c Context<'_>, name: &str, (from, to): (usize, usize)) -> O
 /// The row of the example's lookup by time. The read that refutes it may come later.
 pub(super) fn lookup(ctx: &Context<'_>, example: &Example) -> Option<usize> {
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
-    rows.rfind(|row| ctx.history.f(*row).as_str() == "offsets-for-times")
+    rows.rfind(|row| ctx.history.op(*row) == Op::OffsetsForTimes)
 }
 
 /// Proves that a lookup by time skipped the example's record.
 pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, offset) = (example.key.clone()?, example.offset?);
     let row = lookup(ctx, example)?;
-    let reply = example.more.get("told")?.as_i64();
+    let reply = details::told(example);
     let term = leader(ctx, &name, (ctx.invoked(row)?, row))?;
     // A new leader that does not know yet how far its predecessor had committed has no record to return.
     let replicas = ctx.around.nodes.of(&name)?;
@@ -41,7 +40,7 @@ pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     }
     let node = term.node;
     let answer = reply.map_or_else(|| "no record".to_owned(), |reply| format!("offset {reply}"));
-    let asked = example.more.get("asked")?;
+    let asked = details::asked(example)?;
     let why = format!(
         "Broker {node} was asked for the first record of {name} at or after timestamp {asked} and returned {answer}: its lookup by time skipped offset \
          {offset}."
@@ -51,7 +50,7 @@ pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let mut chain = chain::of_case(ctx, example);
     chain.retain(|link| link.op != Some(row as u64));
     chain.push(did(ctx, Step::Read, row, Some(node), done));
-    Some(Proof::new("time-search-passes-over", why, name, chain))
+    Some(Proof::new(cause::TIME_SEARCH_PASSES_OVER, why, name, chain))
 }
 
 /// Proves that a leader returned nothing to a group's consumers although it had a record. A single consumer may simply not
@@ -63,7 +62,7 @@ pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let poll = rows.pop()?;
     let sent = rows.into_iter().find(|row| writes_count(ctx.history.f(*row)))?;
     let node = leader(ctx, &name, (sent, poll))?.node;
-    let group = example.more.get("group")?.as_str()?;
+    let group = details::group(example)?;
     let own = |a: &&Assignment| a.group == group && a.key == name && a.row < poll;
     let given = ctx.observed().assignments.iter().filter(own);
     let before = given.clone().rfind(|a| a.row < sent);
@@ -72,14 +71,14 @@ pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     if members.len() < 2 {
         return None;
     }
-    let ms = example.more.get("ms").and_then(Value::as_i64)?;
+    let ms = details::ms(example)?;
     let why = format!(
         "Broker {node} had offset {offset} of {name} but told {} members of group {group} in turn that there was nothing new: they polled \
          for {}.",
         members.len(),
         duration(ms.saturating_mul(1_000_000)),
     );
-    Some(Proof::new("new-records-withheld", why, name, chain::of_example(ctx, example)))
+    Some(Proof::new(cause::NEW_RECORDS_WITHHELD, why, name, chain::of_example(ctx, example)))
 }
 
 /// Proves that a leader acknowledged a deletion, and moved the beginning of its log only as far as the example's record.
@@ -100,5 +99,5 @@ pub(super) fn not_deleted(ctx: &Context<'_>, example: &Example) -> Option<Proof>
     );
     let mut chain = chain::of_example(ctx, example);
     chain.extend(chain::cut(ctx, &name, moved));
-    Some(Proof::new("beginning-kept", why, name, chain))
+    Some(Proof::new(cause::BEGINNING_KEPT, why, name, chain))
 }

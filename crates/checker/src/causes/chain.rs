@@ -2,16 +2,15 @@
 
 use super::faults::{self, seen_from};
 use crate::facts::Context;
-use crate::facts::faults::Fault;
-use crate::facts::index::{Slot, is_client};
-use crate::facts::observed::{Ends, FIGURES, LEADER_EPOCH, extension};
-use crate::facts::replicas::{Happened, Replicas, Term};
+use crate::facts::index::Slot;
 use crate::finding::{Lane, Link, Span, Step};
+use crate::observations::{
+    Ends, FIGURES, Fault, Happened, LEADER_EPOCH, Op, Replicas, Term, is_client,
+};
 use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same chain.
@@ -36,12 +35,25 @@ pub(super) fn operation(
     Link { step, time, node, process, label, text, op, line: None }
 }
 
+/// The role of a client that sends.
+pub(super) const PRODUCER: &str = "producer";
+/// How the label of a link begins in which a consumer receives records.
+pub(super) const RECEIVE: &str = "receive";
+/// What an operation without records did.
+const NOTHING: &str = "nothing";
+
 /// Who did the operation of this row: "producer 3", "consumer 5".
 pub(super) fn who(ctx: &Context<'_>, row: usize) -> String {
-    let role = match ctx.history.f(row).as_str() {
-        "send" | "txn" | "init-transactions" => "producer",
-        "poll" | "peek" | "assign" | "subscribe" | "commit" | "committed" | "assigned"
-        | "revoked" | "lost" => "consumer",
+    let role = match ctx.history.op(row) {
+        Op::Send | Op::Txn | Op::InitTransactions => PRODUCER,
+        Op::Poll
+        | Op::Peek
+        | Op::Assign
+        | Op::Subscribe
+        | Op::Commit
+        | Op::Committed
+        | Op::Assigned
+        | Op::Revoked => "consumer",
         _ => "client",
     };
     named(ctx, role, row)
@@ -49,8 +61,8 @@ pub(super) fn who(ctx: &Context<'_>, row: usize) -> String {
 
 /// The client of this row in a role.
 pub(super) fn named(ctx: &Context<'_>, role: &str, row: usize) -> String {
-    let shared = extension(ctx.history, row, "producer").and_then(Value::as_u64);
-    match (shared.filter(|_| role == "producer"), ctx.history.process(row)) {
+    let shared = ctx.history.producer(row);
+    match (shared.filter(|_| role == PRODUCER), ctx.history.process(row)) {
         (Some(number), _) => format!("{role} {number}"),
         (None, Some(Process::Client(number))) => format!("{role} {number}"),
         (None, Some(_)) => "the cluster".to_owned(),
@@ -103,13 +115,14 @@ pub(super) fn of_row(
     let name = example.key.as_deref().unwrap_or_default();
     let plain = || {
         let described = ctx.described.get().and_then(|all| all.get(&row).cloned());
-        let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), f.as_str()) {
-            (done, _) if done != "nothing" => done,
-            (_, "poll") => "received nothing".to_owned(),
-            (_, "offsets-for-times") => "asked for the offset of a time".to_owned(),
-            (_, "init-transactions") => "took over the transactional id".to_owned(),
+        let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), ctx.history.op(row))
+        {
+            (done, _) if done != NOTHING => done,
+            (_, Op::Poll) => "received nothing".to_owned(),
+            (_, Op::OffsetsForTimes) => "asked for the offset of a time".to_owned(),
+            (_, Op::InitTransactions) => "took over the transactional id".to_owned(),
             _ if !is_client(ctx.history, row) => format!("reported the state of {name}"),
-            (_, other) => format!("called {other}"),
+            _ => format!("called {}", ctx.history.spelling(row)),
         };
         match ctx.history.kind(row) {
             Kind::Fail if *f == F::Txn => format!("{done}, and its transaction was aborted"),
@@ -128,7 +141,7 @@ fn observed(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
         let offset = answer.offset.map_or_else(|| "no offset".into(), |at| format!("offset {at}"));
         return Some(format!("was told by the coordinator that {offset} of {name} was committed"));
     }
-    if let Some(claim) = observed.claims.iter().find(|c| c.row == row && c.at.1 == name) {
+    if let Some(claim) = observed.accepted.iter().find(|c| c.row == row && c.at.1 == name) {
         return Some(format!("committed offset {} of {name}", claim.offset));
     }
     if let Some(given) = observed.assignments.iter().find(|a| a.row == row && a.key == name) {

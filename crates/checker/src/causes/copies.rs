@@ -7,22 +7,21 @@
 
 use super::chain::{self, elected, operation};
 use super::{Proof, loss, slots};
+use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::extension;
 use crate::finding::{Link, Step};
+use crate::names::cause;
 use crate::report::Example;
 use crate::rules::observe::Observations;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{KeyId, Note, Process, StoredEpoch};
-use serde_json::Value;
 
 /// Proves why the example's value is at several offsets.
 pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -> Option<Proof> {
     let name = example.key.as_deref()?;
     let key = ctx.key_named(name)?;
-    let offsets = example.more.get("offsets")?.as_array()?;
-    let mut offsets = offsets.iter().filter_map(Value::as_i64);
+    let mut offsets = details::offsets(example);
     let (first, second) = (offsets.next()?, offsets.next()?);
     let value = example.value.as_ref();
     let slot = slots(ctx, key, first, value).into_iter().next()?;
@@ -50,7 +49,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
             "A batch for {name} was sent again and is at offsets {first} and {second}: without idempotence no leader can tell a retry from \
              a new batch."
         );
-        ("retry-without-idempotence", why)
+        (cause::RETRY_WITHOUT_IDEMPOTENCE, why)
     } else if let Some((sent, raised)) = raised(ctx, key, slot)
         && let stored = [(first, before.node), (second, after.node)]
             .map(|(offset, node)| stored(ctx, name, &raised, (offset, node)))
@@ -63,7 +62,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
             "The client's producer raised its epoch while a batch for {name} was not acknowledged, and sent it again: it is at offsets \
              {first} and {second}, since no leader recognises a retry across epochs."
         );
-        ("producer-epoch-raised", why)
+        (cause::PRODUCER_EPOCH_RAISED, why)
     } else if before.epoch == after.epoch || after.producers != Some(0) {
         if before.epoch != after.epoch {
             links.extend(chain::faults(ctx, before.time, after.time));
@@ -73,7 +72,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
             "Broker {} appended a batch to {name} at offset {second} that its log held at offset {first}: it did not recognise the retry.",
             after.node
         );
-        ("retry-appended-again", why)
+        (cause::RETRY_APPENDED_AGAIN, why)
     } else {
         links.extend(chain::faults(ctx, before.time, after.time));
         links.push(elected(ctx, after, ", and did not know what producers had sent before"));
@@ -82,7 +81,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
              producers' sequence numbers.",
             after.node
         );
-        ("producers-forgotten", why)
+        (cause::PRODUCERS_FORGOTTEN, why)
     };
     Some(Proof::new(cause, why, name.to_owned(), links))
 }
@@ -149,7 +148,7 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
         Some(Process::Client(process)) => Some(process),
         _ => None,
     };
-    let named = extension(ctx.history, sent, "producer").and_then(Value::as_u64);
+    let named = ctx.history.producer(sent);
     let whose = named.and_then(|producer| u32::try_from(producer).ok()).or(own)?;
     let raised = (sent..ended).find_map(|row| match ctx.history.note(row)? {
         Note::Cluster(ClusterNote {

@@ -3,8 +3,8 @@
 use super::Proof;
 use super::groups::OFFSETS;
 use crate::facts::Context;
-use crate::facts::faults::Fault;
 use crate::finding::{Link, Step};
+use crate::observations::Fault;
 use crate::report::Anomaly;
 use std::collections::BTreeSet;
 
@@ -87,9 +87,10 @@ fn of_unproved<'c>(
     }
     let faults = ctx.around.faults.iter().filter(|fault| fault.witnessed);
     let pairs = faults.flat_map(|fault| keys.iter().map(move |key| (fault, *key)));
-    let is_aside =
-        |fault: &Fault| fault.target.as_deref().is_some_and(|t| t.starts_with("follower"));
-    pairs.filter(|(fault, key)| hit_leader(ctx, key, fault) && !is_aside(fault)).collect()
+
+    pairs
+        .filter(|(fault, key)| hit_leader(ctx, key, fault) && !fault.is_aimed_at_followers())
+        .collect()
 }
 
 /// Whether a chain begins with a fault that spared the broker that then acknowledged a record.
@@ -111,7 +112,7 @@ pub(super) fn of_link<'c>(ctx: &'c Context<'_>, link: &Link) -> Option<&'c Fault
 /// Whether it hit every broker of a cluster that has several.
 pub(super) fn hit_all(ctx: &Context<'_>, fault: &Fault) -> bool {
     let mut known = ctx.around.nodes.ids().peekable();
-    let is_meant = fault.f == "kill-all" || fault.target.as_deref() == Some("all");
+    let is_meant = fault.is_aimed_at_all();
     let is_whole = known.peek().is_some() && known.all(|node| fault.nodes.contains(&node));
     fault.nodes.len() > 1 && (is_meant || is_whole)
 }
@@ -127,7 +128,7 @@ fn leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<i32> {
 
 /// A fault that was aimed at the leader of another topic-partition, as it affected this one: its broker may have led this one too.
 pub(super) fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<Fault> {
-    fault.key.as_deref().filter(|aim| *aim != key && fault.target.as_deref() == Some("leader"))?;
+    fault.key.as_deref().filter(|aim| *aim != key && fault.is_aimed_at_leader())?;
     let hit_leader = fault.nodes.contains(&leader(ctx, key, fault)?);
     Some(Fault { key: Some(key.to_owned()), hit_leader, ..fault.clone() })
 }

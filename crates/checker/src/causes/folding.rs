@@ -3,6 +3,8 @@
 use super::Proof;
 use super::brief::Cause;
 use crate::catalogue::{self, Clause};
+use crate::names;
+use crate::names::cause;
 use crate::report::{Anomaly, Example, Judgement};
 use std::collections::BTreeSet;
 
@@ -22,65 +24,97 @@ const SYMPTOMS: [Clause; 8] = [
 /// also loses a record. Otherwise the worst anomaly leads.
 fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
     match cause {
-        None => &["torn-transaction"],
-        Some("markers-differ" | "late-end-of-transaction") => &["torn-transaction", "G1a"],
-        Some("marker-missing") => &["hanging-transaction", "torn-transaction", "G1a"],
-        Some("old-producer-accepted") => &["zombie-write"],
-        Some("open-transaction-served") => &["early-read", "precommitted-read", "G1a"],
-        Some("aborted-records-served") => &["G1a"],
-        Some("aborted-position-kept") => &["exactly-once-violation", "phantom-commit"],
-        Some("compaction-kept-older") => &["lost-last-value"],
-        Some("beginning-deleted" | "retention") => &["lost-head"],
-        Some("beginning-kept") => &["deleted-record-read"],
-        Some("record-changed-by-leader") => &["corrupt-record"],
-        Some("batches-reordered") => &["int-nonmonotonic-send", "nonmonotonic-send"],
-        Some("new-leader-behind" | "deposed-leader-answers") => &["offset-regression"],
-        Some("fetch-begins-too-late" | "waiting-fetch-skips") => &["poll-skip", "int-poll-skip"],
-        Some("commit-taken-for-last" | "end-of-log-committed") => &["skipped-past-commit"],
-        Some("older-commit-answered" | "commits-lost-with-coordinator") => &["commit-regression"],
-        Some("rebalance-did-not-wait") => &["double-ownership", "zombie-commit"],
-        Some("old-generation-accepted") => &["zombie-commit"],
+        None => &[names::TORN_TRANSACTION],
+        Some(cause::MARKERS_DIFFER | cause::LATE_END_OF_TRANSACTION) => {
+            &[names::TORN_TRANSACTION, names::G1A]
+        }
+        Some(cause::MARKER_MISSING) => {
+            &[names::HANGING_TRANSACTION, names::TORN_TRANSACTION, names::G1A]
+        }
+        Some(cause::OLD_PRODUCER_ACCEPTED) => &[names::ZOMBIE_WRITE],
+        Some(cause::OPEN_TRANSACTION_SERVED) => {
+            &[names::EARLY_READ, names::PRECOMMITTED_READ, names::G1A]
+        }
+        Some(cause::ABORTED_RECORDS_SERVED) => &[names::G1A],
+        Some(cause::ABORTED_POSITION_KEPT) => {
+            &[names::EXACTLY_ONCE_VIOLATION, names::PHANTOM_COMMIT]
+        }
+        Some(cause::COMPACTION_KEPT_OLDER) => &[names::LOST_LAST_VALUE],
+        Some(cause::BEGINNING_DELETED | cause::RETENTION) => &[names::LOST_HEAD],
+        Some(cause::BEGINNING_KEPT) => &[names::DELETED_RECORD_READ],
+        Some(cause::RECORD_CHANGED_BY_LEADER) => &[names::CORRUPT_RECORD],
+        Some(cause::BATCHES_REORDERED) => &[names::INT_NONMONOTONIC_SEND, names::NONMONOTONIC_SEND],
+        Some(cause::NEW_LEADER_BEHIND | cause::DEPOSED_LEADER_ANSWERS) => {
+            &[names::OFFSET_REGRESSION]
+        }
+        Some(cause::FETCH_BEGINS_TOO_LATE | cause::WAITING_FETCH_SKIPS) => {
+            &[names::POLL_SKIP, names::INT_POLL_SKIP]
+        }
+        Some(cause::COMMIT_TAKEN_FOR_LAST | cause::END_OF_LOG_COMMITTED) => {
+            &[names::SKIPPED_PAST_COMMIT]
+        }
+        Some(cause::OLDER_COMMIT_ANSWERED | cause::COMMITS_LOST_WITH_COORDINATOR) => {
+            &[names::COMMIT_REGRESSION]
+        }
+        Some(cause::REBALANCE_DID_NOT_WAIT) => &[names::DOUBLE_OWNERSHIP, names::ZOMBIE_COMMIT],
+        Some(cause::OLD_GENERATION_ACCEPTED) => &[names::ZOMBIE_COMMIT],
         Some(
-            "retry-appended-again"
-            | "producers-forgotten"
-            | "producer-epoch-raised"
-            | "retry-without-idempotence",
-        ) => &["duplicate"],
+            cause::RETRY_APPENDED_AGAIN
+            | cause::PRODUCERS_FORGOTTEN
+            | cause::PRODUCER_EPOCH_RAISED
+            | cause::RETRY_WITHOUT_IDEMPOTENCE,
+        ) => &[names::DUPLICATE],
         Some(_) => &[],
     }
 }
 
 /// Whether a cause leads to this anomaly, even where their examples have no operation in common.
 fn leads_to(cause: Cause, name: &str) -> bool {
-    let is_missing = name.starts_with("lost-") || matches!(name, "truncated-log" | "stale-read");
+    let is_missing =
+        names::is_loss(name) || matches!(name, names::TRUNCATED_LOG | names::STALE_READ);
     match cause {
         // What compaction or a deletion removed is missing in every other sense, too.
-        "compaction-kept-older" | "beginning-deleted" => is_missing,
+        cause::COMPACTION_KEPT_OLDER | cause::BEGINNING_DELETED => is_missing,
         // The records of a transaction that ended wrongly are missing, or are read although it was aborted.
-        "markers-differ" | "late-end-of-transaction" | "marker-missing" => {
-            matches!(name, "lost-write" | "lost-tail" | "torn-transaction" | "G1a")
-        }
-        // A group resumes where its coordinator says, and is reset if that is beyond the end of the log.
-        "end-of-log-committed" | "commit-taken-for-last" | "aborted-position-kept" => {
-            matches!(name, "skipped-past-commit" | "phantom-commit" | "redelivery-outside-window")
-        }
-        // The first fetch after an assignment skips like any other.
-        "fetch-begins-too-late" | "waiting-fetch-skips" => name == "skipped-past-commit",
-        "older-commit-answered" | "commits-lost-with-coordinator" => {
-            matches!(name, "redelivery-outside-window" | "commit-regression")
-        }
-        // A log that lost its end is shorter than it was, and its offsets are given out again.
-        "acknowledged-early" | "leader-cut-its-log" | "not-on-disk" | "unclean-election" => {
+        cause::MARKERS_DIFFER | cause::LATE_END_OF_TRANSACTION | cause::MARKER_MISSING => {
             matches!(
                 name,
-                "lost-write"
-                    | "lost-tail"
-                    | "truncated-log"
-                    | "inconsistent-offsets"
-                    | "offset-regression"
-                    | "stale-read"
-                    | "realtime-order"
-                    | "nonmonotonic-send"
+                names::LOST_WRITE | names::LOST_TAIL | names::TORN_TRANSACTION | names::G1A
+            )
+        }
+        // A group resumes where its coordinator says, and is reset if that is beyond the end of the log.
+        cause::END_OF_LOG_COMMITTED
+        | cause::COMMIT_TAKEN_FOR_LAST
+        | cause::ABORTED_POSITION_KEPT => {
+            matches!(
+                name,
+                names::SKIPPED_PAST_COMMIT
+                    | names::PHANTOM_COMMIT
+                    | names::REDELIVERY_OUTSIDE_WINDOW
+            )
+        }
+        // The first fetch after an assignment skips like any other.
+        cause::FETCH_BEGINS_TOO_LATE | cause::WAITING_FETCH_SKIPS => {
+            name == names::SKIPPED_PAST_COMMIT
+        }
+        cause::OLDER_COMMIT_ANSWERED | cause::COMMITS_LOST_WITH_COORDINATOR => {
+            matches!(name, names::REDELIVERY_OUTSIDE_WINDOW | names::COMMIT_REGRESSION)
+        }
+        // A log that lost its end is shorter than it was, and its offsets are given out again.
+        cause::ACKNOWLEDGED_EARLY
+        | cause::LEADER_CUT_ITS_LOG
+        | cause::NOT_ON_DISK
+        | cause::UNCLEAN_ELECTION => {
+            matches!(
+                name,
+                names::LOST_WRITE
+                    | names::LOST_TAIL
+                    | names::TRUNCATED_LOG
+                    | names::INCONSISTENT_OFFSETS
+                    | names::OFFSET_REGRESSION
+                    | names::STALE_READ
+                    | names::REALTIME_ORDER
+                    | names::NONMONOTONIC_SEND
             )
         }
         _ => false,

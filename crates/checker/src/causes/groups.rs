@@ -8,9 +8,9 @@
 use super::Proof;
 use super::chain::{self, elected};
 use crate::facts::Context;
-use crate::facts::index::reads_count;
-use crate::facts::observed::{Range, moves};
 use crate::finding::Link;
+use crate::names::cause;
+use crate::observations::{Range, moves, reads_count};
 use crate::report::Example;
 
 /// Where Kafka's coordinators keep what groups committed.
@@ -46,7 +46,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
                 "Broker {} took over as coordinator and did not know what groups had committed to its predecessor.",
                 term.node
             );
-            ("commits-lost-with-coordinator", why, key.clone())
+            (cause::COMMITS_LOST_WITH_COORDINATOR, why, key.clone())
         }
         // The commit may have reached the one that was replaced.
         None if ctx.around.nodes.successor(OFFSETS, since, from).is_some() => return None,
@@ -54,7 +54,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         None if struck.any(|node| ctx.around.is_broken(*node, since, to)) => return None,
         None => {
             let why = "The coordinator did not change, but returned an older commit than the last one that it had accepted.";
-            ("older-commit-answered", why.to_owned(), example.key.clone()?)
+            (cause::OLDER_COMMIT_ANSWERED, why.to_owned(), example.key.clone()?)
         }
     };
     Some(Proof::new(cause, why, key, links))
@@ -65,7 +65,7 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let key = example.key.clone()?;
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
     let (given, went_on) = (rows.next()?, rows.next()?);
-    let claims = &ctx.observed().claims;
+    let claims = &ctx.observed().accepted;
     let claimed = claims.iter().find(|c| c.row == went_on && c.at.1 == key).map(|c| c.generation);
     if claimed.is_none() && !reads_count(ctx.history.f(went_on)) {
         return None;
@@ -77,13 +77,13 @@ pub(super) fn replaced(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             chain::named(ctx, "consumer", given),
             chain::named(ctx, "consumer", went_on),
         );
-        ("rebalance-did-not-wait", why)
+        (cause::REBALANCE_DID_NOT_WAIT, why)
     } else {
         claimed?;
         let why = format!(
             "The coordinator accepted a commit of {key} from a member of an earlier generation, which no longer owned the partition."
         );
-        ("old-generation-accepted", why)
+        (cause::OLD_GENERATION_ACCEPTED, why)
     };
     Some(Proof::new(cause, why, key, chain::of_case(ctx, example)))
 }
@@ -151,13 +151,13 @@ fn moved(ctx: &Context<'_>, example: &Example, committed: Range, reply: i64) -> 
                 "Groups resume one record too late: offset {offset} of {key} was committed as the next one to read, but treated as the \
                  last one processed."
             );
-            ("commit-taken-for-last", why)
+            (cause::COMMIT_TAKEN_FOR_LAST, why)
         }
         (false, true) => {
             let why = format!(
                 "The coordinator stored offset {reply} of {key}, the end of the log, instead of offset {offset}, which a member committed."
             );
-            ("end-of-log-committed", why)
+            (cause::END_OF_LOG_COMMITTED, why)
         }
         _ => return None,
     };

@@ -7,9 +7,9 @@
 use super::Proof;
 use super::chain::{self, elected};
 use crate::facts::Context;
-use crate::facts::observed::{Ends, FIGURES, LEADER_EPOCH};
-use crate::facts::replicas::Term;
 use crate::finding::{Link, Step};
+use crate::names::cause;
+use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Term};
 use crate::report::Example;
 
 /// Proves why the later of the example's two responses had a lower offset.
@@ -45,13 +45,13 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             "Broker {} became leader of {name} and reported the end of the log before it knew how far its predecessor had committed.",
             term.node
         );
-        ("new-leader-behind", why, [former, Some(term.node)])
+        (cause::NEW_LEADER_BEHIND, why, [former, Some(term.node)])
     } else if !by_new && had_answered && less <= start {
         let why = format!(
             "Broker {} had been deposed as leader of {name} but kept answering with stale data.",
             former?
         );
-        ("deposed-leader-answers", why, [Some(term.node), former])
+        (cause::DEPOSED_LEADER_ANSWERS, why, [Some(term.node), former])
     } else {
         return None;
     };

@@ -10,11 +10,12 @@ use super::chain::{self, cut, elected, operation};
 use super::{Proof, slots};
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::replicas::{Happened, Replicas, Term};
 use crate::finding::{Link, Step};
+use crate::names::cause;
+use crate::observations::{Effect, Happened, Replicas, Term};
 use crate::report::Example;
 use crate::rules::observe::Observations;
-use perjury_history::{KeyId, ReplicaStep, may_take_data};
+use perjury_history::{KeyId, ReplicaStep};
 use std::collections::BTreeSet;
 
 /// How much later than its other log lines the election of a broker may be seen.
@@ -133,7 +134,7 @@ pub(super) fn discarded(
     links.extend(chain::of_example(ctx, example).into_iter().filter(is_proof));
     let record = Record { key, name, offset, slot, row, time, acknowledged: true };
     links.push(first_promise(ctx, &record, term));
-    Some(Proof::new("topic-forgotten", why, record.name, links))
+    Some(Proof::new(cause::TOPIC_FORGOTTEN, why, record.name, links))
 }
 
 type Why = (&'static str, String, Vec<Link>);
@@ -177,25 +178,26 @@ fn replaced(
             "Offset {offset} of {name} was {promised} before it was safely on disk: broker {} came back without it.",
             how.node
         );
-        ("not-on-disk", why, "")
+        (cause::NOT_ON_DISK, why, "")
     } else if let Lack::Cut(how) = lack {
         links.extend(cut(ctx, name, how));
         let why = format!(
             "Broker {new} had offset {offset} of {name}, but truncated it away when it became leader."
         );
-        ("leader-cut-its-log", why, "")
+        (cause::LEADER_CUT_ITS_LOG, why, "")
     } else if !replicas.was_in_sync(new, old, next.time)? {
         let why = format!(
             "Broker {new} was elected leader of {name} although it was not in sync: it did not have offset {offset}."
         );
         links.extend(chain::out_of_sync(ctx, (name, replicas), new, old, next.time));
-        ("unclean-election", why, ", although it was not in sync")
+        (cause::UNCLEAN_ELECTION, why, ", although it was not in sync")
     } else {
         let why = format!(
             "Broker {old} {} offset {offset} of {name} before it had reached broker {new}, an in-sync replica, which then became leader.",
             if record.acknowledged { "acknowledged" } else { "showed consumers" },
         );
-        let cause = if record.acknowledged { "acknowledged-early" } else { "served-uncommitted" };
+        let cause =
+            if record.acknowledged { cause::ACKNOWLEDGED_EARLY } else { cause::SERVED_UNCOMMITTED };
         (cause, why, ", without the record")
     };
     let value = ctx.quoted(ctx.index.key(record.key), record.slot);
@@ -216,7 +218,7 @@ fn lost_data(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> bool {
     ctx.around.faults.iter().any(|fault| {
         fault.nodes.contains(&node)
             && fault.start.is_some_and(|start| (from..=to).contains(&start))
-            && may_take_data(&fault.f)
+            && fault.effect == Effect::TakesData
     })
 }
 
@@ -263,9 +265,9 @@ fn kept(
     if let Some(moved) = moved {
         let is_legal = ctx.beginnings().explain(ctx, record.key, record.slot, Some(moved.row));
         let (cause, remark) = if is_legal {
-            ("retention", "as its settings allow")
+            (cause::RETENTION, "as its settings allow")
         } else {
-            ("beginning-deleted", "which its settings do not allow")
+            (cause::BEGINNING_DELETED, "which its settings do not allow")
         };
         let why = format!(
             "Broker {} deleted the start of its log of {name}, including offset {offset}, {remark}.",
@@ -301,7 +303,7 @@ fn kept(
         let mut links = chain::faults(ctx, term.time, leads.time);
         links.push(chain::of_node(ctx, Step::Restarted, at, label, text));
         links.push(elected(ctx, leads, ", with other records there"));
-        return Some(("divergent-log-kept", why, links));
+        return Some((cause::DIVERGENT_LOG_KEPT, why, links));
     }
     let older = slots(ctx, record.key, offset, None).into_iter().find_map(|other| {
         let sent = seen.get(record.key, offset, other).sent?;
@@ -314,7 +316,7 @@ fn kept(
                  it mistook the batch for a retry.",
                 term.node
             );
-            ("taken-for-retry", why, Vec::new())
+            (cause::TAKEN_FOR_RETRY, why, Vec::new())
         })
 }
 

@@ -20,14 +20,16 @@ mod writes;
 
 use self::folding::{Group, Named};
 use crate::catalogue::brief::{self, brief};
+use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::{Finding, Link};
+use crate::names;
+use crate::names::cause;
 use crate::report::{Anomaly, Example, Judgement, Report};
 use crate::rules::observe::Observations;
-use perjury_history::{KeyId, SHRUNK_FROM, Scalar};
+use perjury_history::{KeyId, Scalar};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The result of a proof.
@@ -111,7 +113,7 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     }
     // The copies of a duplicate are out of order, which is no news.
     let has_duplicate =
-        |group: &&mut Group<'_>| group.anomalies.iter().any(|(name, _)| *name == "duplicate");
+        |group: &&mut Group<'_>| group.anomalies.iter().any(|(name, _)| *name == names::DUPLICATE);
     if let Some(group) = groups.iter_mut().find(has_duplicate) {
         group.anomalies.extend(legal.into_iter().filter(|(_, a)| a.rule == crate::rules::COPY));
     }
@@ -222,8 +224,7 @@ fn shown(anomaly: &Anomaly, key: Option<&str>, chain: &[Link]) -> usize {
 
 /// What would prove the cause of this anomaly.
 fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
-    let whole = ctx.history.header.other.get(SHRUNK_FROM).filter(|of| of["anomaly"] == anomaly);
-    match whole.and_then(|of| of["cause"].as_str()) {
+    match ctx.history.cause_in_whole(anomaly) {
         Some(cause) => {
             format!(
                 "The proof needs the history from which this one was shrunk, which shows: {cause}"
@@ -245,11 +246,11 @@ const UNEXPLAINED: &str = "The elections and log changes that the brokers report
 
 /// Causes of which some cases look like those of another one, but not the other way round.
 const LOOK_LIKE: [(&str, &str); 5] = [
-    ("retry-appended-again", "producers-forgotten"),
-    ("deposed-leader-answers", "time-search-passes-over"),
-    ("older-commit-answered", "commits-lost-with-coordinator"),
-    ("end-of-log-committed", "commit-taken-for-last"),
-    ("rebalance-did-not-wait", "old-generation-accepted"),
+    (cause::RETRY_APPENDED_AGAIN, cause::PRODUCERS_FORGOTTEN),
+    (cause::DEPOSED_LEADER_ANSWERS, cause::TIME_SEARCH_PASSES_OVER),
+    (cause::OLDER_COMMIT_ANSWERED, cause::COMMITS_LOST_WITH_COORDINATOR),
+    (cause::END_OF_LOG_COMMITTED, cause::COMMIT_TAKEN_FOR_LAST),
+    (cause::REBALANCE_DID_NOT_WAIT, cause::OLD_GENERATION_ACCEPTED),
 ];
 
 /// Once a cause is proved, the cases that it also explains prove no other cause, whatever their anomaly.
@@ -287,11 +288,11 @@ fn violated(report: &Report, name: &str) -> bool {
 
 /// Causes in the handling of sequence numbers: two producers that both count as one send the same numbers.
 const OF_SEQUENCES: [&str; 5] = [
-    "batches-reordered",
-    "missing-batch-accepted",
-    "producers-forgotten",
-    "retry-appended-again",
-    "taken-for-retry",
+    cause::BATCHES_REORDERED,
+    cause::MISSING_BATCH_ACCEPTED,
+    cause::PRODUCERS_FORGOTTEN,
+    cause::RETRY_APPENDED_AGAIN,
+    cause::TAKEN_FOR_RETRY,
 ];
 
 fn prove(
@@ -301,14 +302,13 @@ fn prove(
     name: &str,
     example: &Example,
 ) -> Option<Proof> {
-    let discarded =
-        name.starts_with("lost-").then(|| loss::discarded(ctx, seen, example)).flatten();
+    let discarded = names::is_loss(name).then(|| loss::discarded(ctx, seen, example)).flatten();
     // What clients saw says what broke; only the nodes can say why.
     if discarded.is_some() || !ctx.around.nodes.spoke() {
         return discarded;
     }
     let proof = mechanism(ctx, report, seen, name, example)?;
-    if OF_SEQUENCES.contains(&proof.cause) && violated(report, "zombie-write") {
+    if OF_SEQUENCES.contains(&proof.cause) && violated(report, names::ZOMBIE_WRITE) {
         return transactions::prove(ctx, report, name, example);
     }
     Some(proof)
@@ -324,52 +324,52 @@ fn mechanism(
     // Where the configuration promises less, clients may have done it.
     let broken = |wanted: &str| name == wanted && violated(report, name);
     match name {
-        "lost-write"
-        | "lost-tail"
-        | "lost-head"
-        | "inconsistent-offsets"
-        | "truncated-log"
-        | "phantom-read" => {
+        names::LOST_WRITE
+        | names::LOST_TAIL
+        | names::LOST_HEAD
+        | names::INCONSISTENT_OFFSETS
+        | names::TRUNCATED_LOG
+        | names::PHANTOM_READ => {
             let key = ctx.key_named(example.key.as_deref()?)?;
             let lost = example.offset.and_then(|offset| {
                 let slots = slots(ctx, key, offset, example.value.as_ref());
                 slots.into_iter().find_map(|slot| loss::prove(ctx, seen, (key, offset, slot)))
             });
             lost.or_else(|| transactions::prove(ctx, report, name, example))
-                .or_else(|| writes::left_out(ctx, example).filter(|_| broken("lost-write")))
+                .or_else(|| writes::left_out(ctx, example).filter(|_| broken(names::LOST_WRITE)))
         }
-        "int-nonmonotonic-send" | "nonmonotonic-send" if broken(name) => {
+        names::INT_NONMONOTONIC_SEND | names::NONMONOTONIC_SEND if broken(name) => {
             writes::reordered(ctx, example)
         }
-        "corrupt-record" => writes::changed(ctx, example),
-        "wrong-offset-for-time" => answers::by_time(ctx, example),
-        "deleted-record-read" if broken(name) => answers::not_deleted(ctx, example),
-        "starved-partition" => answers::nothing(ctx, example),
-        "duplicate" => copies::prove(ctx, seen, example),
-        "offset-regression" | "stale-read" => leaders::prove(ctx, example),
-        "G1a"
-        | "early-read"
-        | "precommitted-read"
-        | "torn-transaction"
-        | "hanging-transaction"
-        | "zombie-write"
+        names::CORRUPT_RECORD => writes::changed(ctx, example),
+        names::WRONG_OFFSET_FOR_TIME => answers::by_time(ctx, example),
+        names::DELETED_RECORD_READ if broken(name) => answers::not_deleted(ctx, example),
+        names::STARVED_PARTITION => answers::nothing(ctx, example),
+        names::DUPLICATE => copies::prove(ctx, seen, example),
+        names::OFFSET_REGRESSION | names::STALE_READ => leaders::prove(ctx, example),
+        names::G1A
+        | names::EARLY_READ
+        | names::PRECOMMITTED_READ
+        | names::TORN_TRANSACTION
+        | names::HANGING_TRANSACTION
+        | names::ZOMBIE_WRITE
             if broken(name) =>
         {
             transactions::prove(ctx, report, name, example)
         }
-        "exactly-once-violation" => transactions::offsets_kept(ctx, example, example.offset?),
-        "phantom-commit" => transactions::offsets_kept(ctx, example, example.offset? - 1)
+        names::EXACTLY_ONCE_VIOLATION => transactions::offsets_kept(ctx, example, example.offset?),
+        names::PHANTOM_COMMIT => transactions::offsets_kept(ctx, example, example.offset? - 1)
             .or_else(|| groups::answered(ctx, example)),
-        "commit-regression" => groups::gone_back(ctx, example),
-        "zombie-commit" | "double-ownership" => groups::replaced(ctx, example),
-        "skipped-past-commit" => groups::skipped(ctx, example),
-        "lost-last-value" => {
+        names::COMMIT_REGRESSION => groups::gone_back(ctx, example),
+        names::ZOMBIE_COMMIT | names::DOUBLE_OWNERSHIP => groups::replaced(ctx, example),
+        names::SKIPPED_PAST_COMMIT => groups::skipped(ctx, example),
+        names::LOST_LAST_VALUE => {
             let key = example.key.clone()?;
             let why = format!(
                 "Compaction of {key} removed the newest value of a record key and kept an older one."
             );
             let chain = chain::of_example(ctx, example);
-            Some(Proof::new("compaction-kept-older", why, key, chain))
+            Some(Proof::new(cause::COMPACTION_KEPT_OLDER, why, key, chain))
         }
         _ => None,
     }
@@ -380,8 +380,7 @@ fn places(ctx: &Context<'_>, example: &Example) -> Vec<(KeyId, i64)> {
     let Some(key) = example.key.as_deref().and_then(|key| ctx.key_named(key)) else {
         return Vec::new();
     };
-    let all = example.more.get("offsets").and_then(Value::as_array);
-    let all = all.into_iter().flatten().filter_map(Value::as_i64);
+    let all = details::offsets(example);
     example.offset.into_iter().chain(all).map(|offset| (key, offset)).collect()
 }
 

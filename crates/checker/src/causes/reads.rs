@@ -10,6 +10,8 @@ use super::chain::did;
 use crate::facts::Context;
 use crate::facts::walk::Gap;
 use crate::finding::Step;
+use crate::names;
+use crate::names::cause;
 use perjury_history::{F, KeyId, Process, ReplicaStep};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -25,12 +27,12 @@ const PLACES_MAX: u32 = 64;
 
 /// The anomalies that skipped records appear as.
 pub(super) const PASSED_OVER: [&str; 6] = [
-    "lost-write",
-    "truncated-log",
-    "stale-read",
-    "resurrected-write",
-    "poll-skip",
-    "int-poll-skip",
+    names::LOST_WRITE,
+    names::TRUNCATED_LOG,
+    names::STALE_READ,
+    names::RESURRECTED_WRITE,
+    names::POLL_SKIP,
+    names::INT_POLL_SKIP,
 ];
 
 /// A record that was acknowledged and read, and that a poll went past while its leader had it.
@@ -61,7 +63,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
         }
         let why = "Brokers answered fetches from a later offset than was asked for: consumers missed records that were in the log \
                    before they began to fetch.";
-        return Some(proof(ctx, &case, "fetch-begins-too-late", why));
+        return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
     }
     let is_new = |sent: usize, poll: usize| {
         let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
@@ -70,7 +72,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     };
     let case = passed_over(ctx, is_new).filter(|_| is_scattered)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
-    Some(proof(ctx, &case, "waiting-fetch-skips", why))
+    Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
 }
 
 fn proof(ctx: &Context<'_>, case: &Case, cause: &'static str, why: &str) -> Proof {

@@ -9,13 +9,12 @@
 use super::Proof;
 use super::chain::{self, did};
 use crate::facts::Context;
-use crate::facts::observed::{Committed, extension};
 use crate::finding::{Link, Step};
+use crate::names;
+use crate::names::cause;
+use crate::observations::{Committed, asked_offsets, says_transaction_ended};
 use crate::report::{Example, Report};
 use perjury_history::Kind;
-
-/// The error that a coordinator returns to the producer of a transaction that has ended: Kafka's code and librdkafka's name for it.
-pub(super) const ENDED: [&str; 2] = ["INVALID_TXN_STATE", "InvalidTransactionalState"];
 
 /// Proves why the example shows more or less of a transaction than was committed.
 pub(super) fn prove(
@@ -32,39 +31,39 @@ pub(super) fn prove(
     });
     let leader = node.map_or_else(|| "A leader".to_owned(), |node| format!("Broker {node}"));
     let mut chain = chain::of_case(ctx, example);
-    if name == "torn-transaction" {
+    if name == names::TORN_TRANSACTION {
         chain.extend(passed(ctx, example));
     }
-    let (cause, why) = if violated("zombie-write") {
+    let (cause, why) = if violated(names::ZOMBIE_WRITE) {
         let why = "A producer kept writing after another one had taken over its transactional id: it was not fenced.";
-        ("old-producer-accepted", why.to_owned())
-    } else if violated("hanging-transaction") {
+        (cause::OLD_PRODUCER_ACCEPTED, why.to_owned())
+    } else if violated(names::HANGING_TRANSACTION) {
         let why = format!(
             "A transaction ended, but {key} never got its marker: there it stays open, and holds back read_committed consumers, until \
              another transaction of its producer ends."
         );
-        ("marker-missing", why)
+        (cause::MARKER_MISSING, why)
     } else if let Some(refused) = refused(ctx) {
         let done = "was refused, because its transaction had already been ended".to_owned();
         chain.push(did(ctx, Step::Acknowledged, refused, None, done));
         let why = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
                    applied to the next.";
-        ("late-end-of-transaction", why.to_owned())
-    } else if violated("early-read") || violated("precommitted-read") {
+        (cause::LATE_END_OF_TRANSACTION, why.to_owned())
+    } else if violated(names::EARLY_READ) || violated(names::PRECOMMITTED_READ) {
         let why = format!(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
-        ("open-transaction-served", why)
-    } else if name == "torn-transaction" && was_aborted_there(ctx, example)? {
+        (cause::OPEN_TRANSACTION_SERVED, why)
+    } else if name == names::TORN_TRANSACTION && was_aborted_there(ctx, example)? {
         let why = format!(
             "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
         );
-        ("markers-differ", why)
-    } else if name == "G1a" && !violated("torn-transaction") && are_served(ctx, &key)? {
+        (cause::MARKERS_DIFFER, why)
+    } else if name == names::G1A && !violated(names::TORN_TRANSACTION) && are_served(ctx, &key)? {
         let why = format!(
             "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
         );
-        ("aborted-records-served", why)
+        (cause::ABORTED_RECORDS_SERVED, why)
     } else {
         return None;
     };
@@ -123,7 +122,7 @@ fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
 /// Proves that the position of an aborted transaction stayed committed, and skipped the record at this offset.
 pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) -> Option<Proof> {
     let key = example.key.clone()?;
-    let position = |row: usize| extension(ctx.history, row, "offsets")?.get(&key)?.as_i64();
+    let position = |row: usize| asked_offsets(ctx.history, row)?.of(&key);
     // An application that starts asks its group where to resume.
     let is_relevant =
         |answer: &&Committed| answer.at.1 == key && answer.offset.is_some_and(|to| to > offset);
@@ -144,14 +143,11 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
         "The coordinator kept offset {to} of {key} as committed although its transaction was aborted: the next consumer resumed after \
          records that nobody had processed."
     );
-    Some(Proof::new("aborted-position-kept", why, key, chain))
+    Some(Proof::new(cause::ABORTED_POSITION_KEPT, why, key, chain))
 }
 
 /// The first operation that was refused since its transaction had ended.
 fn refused(ctx: &Context<'_>) -> Option<usize> {
-    let ended = |row: &usize| {
-        let error = ctx.history.extra(*row).and_then(|extra| extra.error.as_ref());
-        error.is_some_and(|error| ENDED.contains(&error.code.as_str()))
-    };
+    let ended = |row: &usize| ctx.history.error(*row).is_some_and(says_transaction_ended);
     ctx.index.data_completions().find(ended)
 }

@@ -9,8 +9,9 @@ use super::chain::{did, operation, who};
 use super::{Proof, slots};
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::replicas::Term;
 use crate::finding::{Link, Step};
+use crate::names::cause;
+use crate::observations::Term;
 use crate::report::Example;
 use perjury_history::KeyId;
 
@@ -98,7 +99,7 @@ fn out_of_batch(sent: &Sent<'_, '_>, slot: Slot, offset: i64) -> Option<Proof> {
     let done = format!("received offset {} of {name}, but never offset {offset}", offset - 1);
     let read = did(ctx, Step::Read, poll, Some(node), done);
     let chain = vec![sent.link(node, slot, Some(offset)), read];
-    Some(sent.proof("batch-written-in-part", why, chain))
+    Some(sent.proof(cause::BATCH_WRITTEN_IN_PART, why, chain))
 }
 
 /// The record was acknowledged without an offset, and what was sent after it is in the log.
@@ -115,7 +116,7 @@ fn whole_batch(sent: &Sent<'_, '_>, slot: Slot, behind: &[(Slot, Option<i64>)]) 
         sent.name,
     );
     let chain = vec![sent.link(node, slot, None), sent.link(node, next, Some(offset))];
-    Some(sent.proof("missing-batch-accepted", why, chain))
+    Some(sent.proof(cause::MISSING_BATCH_ACCEPTED, why, chain))
 }
 
 /// Proves that the leader changed the order of an operation's records, or that of two operations which were in flight together.
@@ -147,7 +148,7 @@ pub(super) fn reordered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     );
     let chain =
         vec![sent.link(node, first.0, Some(first.1)), next.link(node, second.0, Some(second.1))];
-    Some(sent.proof("batches-reordered", why, chain))
+    Some(sent.proof(cause::BATCHES_REORDERED, why, chain))
 }
 
 /// Proves that a record was changed by the leader that wrote it.
@@ -164,5 +165,5 @@ pub(super) fn changed(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let acknowledged = did(ctx, Step::Acknowledged, sent, Some(node), done);
     let done = format!("received other bytes at offset {offset}, under a valid checksum");
     let read = did(ctx, Step::Read, poll, None, done);
-    Some(Proof::new("record-changed-by-leader", why, name, vec![acknowledged, read]))
+    Some(Proof::new(cause::RECORD_CHANGED_BY_LEADER, why, name, vec![acknowledged, read]))
 }

@@ -1,9 +1,8 @@
 //! How faults affected clients: elections, first successes, gaps.
 
-use crate::facts::faults::{Fault, FaultTimeline};
-use crate::facts::index::writes_count;
+use crate::observations::{Fault, FaultTimeline, Recording, writes_count};
 use crate::report::{Availability, FaultReport};
-use perjury_history::{History, KeyId, Kind, MopRef};
+use perjury_history::{KeyId, Kind, MopRef};
 use std::cell::OnceCell;
 
 const NS_PER_MS: i64 = 1_000_000;
@@ -53,7 +52,7 @@ impl Sends {
     /// next send.
     fn longest_gap(
         &self,
-        history: &History,
+        history: &Recording<'_>,
         around: &FaultTimeline,
         (from, to): (i64, i64),
     ) -> Option<(i64, i64)> {
@@ -85,7 +84,7 @@ impl Sends {
         longest
     }
 
-    fn find_peaks(&self, history: &History, around: &FaultTimeline) -> Vec<usize> {
+    fn find_peaks(&self, history: &Recording<'_>, around: &FaultTimeline) -> Vec<usize> {
         let (mut peaks, mut longest) = (Vec::new(), i64::MIN);
         for (at, (row, since)) in self.ok.iter().enumerate().rev() {
             let time = history.time(*row as usize).filter(|time| time > since);
@@ -101,7 +100,7 @@ impl Sends {
     }
 
     /// The time of the first ok completion whose send was invoked at or after `from`.
-    fn first_ok(&self, history: &History, from: i64) -> Option<i64> {
+    fn first_ok(&self, history: &Recording<'_>, from: i64) -> Option<i64> {
         let at = self
             .ok
             .partition_point(|(row, _)| history.time(*row as usize).is_some_and(|t| t < from));
@@ -126,7 +125,7 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// Looks at the sends that were invoked at or after `time`.
-    pub(crate) fn since(history: &History, time: i64) -> Self {
+    pub(crate) fn since(history: &Recording<'_>, time: i64) -> Self {
         let mut progress = Progress::default();
         for i in history.client_rows(writes_count, |kind| kind == Kind::Invoke) {
             if history.time(i) < Some(time) || !sends(history, i) {
@@ -143,12 +142,12 @@ impl Progress {
 }
 
 #[inline]
-fn sends(history: &History, i: usize) -> bool {
+fn sends(history: &Recording<'_>, i: usize) -> bool {
     history.mops(i).any(|m| matches!(m, MopRef::Send { .. }))
 }
 
 /// Measures availability. A history without times yields only what its cluster events show.
-pub(crate) fn measure(history: &History, around: &FaultTimeline) -> Availability {
+pub(crate) fn measure(history: &Recording<'_>, around: &FaultTimeline) -> Availability {
     let keys: Vec<Option<KeyId>> =
         around.faults.iter().map(|f| key_of(history, f.key.as_deref())).collect();
     let mut by_key: Vec<Option<Box<Sends>>> = (0..history.keys_len()).map(|_| None).collect();
@@ -180,7 +179,12 @@ pub(crate) fn measure(history: &History, around: &FaultTimeline) -> Availability
     }
 }
 
-fn felt(history: &History, around: &FaultTimeline, fault: &Fault, sends: &Sends) -> FaultReport {
+fn felt(
+    history: &Recording<'_>,
+    around: &FaultTimeline,
+    fault: &Fault,
+    sends: &Sends,
+) -> FaultReport {
     let end = around.end_of(fault);
     let first = fault.start.and_then(|s| Some(around.between(s, sends.first_ok(history, s)?)));
     let gap = fault.start.zip(end).and_then(|(s, e)| sends.longest_gap(history, around, (s, e)));
@@ -213,7 +217,7 @@ fn leader_after(around: &FaultTimeline, fault: &Fault) -> Option<u64> {
     ms(around.between(start, next))
 }
 
-fn key_of(history: &History, name: Option<&str>) -> Option<KeyId> {
+fn key_of(history: &Recording<'_>, name: Option<&str>) -> Option<KeyId> {
     let name = name?;
     history.key_id(&name.into()).or_else(|| {
         let number = name.parse::<i64>().ok()?;

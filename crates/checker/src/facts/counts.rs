@@ -1,11 +1,12 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Totals, has_data, own};
+use crate::facts::index::{KeyIndex, Totals, own};
 use crate::ledger::{Fates, Ledger, PartitionLedger};
+use crate::observations::{Recording, has_data};
 use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use crate::words::natural;
-use perjury_history::{F, History, Kind, MopRef};
+use perjury_history::{F, Kind, MopRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -16,7 +17,7 @@ const KEYS_MAX: usize = 256;
 const POINTS_MAX: usize = 256;
 
 /// Counts what needs no index: outcomes, records and errors.
-pub(crate) fn rows(history: &History) -> Counts {
+pub(crate) fn rows(history: &Recording<'_>) -> Counts {
     let open: Vec<usize> = history.open_rows().filter(|i| history.process(*i).is_some()).collect();
     let outcomes = |is_meant: &dyn Fn(&F) -> bool| {
         let rows = |kind: Kind| history.client_rows(is_meant, move |one| one == kind);
@@ -176,7 +177,7 @@ impl Bands<'_> {
 
 impl OkOps {
     /// Counts them; `bands` are disjoint and ascending.
-    pub(crate) fn count(history: &History, bands: &[(i64, i64)]) -> Self {
+    pub(crate) fn count(history: &Recording<'_>, bands: &[(i64, i64)]) -> Self {
         let mut ok = OkOps::default();
         let new = || Bands { bands, known: 0..0, answer: false };
         let (mut now, mut soon) = (new(), new());

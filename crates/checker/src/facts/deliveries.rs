@@ -1,7 +1,7 @@
 //! What polls returned to the members of each group.
 
 use super::index::{Index, KeyIndex};
-use super::observed::{group_of, unsettles};
+use crate::observations::{Op, unsettles};
 use perjury_history::{F, KeyId, Kind, Process};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -95,7 +95,7 @@ impl Deliveries {
         let mut groups: BTreeMap<Process, String> = BTreeMap::new();
         // A consumer with manually assigned partitions that commits nothing is not a member of the unnamed group.
         let mut alone: BTreeSet<Process> = BTreeSet::new();
-        let commits = history.rows_of(|f| matches!(f, F::Other(f) if &**f == "commit"));
+        let commits = history.rows_of_ops(|op| op == Op::Commit);
         let committing: BTreeSet<Process> =
             commits.filter_map(|row| history.process(row)).collect();
         for row in 0..history.len() {
@@ -103,7 +103,7 @@ impl Deliveries {
             if history.kind(row) == Kind::Invoke {
                 continue;
             }
-            if let Some(group) = group_of(history, row) {
+            if let Some(group) = history.group(row) {
                 groups.insert(process, group);
             }
             match history.f(row) {
@@ -118,7 +118,7 @@ impl Deliveries {
                 }
                 _ => continue,
             }
-            if history.kind(row) == Kind::Info || unsettles(history.f(row), history.error(row)) {
+            if history.kind(row) == Kind::Info || unsettles(history.op(row), history.error(row)) {
                 all.doubtful.insert(process);
             }
             if history.kind(row) != Kind::Ok {

@@ -12,9 +12,10 @@
 
 use crate::facts::index::{Index, KeyIndex, Sign, Slot};
 use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
+use crate::observations::Recording;
 use crate::peers::Peers;
 use crate::words;
-use perjury_history::{F, History, KeyId, Kind};
+use perjury_history::{F, KeyId, Kind};
 use perjury_linear::Budget;
 
 /// Which dependency edges to add.
@@ -27,8 +28,13 @@ pub struct KafkaOptions {
 }
 
 /// Finds the cycles of a Kafka history. Vertices are the rows of completed sends, polls and txns.
-pub fn find_kafka(history: &History, options: &KafkaOptions, budget: &mut dyn Budget) -> Findings {
-    find_indexed(&Index::build(history, 1), options, budget, &Peers::default())
+pub fn find_kafka(
+    history: &perjury_history::History,
+    options: &KafkaOptions,
+    budget: &mut dyn Budget,
+) -> Findings {
+    let (history, around) = crate::observations::read(history, &crate::options::Options::default());
+    find_indexed(&Index::build(&history, &around), options, budget, &Peers::default())
 }
 
 /// [`find_kafka`] on tables that exist already.
@@ -51,7 +57,7 @@ pub(crate) fn find_indexed(
 
 struct Kafka<'i, 'h> {
     index: &'i Index<'h>,
-    history: &'h History,
+    history: &'h Recording<'h>,
     ww: bool,
 }
 

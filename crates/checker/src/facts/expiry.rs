@@ -5,12 +5,14 @@
 //! `offsets.retention.minutes`; KIP-211).
 
 use super::Context;
+use crate::observations::{
+    Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
+};
+use perjury_history::Claim;
 
-use super::observed::{asked_offsets, group_of, has_failed, keys, seeks, sought};
-use super::points::{Points, by_name, figure};
 use super::tally::Excuse;
-use perjury_history::{F, IsolationLevel, Kind, Process, Scalar, SubVia};
-use serde_json::Value;
+use crate::points::{Points, by_name, figure};
+use perjury_history::{F, IsolationLevel, Kind, Process, SubVia};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
@@ -60,36 +62,16 @@ pub(crate) fn moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> 
     (commits_by_itself && ctx.seeks().any(key, from..until)).then(|| Excuse::allowed(MOVED))
 }
 
-/// The topic of a key. Keys that are numbers are the partitions of one.
-pub(crate) fn topic_of(key: &Scalar) -> &str {
-    match key {
-        Scalar::Str(key) => topic(key),
-        Scalar::Int(_) => "",
-    }
-}
-
-/// Whether a send to this key leaves the partition of this topic to its client: it names the topic alone, or partition -1.
-pub(crate) fn is_anywhere_in(key: &Scalar, topic: &str) -> bool {
-    matches!(key, Scalar::Str(key) if matches!(key.strip_prefix(topic), Some("" | "--1")))
-}
-
-/// The topic of `topic-partition`.
-pub(crate) fn topic(key: &str) -> &str {
-    match key.rsplit_once('-') {
-        Some((topic, partition)) if partition.parse::<u32>().is_ok() => topic,
-        _ => key,
-    }
-}
-
 /// Why a member that is not in the history may have committed for a group between two rows: one of the generations in between is
-/// unknown. Perjury's recorders record all members.
+/// unknown, and nobody states that all members are recorded.
 pub(crate) fn unknown_members(
     ctx: &Context<'_>,
     group: &str,
     (from, until): (usize, usize),
 ) -> Option<Excuse> {
-    let is_foreign = ctx.history.header.workload.is_none();
-    (is_foreign && ctx.lacks_generation(group, from, until)).then(|| Excuse::unspecified(UNKNOWN))
+    let is_open =
+        !ctx.history.claims.states(Claim::AllPolls) && ctx.lacks_generation(group, from, until);
+    is_open.then(|| Excuse::unless(Claim::AllPolls, UNKNOWN))
 }
 
 /// The rows of the last successful deletion of a group that ended before this row, if nobody set or removed offsets by hand
@@ -97,13 +79,10 @@ pub(crate) fn unknown_members(
 pub(crate) fn deletion(ctx: &Context<'_>, group: &str, before: usize) -> Option<(usize, usize)> {
     let removals = &ctx.observed().removals;
     let row = *removals[..removals.partition_point(|row| *row < before)].last()?;
-    let f = ctx.history.f(row).as_str().trim_start_matches(':');
-    let invoked = ctx.invoked(row).filter(|_| ctx.is_ok(row) && f.contains("group"))?;
-    let is_named = |row: usize| {
-        let names = ctx.history.json(row).and_then(Value::as_array);
-        names.is_some_and(|names| names.iter().any(|name| name == group))
-    };
-    (f.starts_with("delete") && (is_named(row) || is_named(invoked))).then_some((invoked, row))
+    let invoked =
+        ctx.invoked(row).filter(|_| ctx.is_ok(row) && ctx.history.op(row) == Op::DeleteGroups)?;
+    let is_named = |row: usize| listed_names(ctx.history, row).any(|name| name == group);
+    (is_named(row) || is_named(invoked)).then_some((invoked, row))
 }
 
 /// What an administrator removes.
@@ -147,9 +126,9 @@ fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
     };
     let mut all = Vec::new();
     for &row in &ctx.observed().removals {
-        let named = match group_of(history, row) {
+        let named = match history.group(row) {
             Some(named) => vec![named],
-            None if history.f(row).as_str().contains("offsets") => Vec::new(),
+            None if history.op(row) != Op::DeleteGroups => Vec::new(),
             None => keys(history, row),
         };
         all.extend(or_any(named).into_iter().map(|name| (Removed::Group(name), row)));
@@ -160,7 +139,7 @@ fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
     }
     by_name(all.into_iter().filter_map(|(removed, row)| {
         let ended = history.pair(row).map_or(row, |other| other.max(row));
-        let has_failed = has_failed(history, ended, false);
+        let has_failed = has_failed(history, ended);
         // A removal without an answer may take effect at any later time.
         let is_open = !ctx.is_ok(ended)
             && history.process(ended).is_some_and(Process::is_client)
@@ -255,7 +234,7 @@ fn activity(ctx: &Context<'_>) -> BTreeMap<(String, Keeper), Activity> {
         let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
         let new = || (String::new(), BTreeSet::from_iter(may_subscribe.then_some(None)));
         let (group, topics) = members.entry(process).or_insert_with(new);
-        if let Some(named) = group_of(history, row) {
+        if let Some(named) = history.group(row) {
             *group = named;
         }
         match (history.f(row), history.kind(row)) {
@@ -268,9 +247,10 @@ fn activity(ctx: &Context<'_>) -> BTreeMap<(String, Keeper), Activity> {
         }
         // A client that queries a group's offsets need not be a member. Without members, each topic-partition's offset expires
         // separately.
-        let topics = topics.iter().filter(|_| history.f(row).as_str() != "committed");
+        let topics = topics.iter().filter(|_| history.op(row) != Op::Committed);
         let asked = asked_offsets(history, row).filter(|_| history.kind(row) != Kind::Fail);
-        let commits = asked.into_iter().flatten().map(|(key, _)| Keeper::Commit(key.clone()));
+        let commits =
+            asked.into_iter().flat_map(Offsets::keys).map(|key| Keeper::Commit(key.to_owned()));
         for keeper in topics.cloned().map(Keeper::Member).chain(commits) {
             all.entry((group.clone(), keeper))
                 .or_default()

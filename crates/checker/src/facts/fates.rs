@@ -11,13 +11,13 @@
 //! 7. *undetermined*.
 
 use super::Context;
-use super::faults::FinalRead;
-use super::index::{KeyIndex, Sign, Slot, is_partly_answered, writes_count};
+use super::index::{KeyIndex, Sign, Slot, is_partly_answered};
 use super::losses::{self, bound};
 use super::passed_over::Class;
 use super::retention::{Beginning, Shown};
 use super::sightings::Sightings;
 use crate::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Spans};
+use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
 use perjury_history::{KeyId, Kind, MopRef};
 use rustc_hash::FxHashSet;

@@ -3,12 +3,10 @@
 //! A cluster reports its settings periodically, and they may change at any moment in between. So each reported value may have
 //! been in force from the previous report until the next one.
 
-use super::expiry::topic;
-use super::faults::Described;
 use super::retention::Retention;
+use crate::observations::{Described, configuration, topic};
 use crate::options::Options;
 use perjury_history::Configuration;
-use perjury_history::note::Setting;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Settings that one topic had for some time.
@@ -163,27 +161,4 @@ fn periods(
         Period { rows: around(at), config, retention }
     };
     all.into_iter().enumerate().map(period).collect()
-}
-
-/// A configuration with what the cluster described last of brokers and of a topic, and with what was said by options.
-fn configuration(
-    stated: &Configuration,
-    described: [Option<&Described>; 2],
-    options: &Options,
-) -> Configuration {
-    let mut config = stated.clone();
-    for Described { topic, values, .. } in described.into_iter().flatten() {
-        // Topics that clients create have the replication factor that they requested.
-        let settings = values.iter().filter(|(name, _)| *name != "default.replication.factor");
-        let of = topic.as_ref().map_or("brokers".into(), |topic| format!("topic {topic}"));
-        for (name, Setting { value, source }) in settings {
-            // Most settings decide nothing here, and a value that Kafka does not have is as good as none.
-            let _ = config.set(name, value, &format!("{of}, {source}"));
-        }
-    }
-    for (name, value) in &options.config {
-        // Options from users are validated earlier (`Options::with_setting`).
-        let _ = config.set(name, value, "option");
-    }
-    config
 }

@@ -2,9 +2,12 @@
 
 use super::Context;
 use super::expiry::Keeping;
-use super::observed::{Assignment, is_seek, seeks};
-use super::points::{Points, by_name, figure};
 use super::seeks::Seeks;
+use crate::facts::tally::Excuse;
+use crate::observations::Assignment;
+use crate::observations::seeks;
+use crate::points::{Points, by_name, figure};
+use perjury_history::Claim;
 use perjury_history::{F, KeyId, Process};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -47,6 +50,12 @@ impl Context<'_> {
         *ends[id.index()].get_or_init(|| self.find_end(id))
     }
 
+    /// Why a log may be longer than [`Context::end_of`] says.
+    pub(crate) fn unrecorded_sends(&self) -> Option<Excuse> {
+        const RULE: &str = "A producer that is not in the history may have made the log longer.";
+        self.history.lacks(Claim::AllProducers).then(|| Excuse::unless(Claim::AllProducers, RULE))
+    }
+
     /// The seeks of all clients.
     pub(crate) fn seeks(&self) -> &Seeks {
         self.lookups.seeks.get_or_init(|| Seeks::find(self.history, &self.observed.seeks))
@@ -57,7 +66,7 @@ impl Context<'_> {
         let history = self.history;
         let all = self.lookups.moving.get_or_init(|| {
             let moves = |row: &usize| {
-                is_seek(history.f(*row)) || *history.f(*row) == F::Assign || seeks(history, *row)
+                history.op(*row).is_seek() || *history.f(*row) == F::Assign || seeks(history, *row)
             };
             let mut all: BTreeMap<_, Vec<usize>> = BTreeMap::new();
             for row in (0..history.len()).filter(moves) {
@@ -97,7 +106,7 @@ impl Context<'_> {
     fn generations(&self) -> BTreeMap<String, Points<i64, 3>> {
         let given = self.observed.assignments.iter().map(|a| (&a.group, a.generation, a.row));
         // A member that keeps what it has goes through generations in which nothing is assigned (KIP-848).
-        let committed = self.observed.claims.iter().map(|c| (&c.at.0, c.generation, c.row));
+        let committed = self.observed.accepted.iter().map(|c| (&c.at.0, c.generation, c.row));
         let mut shown: BTreeMap<(&String, i64), usize> = BTreeMap::new();
         for (group, generation, row) in given.chain(committed) {
             if let Some(generation) = generation.filter(|generation| *generation >= 0) {

@@ -2,15 +2,13 @@
 //! missing from the end.
 
 use super::Context;
-use super::faults::FinalRead;
 use super::index::{KeyIndex, NONE, Sign, Slot};
-use super::observed::{Ends, GROUPS, HIGH_WATERMARK, extension};
 use super::passed_over::cover;
-use super::positions::STARTS;
-use super::promises::is_printed;
+
 use super::walk::{Gap, Start};
-use crate::facts::points::{Points, by_name, figure};
+use crate::observations::{Ends, Field, FinalRead, HIGH_WATERMARK, Recorder};
 use crate::options::Contract;
+use crate::points::{Points, by_name, figure};
 use perjury_history::{IsolationLevel, KeyId, Kind, MopRef, Process};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -102,7 +100,7 @@ fn turns(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> BTreeMap<u32, Points<(
         // Compaction leaves offsets empty as well, but only of records that have keys.
         let is_bridged = || {
             bridges.get(place as usize) == Some(&true)
-                && !ctx.history.event(row).ext.contains_key("record_key")
+                && !ctx.history.says_at(row, Field::RecordKey)
         };
         let follows = next.replace(place + 1) == Some(place)
             && (key.offset_at(place - 1) == offset - 1 || is_bridged());
@@ -203,7 +201,7 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
                 by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
             }
             None if contract == Contract::Jepsen => false,
-            None if is_printed(ctx.history) => {
+            None if ctx.history.recorder == Recorder::Printed => {
                 let Some(Process::Client(producer)) = ctx.history.process(writer) else {
                     return false;
                 };
@@ -237,11 +235,11 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
 pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
     let from_beginning = ctx.promises.config.from_beginning;
     // What Kafka's tools print may begin anywhere.
-    if from_beginning == Some(false) || is_printed(ctx.history) {
+    if from_beginning == Some(false) || ctx.history.recorder == Recorder::Printed {
         return 0;
     }
     let says_where = |row: usize| {
-        GROUPS.iter().chain(&STARTS).any(|name| extension(ctx.history, row, name).is_some())
+        ctx.history.says_at(row, Field::Group) || ctx.history.says_at(row, Field::Start)
     };
     // An assigned consumer may resume at a committed offset.
     let is_open = |start: &&Start| {
@@ -374,7 +372,7 @@ fn highest_since(ctx: &Context<'_>, begin: usize) -> Vec<Option<i64>> {
 
 /// Whether consumers are shown every record, also those of open transactions.
 fn sees_all(ctx: &Context<'_>) -> bool {
-    let config = &ctx.history.header.config;
+    let config = ctx.history.stated_config();
     config.isolation_level == Some(IsolationLevel::ReadUncommitted)
 }
 

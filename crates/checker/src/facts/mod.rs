@@ -1,64 +1,56 @@
 //! The facts: what a history shows, before any judgement. Rules receive them as a [`Context`].
 
 pub(crate) mod availability;
-pub(crate) mod clients;
-pub(crate) mod clocks;
 pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
 pub(crate) mod expiry;
 pub(crate) mod fates;
-pub(crate) mod faults;
-pub(crate) mod foreign;
 pub(crate) mod in_force;
 pub(crate) mod index;
 pub(crate) mod lookups;
 pub(crate) mod losses;
-pub(crate) mod observed;
 mod overall;
 pub(crate) mod passed_over;
-pub(crate) mod points;
 pub(crate) mod positions;
 pub(crate) mod promises;
 pub(crate) mod removals;
-pub(crate) mod replicas;
 pub(crate) mod retention;
 mod seeks;
 mod sentences;
 mod sightings;
 pub(crate) mod tally;
 pub(crate) mod walk;
-mod when;
 
-use self::clocks::Clocks;
 use self::deliveries::Deliveries;
 use self::fates::KeyFates;
-use self::faults::FaultTimeline;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
 use self::lookups::Lookups;
 use self::losses::{Lost, LostTail};
-use self::observed::Observed;
 use self::overall::Overall;
 use self::passed_over::Passed;
 use self::positions::Positions;
-use self::promises::{Promises, is_printed};
+use self::promises::Promises;
 use self::removals::Removals;
 use self::retention::Beginnings;
 use self::tally::At;
 use self::walk::{Keep, Lag, Walk};
+use crate::observations::{
+    Clocks, FaultTimeline, Field, Observed, Recorder, Recording, Settings, unplaced_keys,
+    writes_count,
+};
 use crate::options::{Contract, Options};
 use crate::peers::Peers;
 use crate::report::Availability;
-use perjury_history::{
-    Acks, History, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
-};
+use perjury_history::Claim;
+use perjury_history::{Acks, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 /// The inputs of every analysis.
 pub(crate) struct Context<'a> {
     /// The history.
-    pub(crate) history: &'a History,
+    pub(crate) history: &'a Recording<'a>,
     /// The shared tables.
     pub(crate) index: Index<'a>,
     /// Acknowledgements whose offset is not that of their record.
@@ -103,7 +95,7 @@ pub(crate) struct Context<'a> {
 
 /// The tables by key before their logs are ordered, and the acknowledgements that were taken out of them.
 fn tables(
-    history: &History,
+    history: &Recording<'_>,
     around: &FaultTimeline,
     promises: &Promises,
     options: &Options,
@@ -130,13 +122,13 @@ fn tables(
 /// The row by which the offsets of an unconfirmed commit had certainly been stored. Outputs show that only for a transaction.
 fn offsets_taken(index: &Index<'_>, promises: &Promises, row: usize) -> Option<usize> {
     let f = index.history.f(row);
-    index.taken_by(row).filter(|_| index::writes_count(f) && promises.atomic(f))
+    index.taken_by(row).filter(|_| writes_count(f) && promises.atomic(f))
 }
 
 impl<'a> Context<'a> {
     /// Builds the shared tables and walks the history.
     pub(crate) fn new(
-        history: &'a History,
+        history: &'a Recording<'a>,
         around: &'a FaultTimeline,
         promises: &'a Promises,
         options: &'a Options,
@@ -162,11 +154,11 @@ impl<'a> Context<'a> {
         let keep = Keep {
             examples: options.examples_max,
             skips: if is_removing || may_lose { usize::MAX } else { options.examples_max },
-            from_beginning: promises.config.from_beginning == Some(true),
+            from_beginning: promises.config.from_beginning == Some(true) && history.first() == 0,
             is_idempotent: promises.is_idempotent(),
             is_durable: promises.durable(None),
             silent_groups: promises.subscribes() && !promises.records_rebalances,
-            has_all_members: is_printed(history),
+            has_all_members: history.recorder == Recorder::Printed,
             is_removing,
             may_be_moved: is_removing && promises.config.from_beginning != Some(true),
             as_reference: options.contract == Contract::Jepsen,
@@ -206,7 +198,7 @@ impl<'a> Context<'a> {
     /// Where a case is, if this shard counts it. The first counts those that are about no topic-partition with records.
     pub(crate) fn at(&self, row: usize, key: impl Into<Option<KeyId>>) -> At {
         let key = key.into();
-        let is_first = || self.history.header.shard.is_none_or(|shard| shard.number == 0);
+        let is_first = || self.history.shard().is_none_or(|shard| shard.number == 0);
         key.map_or_else(is_first, |key| self.index.owns(key)).then_some((row, key))
     }
 
@@ -268,7 +260,7 @@ impl<'a> Context<'a> {
             _ if self.promises.commits_positions => false,
             Some(true) => false,
             Some(false) => {
-                let is_said = self.history.header.config.auto_commit.is_some();
+                let is_said = self.history.stated_config().auto_commit.is_some();
                 is_said || !self.observed.commits.is_empty()
             }
             None => self.observed.transactional.contains(group),
@@ -295,7 +287,7 @@ impl<'a> Context<'a> {
         // Only a recorded producer shows where the log ends: a consumer may lag.
         let is_last_sent = key.writer(key.picked_at(last)).is_some();
         // Records whose partition was left to the client may be here.
-        let has_unplaced = !index::unplaced_keys(self.history, id).is_empty();
+        let has_unplaced = !unplaced_keys(self.history, id).is_empty();
         let is_known =
             is_whole && writes_once && is_last_sent && !has_unplaced && !key.slots().any(is_open);
         let marker = i64::from(config.transactional.is_none());
@@ -304,8 +296,7 @@ impl<'a> Context<'a> {
 
     /// Whether consumers without a position reset by duration, and so may start anywhere in a log (KIP-1106).
     pub(crate) fn begins_by_age(&self) -> bool {
-        let reset = self.options.config.get("auto.offset.reset");
-        reset.is_some_and(|reset| reset.starts_with("by_duration"))
+        self.options.resets_by_duration()
     }
 
     /// Whether the first record of the topic-partition was acknowledged in the history, so that nobody had read it before.
@@ -318,9 +309,10 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the value was written more than once on purpose: several operations sent it, or it was there before anybody in the
-    /// history did and is elsewhere as well. Perjury's recorders never write a value again.
+    /// history did and is elsewhere as well. That takes an unrecorded producer.
     pub(crate) fn was_written_again(&self, key: &KeyIndex, slot: Slot) -> bool {
-        let is_known = self.history.header.workload.is_some();
+        let claims = &self.history.claims;
+        let is_known = claims.states(Claim::StartedEmpty) && claims.states(Claim::AllProducers);
         let stands_twice = || key.first_and_last(slot).is_some_and(|(first, last)| first < last);
         let was_there = || {
             let read = key.first_read(slot);
@@ -422,12 +414,11 @@ impl<'a> Context<'a> {
     /// The topic-partition, offset and timestamp of each record whose producer says which timestamp it gave it.
     pub(crate) fn producer_timestamps(&self) -> Vec<(KeyId, i64, i64)> {
         let mut all = Vec::new();
-        if !self.history.has_field("record_ts") {
+        if !self.history.says(Field::RecordTs) {
             return all;
         }
         for row in self.index.data_completions().filter(|row| self.is_ok(*row)) {
-            let ts = observed::extension(self.history, row, "record_ts");
-            let Some(ts) = ts.and_then(serde_json::Value::as_i64) else { continue };
+            let Some(ts) = self.history.record_ts(row) else { continue };
             self.index.for_each_write(row, |id, slot, offset| {
                 let is_there = |at: &i64| self.index.key(id).slot_at_offset(*at) == Some(slot);
                 all.extend(offset.filter(is_there).map(|offset| (id, offset, ts)));
@@ -479,7 +470,13 @@ impl<'a> Context<'a> {
 
     /// The acks that the operation at `row` asked for, if the history says so for each operation.
     pub(crate) fn acks(&self, row: usize) -> Option<Acks> {
-        promises::asked_acks(self.history, row)
+        self.history.acks(row)
+    }
+
+    /// The settings of the client that ran the operation at `row`: its own, or else those of all clients.
+    pub(crate) fn settings(&self, row: usize) -> Settings<'a> {
+        let isolation = self.promises.isolation(self.history, row);
+        Settings { isolation, ..self.history.settings(row).or(&self.promises.config) }
     }
 
     /// When somebody first read a record after this offset.

@@ -3,32 +3,21 @@
 //! Perjury's recorders have one consumer per process, record every seek, and rewind after an operation that is not ok. Other applications
 //! may not, so a jump between two of their polls need not be the cluster's fault.
 
-use super::index::{Index, reads_count};
-use super::observed::{GROUPS, Observed, extension, group_of, is_known, offset_in};
-use super::promises::is_librdkafka;
+use super::index::Index;
 use super::tally::{Excuse, Tally};
 use super::walk::{Jump, Keep, Walk};
+use crate::observations::{Field, Observed, Op, Recorder, Recording, reads_count};
 use crate::options::{Contract, Options};
-use perjury_history::{F, History, Kind, MopRef, Process};
+use perjury_history::Claim;
+use perjury_history::{F, Kind, MopRef, Process};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
-
-/// The fields that identify a poll's consumer within its process.
-const NAMES: [&str; 7] =
-    ["member", "consumer", "consumer_id", "client_id", "client-id", "client.id", "clientId"];
-
-/// The fields in which an assign or a poll says from which offset it asked to read.
-pub(super) const STARTS: [&str; 4] = ["offset", "fetch_offset", "start_offset", "from_offset"];
-
-/// All fields by which a poll may show that it need not continue after the one before.
-pub(crate) fn fields() -> impl Iterator<Item = &'static str> {
-    GROUPS.into_iter().chain(NAMES).chain(STARTS)
-}
 
 const ANOTHER: &str = "The two polls name different consumers, and each consumer has its own position (Kafka consumer, offsets and \
                        consumer position).";
 const ASKED: &str = "The client asked to read from this offset (Kafka protocol guide, Fetch).";
-const RESTARTED: &str = "Between these polls the client crashed, or did something unknown that may have moved or replaced its consumer.";
+const RESTARTED: &str = "Between these polls the client crashed or restarted, which may have moved or replaced its consumer.";
+const OPAQUE: &str = "Between these polls the client did something unknown that may have moved or replaced its consumer.";
 const REASSIGNED: &str = "The consumer was reassigned between these polls. It forgets its positions when it changes its group or \
                           stops subscribing, and with librdkafka at every assign (Kafka consumer, assign; librdkafka, rd_kafka_assign).";
 const UNANSWERED: &str =
@@ -41,6 +30,8 @@ const REWOUND: &str = "A transaction was aborted between these polls, and the co
 #[derive(Debug, Clone, Copy)]
 enum Event {
     Restart,
+    /// An operation of an unknown name.
+    Opaque,
     Reassignment,
     /// A poll or transaction that is not ok.
     Failure,
@@ -50,21 +41,27 @@ enum Event {
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
     events: BTreeMap<Process, Vec<(usize, Event)>>,
-    /// Whether any row has one of the [`fields`].
+    /// Whether any row names its group, its consumer or the offset that it asks for.
     has_fields: bool,
 }
 
 impl Positions {
     /// Collects the events.
-    pub(crate) fn find(history: &History, options: &Options) -> Self {
-        if history.header.workload.is_some() || options.contract == Contract::Jepsen {
+    pub(crate) fn find(history: &Recording<'_>, options: &Options) -> Self {
+        if history.recorder == Recorder::Perjury || options.contract == Contract::Jepsen {
             return Positions::default();
         }
-        let restarts = history.client_rows(|f| *f == F::Crash || !is_known(f), Kind::is_completion);
+        let restarts =
+            history.client_ops(|op| matches!(op, Op::Crash | Op::Restart), Kind::is_completion);
+        let opaque = history.client_ops(
+            |op| op == Op::Opaque && !history.claims.states(Claim::AllSeeks),
+            Kind::is_completion,
+        );
         let failures =
             history.client_rows(reads_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
         let mut all = reassignments(history);
         all.extend(restarts.map(|row| (row, Event::Restart)));
+        all.extend(opaque.map(|row| (row, Event::Opaque)));
         all.extend(failures.map(|row| (row, Event::Failure)));
         all.sort_unstable_by_key(|(row, _)| *row);
         let mut events: BTreeMap<Process, Vec<(usize, Event)>> = BTreeMap::new();
@@ -73,7 +70,8 @@ impl Positions {
                 events.entry(process).or_default().push((row, event));
             }
         }
-        Positions { events, has_fields: fields().any(|name| history.has_field(name)) }
+        let fields = [Field::Group, Field::Consumer, Field::Start];
+        Positions { events, has_fields: fields.into_iter().any(|field| history.says(field)) }
     }
 
     /// Walks the history. A jump that these events explain is not sound, and does not count as skipping records.
@@ -88,19 +86,19 @@ impl Positions {
         }
         let all = Keep { examples: usize::MAX, skips: usize::MAX, ..keep };
         let mut walk = Walk::run(index, threads, all);
-        let is_legal = |jump: &Jump| self.excuse(index, observed, jump).is_some();
-        let legal = walk.poll_skip.cases().filter(|jump| is_legal(jump));
+        let excuse = |jump: &Jump| self.excuse(index, observed, jump);
+        let legal = walk.poll_skip.cases().filter(|jump| excuse(jump).is_some());
         let legal: FxHashSet<_> =
             legal.map(|jump| (jump.key.index(), jump.row, landing(index, jump))).collect();
         for (key, passages) in walk.passages.iter_mut().enumerate() {
             passages
                 .retain(|gap| gap.first == 0 || !legal.contains(&(key, gap.row, Some(gap.end))));
         }
-        let cut = |tally: Tally<Jump>| tally.without(keep.examples, |_| false);
+        let cut = |tally: Tally<Jump>| tally.without(keep.examples, |_| None);
         Walk {
-            poll_skip: walk.poll_skip.without(keep.skips, is_legal),
-            poll_back: walk.poll_back.without(keep.examples, is_legal),
-            int_poll_skip: walk.int_poll_skip.without(keep.skips, |_| false),
+            poll_skip: walk.poll_skip.without(keep.skips, excuse),
+            poll_back: walk.poll_back.without(keep.examples, excuse),
+            int_poll_skip: walk.int_poll_skip.without(keep.skips, |_| None),
             int_poll_back: cut(walk.int_poll_back),
             int_send_skip: cut(walk.int_send_skip),
             int_send_back: cut(walk.int_send_back),
@@ -117,11 +115,7 @@ impl Positions {
         jump: &Jump,
     ) -> Option<Excuse> {
         let (history, before, row) = (index.history, jump.before as usize, jump.row as usize);
-        let differs = |name: &&str| {
-            let both = extension(history, before, name).zip(extension(history, row, name));
-            both.is_some_and(|(one, other)| one != other)
-        };
-        if self.has_fields && GROUPS.iter().chain(&NAMES).any(differs) {
+        if self.has_fields && history.are_of_two_consumers(before, row) {
             return Some(Excuse::allowed(ANOTHER));
         }
         if self.has_fields && was_asked_for(index, jump) {
@@ -129,13 +123,18 @@ impl Positions {
         }
         let events = self.events.get(&history.process(row)?)?;
         let until = &events[..events.partition_point(|(at, _)| *at < row)];
-        let mut between = until.iter().rev().take_while(|(at, _)| before < *at);
-        between.find_map(|(at, event)| match event {
+        let between = until.iter().rev().take_while(|(at, _)| before < *at);
+        let is_opaque = |(_, event): &(usize, Event)| matches!(event, Event::Opaque);
+        let known = between.clone().find_map(|(at, event)| match event {
+            Event::Opaque => None,
             Event::Restart => Some(Excuse::unspecified(RESTARTED)),
             Event::Reassignment => Some(Excuse::allowed(REASSIGNED)),
             Event::Failure if jump.delta > 1 => read_on(index, *at, jump),
             Event::Failure => (*history.f(*at) == F::Txn && is_committed(index, observed, jump))
                 .then(|| Excuse::allowed(REWOUND)),
+        });
+        known.or_else(|| {
+            between.clone().any(is_opaque).then(|| Excuse::unless(Claim::AllSeeks, OPAQUE))
         })
     }
 }
@@ -146,23 +145,21 @@ fn was_asked_for(index: &Index<'_>, jump: &Jump) -> bool {
     let is_assign =
         |at: &usize| *history.f(*at) == F::Assign && history.process(*at) == history.process(row);
     let asks = |at: usize| {
-        let offset =
-            STARTS.iter().find_map(|name| extension(history, at, name)).and_then(offset_in);
-        offset.is_some_and(|offset| {
+        history.start(at).is_some_and(|offset| {
             Some(index.key(jump.key).index_from(offset)) == landing(index, jump)
         })
     };
-    STARTS.iter().any(|name| history.has_field(name))
+    history.says(Field::Start)
         && (asks(row) || (jump.before as usize..row).filter(is_assign).any(asks))
 }
 
 /// The assignments and subscriptions that reset a consumer's positions.
-fn reassignments(history: &History) -> Vec<(usize, Event)> {
-    let always = history.header.versions.keys().any(|name| is_librdkafka(name));
+fn reassignments(history: &Recording<'_>) -> Vec<(usize, Event)> {
+    let always = history.uses_librdkafka();
     let mut last: BTreeMap<Option<Process>, (&F, Option<String>)> = BTreeMap::new();
     let mut all = Vec::new();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
-        let (f, group) = (history.f(row), group_of(history, row));
+        let (f, group) = (history.f(row), history.group(row));
         let Some((was, of)) = last.insert(history.process(row), (f, group.clone())) else {
             continue;
         };

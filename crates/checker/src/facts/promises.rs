@@ -12,24 +12,21 @@
 //! destroy stored data (power loss, a lost or damaged disk) are another matter: with a single in-sync replica
 //! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
 //! if all replicas were hit at once (Kafka design, replication). Each fault kind declares whether it destroys data
-//! ([`perjury_history::FaultKind::takes_data`]). A fault of another tool may have destroyed data unless its name rules that out
-//! ([`may_take_data`]).
+//! ([`perjury_history::FaultKind::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
 
-use super::clients::{Levels, take_defaults};
-use super::expiry::topic;
-use super::faults::{Described, Fault, FaultTimeline};
 use super::in_force::InForce;
-use super::observed::{
-    commits_without_offsets, extension, is_known, is_rebalance, leaves_open, rebalance_log, to_text,
-};
 use super::retention::Retention;
-use crate::options::{Budgets, Options};
-use perjury_history::formats::SOURCE;
-use perjury_history::{
-    Acks, Configuration, F, Format, Header, History, IsolationLevel, KeyId, OpError, Process,
-    Scalar, SubVia, may_take_data,
+use crate::observations::leaves_open;
+use crate::observations::topic;
+use crate::observations::{
+    Described, Effect, Fault, FaultTimeline, Field, Levels, Op, Recorder, Recording,
+    commits_without_offsets, has_rebalance_log, is_used,
 };
-use serde_json::{Map, Value};
+use crate::options::{Budgets, Options};
+use perjury_history::Claim;
+use perjury_history::{
+    Acks, Configuration, F, IsolationLevel, KeyId, OpError, Process, Scalar, SubVia,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -48,8 +45,7 @@ pub(crate) struct Promises {
     pub(crate) shares: bool,
     /// Whether clients commit their positions on request, and the history does not say what these were.
     pub(crate) commits_positions: bool,
-    /// Whether clients may commit offsets in unknown operations.
-    pub(crate) commits_otherwise: bool,
+
     /// What retention may have deleted.
     pub(crate) retention: Retention,
     /// Whether it may have deleted anything while the history was recorded.
@@ -69,10 +65,12 @@ pub(crate) struct Promises {
     /// The `isolation.level` of the consumers that say it by themselves, and that of all others.
     isolation: (Arc<Levels>, Option<IsolationLevel>),
     storage_faults: StorageFaults,
+    /// Whether only transactional ids show that there are transactions, so that not every operation is one.
+    is_transactional_by_ids: bool,
 }
 
 /// The source to cite for the presence of transactions, if the configuration does not say that every operation is one.
-pub(crate) const IDS: &str = "transactional ids in the history";
+const IDS: &str = "transactional ids in the history";
 
 /// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
 pub(crate) const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
@@ -90,10 +88,11 @@ enum StorageFaults {
 
 impl StorageFaults {
     /// Those that the header or the rows name.
-    fn of(header: &Header, around: &FaultTimeline, config: &Configuration) -> Self {
-        let taking = || around.faults.iter().filter(|fault| may_take_data(&fault.f));
-        let by_others = around.foreign.iter().filter(|f| f.takes_data()).map(|f| f.nodes).max();
-        let is_named = by_others.is_some() || header.nemesis.iter().any(|f| may_take_data(f));
+    fn of(history: &Recording<'_>, around: &FaultTimeline, config: &Configuration) -> Self {
+        let taking = || around.faults.iter().filter(|fault| fault.effect == Effect::TakesData);
+        let by_others =
+            around.foreign.iter().filter(|f| f.effect == Effect::TakesData).map(|f| f.nodes).max();
+        let is_named = by_others.is_some() || history.asks_to_take_data();
         if taking().next().is_none() && !is_named {
             return StorageFaults::None;
         }
@@ -113,7 +112,7 @@ impl StorageFaults {
             let is_enough = hit.len() >= config.min_insync_replicas.unwrap_or(1).max(2) as usize;
             let is_on = |other: &&Fault| {
                 other.start <= one.start
-                    && !other.f.contains("clock")
+                    && other.effect != Effect::MovesClocks
                     && around.end_of(other).is_none_or(|end| Some(end) >= one.start)
             };
             hit.extend(
@@ -135,8 +134,7 @@ impl Promises {
     /// The promises of this history under these options. Settings count as the cluster described them, whatever was asked for;
     /// where they changed, the weaker promise counts. How consumers get their partitions is taken from the header, else from the
     /// options, else from what they did.
-    pub(crate) fn new(history: &History, around: &FaultTimeline, options: &Options) -> Self {
-        let header = &history.header;
+    pub(crate) fn new(history: &Recording<'_>, around: &FaultTimeline, options: &Options) -> Self {
         let of_use = |one: &&Described| one.topic.as_ref().is_none_or(|t| is_used(history, t));
         let described: Vec<&Described> = around.described.iter().filter(of_use).collect();
         let is_described = |key: &str| {
@@ -149,7 +147,7 @@ impl Promises {
                 Scalar::Str(key) => self::topic(key) != &**key && !is_described(key),
                 Scalar::Int(_) => false,
             });
-        let in_force = InForce::new(&header.config, &described, others, options);
+        let in_force = InForce::new(history.stated_config(), &described, others, options);
         let mut config = in_force.weakest();
         turn_off_idempotence(&mut config);
         if config.sub_via.is_empty() {
@@ -159,11 +157,13 @@ impl Promises {
             config.sub_via = observed(history);
         }
         let subscribes = config.sub_via.contains(&SubVia::Subscribe);
-        if config.transactional.is_none() && has_transactional_ids(history) {
+        let is_transactional_by_ids =
+            config.transactional.is_none() && has_transactional_ids(history);
+        if is_transactional_by_ids {
             config.transactional = Some(true);
             config.sources.insert("transactional".into(), IDS.into());
         }
-        take_defaults(&mut config, &header.versions);
+        history.take_defaults(&mut config);
         let isolation = (Arc::new(Levels::of(history)), config.isolation_level);
         if isolation.0.has(IsolationLevel::ReadCommitted) {
             config.isolation_level = Some(IsolationLevel::ReadCommitted);
@@ -171,30 +171,30 @@ impl Promises {
         let has_transactions =
             config.transactional.unwrap_or_else(|| history.has(|f| *f == F::Txn));
         let is_weak = matches!(config.acks, Some(Acks::None | Acks::Leader));
-        let asks_for_all = |row: usize| is_weak && asked_acks(history, row) == Some(Acks::All);
+        let asks_for_all = |row: usize| is_weak && history.acks(row) == Some(Acks::All);
         let asks_for_less = |row: usize| !is_weak && is_plain(history, row);
-        let storage_faults = StorageFaults::of(header, around, &config);
+        let storage_faults = StorageFaults::of(history, around, &config);
         let retention = Retention::of(&config);
         Promises {
             in_force: Arc::new(in_force),
             retention,
             expires: retention.is_at_work(around.end),
-            asks_for_all: history.rows_that_may_have(&["acks"]).any(asks_for_all),
-            asks_for_less: history.rows_that_may_have(&["acks", "idempotence"]).any(asks_for_less),
+            asks_for_all: history.rows_that_may_say(Field::Acks).any(asks_for_all),
+            asks_for_less: [Field::Acks, Field::Idempotence]
+                .into_iter()
+                .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
             elects_unclean: around.elects_unclean,
             has_transactions,
-            aborts_apart: history.has(aborts),
+            aborts_apart: history.has_op(|op| op == Op::AbortTransaction),
             hides_uncommitted: has_transactions
                 && config.isolation_level != Some(IsolationLevel::ReadUncommitted),
-            records_rebalances: subscribes && records_rebalances(history),
-            shares: history
-                .client_rows(|f| matches!(f, F::Subscribe | F::Other(_)), |_| true)
-                .any(|row| is_of_share_group(history.f(row), history.extra(row).map(|e| &e.ext))),
+            records_rebalances: subscribes
+                && (history.claims.states(Claim::AllSeeks) || records_rebalances(history)),
+            shares: history.has_share_groups(),
             commits_positions: commits_without_offsets(history).next().is_some(),
-            commits_otherwise: header.workload.is_none()
-                && history.client_rows(may_commit, |_| true).next().is_some(),
+            is_transactional_by_ids,
             isolation,
-            budgets: budgets(header, &config, options.budgets),
+            budgets: budgets(history.budgets(), &config, options.budgets),
             config,
             storage_faults,
         }
@@ -213,7 +213,12 @@ impl Promises {
     }
 
     /// What was promised in one case: by the settings of its topic meanwhile, and to the producers of these operations.
-    pub(crate) fn of_case(&self, history: &History, key: Option<&str>, rows: &[usize]) -> Self {
+    pub(crate) fn of_case(
+        &self,
+        history: &Recording<'_>,
+        key: Option<&str>,
+        rows: &[usize],
+    ) -> Self {
         let mut own = self.clone();
         let (first, last) = (rows.iter().min(), rows.iter().max());
         if let (Some(key), Some((first, last))) = (key, first.copied().zip(last.copied())) {
@@ -223,7 +228,7 @@ impl Promises {
             own.config.fsync_before_ack = there.fsync_before_ack;
         }
         if let Some(row) = rows.iter().find(|row| is_plain(history, **row)) {
-            own.config.acks = asked_acks(history, *row).or(own.config.acks);
+            own.config.acks = history.acks(*row).or(own.config.acks);
             own.config.idempotence = Some(false);
             own.asks_for_all = false;
         }
@@ -278,7 +283,7 @@ impl Promises {
     }
 
     /// The `isolation.level` of this row's consumer, if known.
-    pub(crate) fn isolation(&self, history: &History, row: usize) -> Option<IsolationLevel> {
+    pub(crate) fn isolation(&self, history: &Recording<'_>, row: usize) -> Option<IsolationLevel> {
         let (own, others) = &self.isolation;
         own.at(history, row).or(*others)
     }
@@ -298,8 +303,7 @@ impl Promises {
     /// Whether such an operation takes effect as a whole or not at all. A `txn` counts as a transaction if the history does not
     /// say, as the reference does.
     pub(crate) fn atomic(&self, f: &F) -> bool {
-        let is_seen = self.config.sources.get("transactional").is_some_and(|from| from == IDS);
-        self.config.transactional.filter(|_| !is_seen).unwrap_or(*f == F::Txn)
+        self.config.transactional.filter(|_| !self.is_transactional_by_ids).unwrap_or(*f == F::Txn)
     }
 
     /// Whether such an operation may be atomic: recorders that do not mention transactions may run every operation in one.
@@ -365,62 +369,6 @@ impl Promises {
     }
 }
 
-/// Whether the client of this name is built on librdkafka.
-pub(crate) fn is_librdkafka(name: &str) -> bool {
-    name.contains("rdkafka") || name.starts_with("confluent-kafka") || name == "kcat"
-}
-
-/// The acks that the operation of a row asks for by itself.
-pub(crate) fn asked_acks(history: &History, row: usize) -> Option<Acks> {
-    let acks = extension(history, row, "acks")?;
-    match acks.as_i64() {
-        Some(n) => n.to_string().parse().ok(),
-        None => acks.as_str()?.parse().ok(),
-    }
-}
-
-/// Whether the operation itself shows that its producer is not idempotent, as is every producer that does not wait for all in-sync
-/// replicas.
-fn is_plain(history: &History, row: usize) -> bool {
-    let is_off = || extension(history, row, "idempotence").is_some_and(|on| to_text(on) == "false");
-    matches!(asked_acks(history, row), Some(Acks::None | Acks::Leader)) || is_off()
-}
-
-/// Whether anything was sent to this topic or read from it. Keys that name no topic may be of any.
-pub(crate) fn is_used(history: &History, topic: &str) -> bool {
-    (0u32..).zip(0..history.keys_len()).any(|(id, _)| match history.key(KeyId(id)) {
-        Scalar::Str(key) => match key.rsplit_once('-') {
-            Some((of, partition)) => of == topic || partition.parse::<u32>().is_err(),
-            None => true,
-        },
-        Scalar::Int(_) => true,
-    }) || history.keys_len() == 0
-}
-
-/// Whether this is the end of a transaction that a client aborted.
-fn aborts(f: &F) -> bool {
-    let F::Other(f) = f else { return false };
-    let letters = f.chars().filter(char::is_ascii_alphabetic);
-    letters.map(|letter| letter.to_ascii_lowercase()).eq("aborttransaction".chars())
-}
-
-/// Whether this is an unknown function whose name mentions commits or offsets, such as `commitAsync`, and is not a query.
-fn may_commit(f: &F) -> bool {
-    const QUERIES: [&str; 7] = ["get", "list", "fetch", "describe", "query", "end", "beginning"];
-    let name = f.as_str().to_lowercase();
-    let is_query = QUERIES.iter().any(|verb| name.trim_start_matches(':').starts_with(verb));
-    !is_known(f) && !is_query && (name.contains("commit") || name.contains("offset"))
-}
-
-/// Whether a client took a transactional id.
-fn has_transactional_ids(history: &History) -> bool {
-    history.rows_of(|f| matches!(f, F::Other(_) | F::Txn)).any(|row| match history.f(row) {
-        F::Other(f) => f.trim_start_matches(':') == "init-transactions",
-        F::Txn => extension(history, row, "transactional_id").is_some(),
-        _ => false,
-    })
-}
-
 /// Settings that conflict with idempotence turn it off, unless it was asked for (Kafka producer configuration,
 /// `enable.idempotence`).
 fn turn_off_idempotence(config: &mut Configuration) {
@@ -438,30 +386,9 @@ fn turn_off_idempotence(config: &mut Configuration) {
     config.sources.insert("idempotence".into(), format!("{because} turns it off"));
 }
 
-/// Whether a client's operation with these further fields shows that it is a member of a share group.
-pub(crate) fn is_of_share_group(f: &F, fields: Option<&Map<String, Value>>) -> bool {
-    let shares = |(name, value): (&String, &Value)| {
-        let text = value.as_str().unwrap_or_default().trim_start_matches(':').to_lowercase();
-        (name.contains("share") && value != false)
-            || text == "share"
-            || text.contains("shareconsumer")
-    };
-    match f {
-        F::Subscribe => fields.is_some_and(|fields| fields.iter().any(shares)),
-        F::Other(f) => f.trim_start_matches(':').starts_with("acknowledge"),
-        _ => false,
-    }
-}
-
-/// Whether the history is what Kafka's tools printed.
-pub(crate) fn is_printed(history: &History) -> bool {
-    let source = history.header.other.get(SOURCE).and_then(|source| source.as_str());
-    source == Some(Format::Verifiable.as_str())
-}
-
 /// Whether the history records rebalances: every process that subscribed and received records also records its assignments, in
 /// polls or in separate rows; or it is the log of a verifiable consumer, which always does.
-fn records_rebalances(history: &History) -> bool {
+fn records_rebalances(history: &Recording<'_>) -> bool {
     let (mut telling, mut reading) = (BTreeSet::new(), BTreeSet::new());
     let mut subscribed = BTreeSet::new();
     let has_records = |i| history.polled(i).any(|records| !records.is_empty());
@@ -471,14 +398,14 @@ fn records_rebalances(history: &History) -> bool {
         if *f == F::Subscribe {
             subscribed.insert(process);
         }
-        if rebalance_log(history, i).is_some() || is_rebalance(f) {
+        if has_rebalance_log(history, i) || history.op(i).is_rebalance() {
             telling.insert(process);
         }
         if matches!(f, F::Poll | F::Txn) && !reading.contains(&process) && has_records(i) {
             reading.insert(process);
         }
     }
-    if is_printed(history) {
+    if history.recorder == Recorder::Printed {
         return !subscribed.is_empty() && reading.is_subset(&subscribed);
     }
     let members: BTreeSet<Process> = reading.intersection(&subscribed).copied().collect();
@@ -486,7 +413,7 @@ fn records_rebalances(history: &History) -> bool {
 }
 
 /// How consumers got their partitions in this history.
-fn observed(history: &History) -> Vec<SubVia> {
+fn observed(history: &Recording<'_>) -> Vec<SubVia> {
     let mut found = Vec::new();
     for i in history.rows_of(|f| matches!(f, F::Assign | F::Subscribe)) {
         let via = if *history.f(i) == F::Assign { SubVia::Assign } else { SubVia::Subscribe };
@@ -500,18 +427,30 @@ fn observed(history: &History) -> Vec<SubVia> {
     found
 }
 
-/// The options' budgets, completed by those that the plan declares as `budgets.{gap,election,recovery,stuck,delivery}_ms` and
-/// `transaction_timeout_ms`.
-fn budgets(header: &Header, config: &Configuration, options: Budgets) -> Budgets {
-    let plan = header.plan.get("budgets");
-    let transaction = header.plan.get("transaction_timeout_ms").and_then(Value::as_u64);
-    let declared = |name: &str| plan.and_then(|p| p.get(name)).and_then(Value::as_u64);
+/// Whether the operation itself shows that its producer is not idempotent.
+fn is_plain(history: &Recording<'_>, row: usize) -> bool {
+    history.settings(row).idempotence == Some(false)
+}
+
+/// Whether a client took a transactional id.
+fn has_transactional_ids(history: &Recording<'_>) -> bool {
+    let has_id =
+        |row: usize| history.op(row) == Op::Txn && history.says_at(row, Field::TransactionalId);
+    history.has_op(|op| op == Op::InitTransactions)
+        || history.rows_that_may_say(Field::TransactionalId).any(has_id)
+}
+
+/// The options' budgets, completed by those that the plan declares.
+fn budgets(declared: Budgets, config: &Configuration, options: Budgets) -> Budgets {
     Budgets {
-        gap_ms: options.gap_ms.or_else(|| declared("gap_ms")),
-        election_ms: options.election_ms.or_else(|| declared("election_ms")),
-        recovery_ms: options.recovery_ms.or_else(|| declared("recovery_ms")),
-        stuck_ms: options.stuck_ms.or_else(|| declared("stuck_ms")),
-        delivery_ms: options.delivery_ms.or_else(|| declared("delivery_ms")),
-        transaction_ms: options.transaction_ms.or(config.transaction_timeout_ms).or(transaction),
+        gap_ms: options.gap_ms.or(declared.gap_ms),
+        election_ms: options.election_ms.or(declared.election_ms),
+        recovery_ms: options.recovery_ms.or(declared.recovery_ms),
+        stuck_ms: options.stuck_ms.or(declared.stuck_ms),
+        delivery_ms: options.delivery_ms.or(declared.delivery_ms),
+        transaction_ms: options
+            .transaction_ms
+            .or(config.transaction_timeout_ms)
+            .or(declared.transaction_ms),
     }
 }

@@ -5,13 +5,12 @@
 //! they are a tombstone (`tombstone`), or polls show the record keys. If keys are known and the topics' configuration is not, the
 //! topics may be compacted too. On a compacted topic, a record whose key nobody saw may supersede any record before it.
 
-use super::points::{Points, by_name, figure};
 use crate::facts::Context;
-use crate::facts::index::{Slot, writes_count};
-use crate::facts::observed::{Deletion, extension, to_text};
-use perjury_history::{History, KeyId, Kind, MopRef};
+use crate::facts::index::Slot;
+use crate::observations::{Deletion, Field, RecordKey, Recording, writes_count};
+use crate::points::{Points, by_name, figure};
+use perjury_history::{KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The axes of a deletion. An end or an offset that is not known counts as the greatest.
@@ -94,12 +93,13 @@ impl Removals {
 
     /// Adds the sends of the operation that ends in this row.
     fn operation(&mut self, ctx: &Context<'_>, row: usize, shown: &Shown) {
-        let named = extension(ctx.history, row, "record_key");
-        let tombstone = extension(ctx.history, row, "tombstone").is_some_and(|is| {
-            is == true || is.as_array().is_some_and(|all| all.iter().any(|is| is == true))
-        });
+        let tombstone = ctx.history.sends_tombstone(row);
         // With a list of record keys, the last record for each topic-partition represents all of them, and each record may be gone.
-        let list = named.and_then(Value::as_array);
+        let (named, list) = match ctx.history.record_key(row) {
+            Some(RecordKey::Plain(name) | RecordKey::Encoded(name)) => (Some(name), None),
+            Some(RecordKey::Each(names)) => (None, Some(names)),
+            None => (None, None),
+        };
         let mut last = BTreeMap::new();
         for mop in ctx.history.mops(row) {
             let MopRef::Send { key: id, value, offset, .. } = mop else { continue };
@@ -114,7 +114,7 @@ impl Removals {
             if list.is_some() {
                 self.superseded.insert((id, send.slot), true);
                 last.insert(id, Keyed { acknowledged: false, ..send });
-            } else if let Some(name) = named.map(to_text).or_else(|| shown.get(&at).cloned()) {
+            } else if let Some(name) = named.clone().or_else(|| shown.get(&at).cloned()) {
                 self.registers.entry((id, name)).or_default().sends.push(send);
             } else if self.is_compacted && (is_shared || !key.was_polled(send.slot)) {
                 self.superseded.insert((id, send.slot), true);
@@ -123,8 +123,8 @@ impl Removals {
             }
         }
         for (id, send) in last {
-            for name in list.into_iter().flatten() {
-                self.registers.entry((id, to_text(name))).or_default().sends.push(send);
+            for name in list.iter().flatten() {
+                self.registers.entry((id, name.clone())).or_default().sends.push(send);
             }
         }
     }
@@ -189,8 +189,8 @@ impl Removals {
 }
 
 /// Whether the history says anything of the keys of records.
-pub(crate) fn names_keys(history: &History) -> bool {
-    history.record_metas().any(|meta| meta.key.is_some()) || history.has_field("record_key")
+pub(crate) fn names_keys(history: &Recording<'_>) -> bool {
+    history.record_metas().any(|meta| meta.key.is_some()) || history.says(Field::RecordKey)
 }
 
 /// The record keys that polls showed.

@@ -15,9 +15,8 @@
 //! (`message.timestamp.type=LogAppendTime`). Clock faults can make records look older.
 
 use super::Context;
-use super::faults::Fault;
 use super::index::{KeyIndex, Slot};
-use super::observed::{extension, is_seek, seeks, sought};
+use crate::observations::{Effect, Fault, Field, Op, seeks, sought};
 use perjury_history::{Configuration, F, KeyId, Kind, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
@@ -187,9 +186,9 @@ impl Beginnings {
         }
         all.read(ctx, true);
         all.old = old(ctx);
-        let moves_clocks = |fault: &&Fault| fault.f.to_lowercase().contains("clock");
+        let moves_clocks = |fault: &&Fault| fault.effect == Effect::MovesClocks;
         let own = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
-        let foreign = ctx.around.foreign.iter().find(|fault| fault.name.contains("clock"));
+        let foreign = ctx.around.foreign.iter().find(|fault| fault.effect == Effect::MovesClocks);
         all.clocks_moved = own.into_iter().chain(foreign.map(|fault| fault.row)).min();
         all
     }
@@ -220,13 +219,13 @@ impl Beginnings {
         let history = ctx.history;
         let mut waiting: FxHashMap<Process, Coming> = FxHashMap::default();
         let is_meant =
-            |f: &F| matches!(f, F::Assign | F::Subscribe | F::Poll | F::Txn) || is_seek(f);
+            |op: Op| matches!(op, Op::Assign | Op::Subscribe | Op::Poll | Op::Txn) || op.is_seek();
         let comes =
             |row: usize| history.kind(row) == Kind::Ok && seeks(history, row) == from_beginning;
         let mut assigned =
             history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion);
         let Some(first) = assigned.find(|row| comes(*row)) else { return };
-        for row in history.client_rows(is_meant, Kind::is_completion).skip_while(|row| *row < first)
+        for row in history.client_ops(is_meant, Kind::is_completion).skip_while(|row| *row < first)
         {
             let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
             match (history.f(row), history.kind(row)) {
@@ -355,8 +354,8 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
     given.retain(|(id, ..)| ctx.promises.log_append_time(&ctx.key(*id)) != Some(true));
     let newest = ctx.overall.newest.unwrap_or_default();
     let is_old = |ts: i64| newest.saturating_sub(ts) >= age;
-    let rows = ctx.history.rows_that_may_have(&["record_ts"]);
-    let all = rows.filter_map(|row| extension(ctx.history, row, "record_ts")?.as_i64());
+    let rows = ctx.history.rows_that_may_say(Field::RecordTs);
+    let all = rows.filter_map(|row| ctx.history.record_ts(row));
     let latest = all.fold(newest, i64::max);
     given.retain(|(.., ts)| latest.saturating_sub(*ts) >= age);
     old.extend(given.into_iter().map(|(id, offset, _)| (id, offset)));

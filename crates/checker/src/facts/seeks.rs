@@ -1,9 +1,7 @@
 //! The seeks of a history, by the topic-partitions that they are about.
 
-use super::expiry::topic;
-use super::observed::{is_seek, object, sought, sought_names};
-use super::points::{Points, by_name, figure};
-use perjury_history::History;
+use crate::observations::{Op, Recording, sought, sought_keys, sought_names, topic};
+use crate::points::{Points, by_name, figure};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -23,15 +21,12 @@ pub(crate) struct Seeks {
     done: ByName,
 }
 
-fn named(history: &History, rows: impl Iterator<Item = usize>) -> ByName {
+fn named(history: &Recording<'_>, rows: impl Iterator<Item = usize>) -> ByName {
     by_name(rows.flat_map(|row| {
         let names = match sought_names(history, row) {
             Some(names) => names.into_iter().map(Some).collect(),
             // Beside fields that may mean any topic-partition, it may give the offsets of some.
-            None => {
-                let offsets = object(history, row).into_iter().flatten();
-                offsets.map(|(name, _)| Some(name.clone())).chain([None]).collect::<Vec<_>>()
-            }
+            None => sought_keys(history, row).cloned().map(Some).chain([None]).collect::<Vec<_>>(),
         };
         names.into_iter().map(move |name| {
             let offset = name.as_ref().and_then(|name| sought(history, row, name)?);
@@ -48,9 +43,9 @@ fn about<'a>(seeks: &'a ByName, key: &str) -> [Option<&'a Points<usize, 2>>; 3] 
 
 impl Seeks {
     /// `done` has the completions of the seeks that did not fail.
-    pub(super) fn find(history: &History, done: &[usize]) -> Self {
+    pub(super) fn find(history: &Recording<'_>, done: &[usize]) -> Self {
         Seeks {
-            all: named(history, history.rows_of(is_seek)),
+            all: named(history, history.rows_of_ops(Op::is_seek)),
             done: named(history, done.iter().copied()),
         }
     }
@@ -63,7 +58,12 @@ impl Seeks {
 
     /// The highest offset that clients had sought in a topic-partition by a row. `Some(None)` if the offset is unknown; `None` if there
     /// was no seek.
-    pub(crate) fn highest(&self, history: &History, key: &str, row: usize) -> Option<Option<i64>> {
+    pub(crate) fn highest(
+        &self,
+        history: &Recording<'_>,
+        key: &str,
+        row: usize,
+    ) -> Option<Option<i64>> {
         let [own, others @ ..] =
             about(&self.done, key).map(|seeks| Some(seeks?.all().below(ROW, row)));
         let is_unknown = |seek: &usize| sought(history, *seek, key) == Some(None);

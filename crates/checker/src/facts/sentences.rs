@@ -1,31 +1,30 @@
 //! The phrases that the sentences of rules are built from, and their examples.
 
+use super::Context;
 use super::index::{KeyIndex, Slot};
-use super::{Context, faults};
+use crate::observations::{Fault, Op};
 use crate::report::Example;
 use crate::words;
-use perjury_history::{F, KeyId};
+use perjury_history::KeyId;
 use serde_json::Map;
 
 impl Context<'_> {
     /// The name of the operation at `row` in sentences: "send 4071", "poll 5120", "transaction 7".
     pub(crate) fn op(&self, row: usize) -> String {
-        let what = match self.history.f(row) {
-            F::Txn if self.promises.config.transactional == Some(false) => "operation",
-            F::Txn => "transaction",
+        let what = match self.history.op(row) {
+            Op::Txn if self.promises.config.transactional == Some(false) => "operation",
+            Op::Txn => "transaction",
             // These names are no nouns.
-            other => match other.as_str() {
-                "committed" => "offset fetch",
-                "list-offsets" => "offset query",
-                "offsets-for-times" => "lookup by time",
-                "delete-records" => "record deletion",
-                "delete-groups" => "group deletion",
-                "init-transactions" => "initialisation",
-                "assign" => "assignment",
-                "subscribe" => "subscription",
-                "peek" => "uncommitted read",
-                name => name,
-            },
+            Op::Committed => "offset fetch",
+            Op::ListOffsets => "offset query",
+            Op::OffsetsForTimes => "lookup by time",
+            Op::DeleteRecords => "record deletion",
+            Op::DeleteGroups => "group deletion",
+            Op::InitTransactions => "initialisation",
+            Op::Assign => "assignment",
+            Op::Subscribe => "subscription",
+            Op::Peek => "uncommitted read",
+            _ => self.history.spelling(row),
         };
         format!("{what} {}", self.history.first() + row as u64)
     }
@@ -54,7 +53,7 @@ impl Context<'_> {
         self.related(time.and_then(|t| self.around.beginning_near(t, until)))
     }
 
-    fn related(&self, found: Option<(&faults::Fault, i64)>) -> (String, Option<u64>) {
+    fn related(&self, found: Option<(&Fault, i64)>) -> (String, Option<u64>) {
         match found {
             None => (String::new(), None),
             Some((fault, after)) => {

@@ -1,8 +1,8 @@
 //! The last looks at each log: what the final read returned, and when records that share an offset or a value were last polled.
 
 use super::Context;
-use super::index::{KeyIndex, Sign, Slot, reads_count};
-use super::observed::seeks;
+use super::index::{KeyIndex, Sign, Slot};
+use crate::observations::{reads_count, seeks};
 use perjury_history::{F, Kind, Process, RecordsRef};
 use std::collections::BTreeMap;
 

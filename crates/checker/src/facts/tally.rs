@@ -2,6 +2,7 @@
 
 use crate::ledger::{OffsetRanges, Spans};
 use crate::report::Judgement;
+use perjury_history::Claim;
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,17 +14,101 @@ pub(crate) struct Excuse {
     pub(crate) judgement: Judgement,
     /// The rule with its source, as a sentence.
     pub(crate) rule: String,
+    /// What the history would have to say for the case to be decided; nothing if it is legal whatever else happened.
+    pub(crate) need: Option<Need>,
 }
 
 impl Excuse {
     /// What is documented to be legal.
     pub(crate) fn allowed(rule: impl Into<String>) -> Self {
-        Excuse { judgement: Judgement::Allowed, rule: rule.into() }
+        Excuse { judgement: Judgement::Allowed, rule: rule.into(), need: None }
     }
 
-    /// What the history leaves open, or nobody promises.
+    /// What nobody promises. The verdict stays valid.
     pub(crate) fn unspecified(rule: impl Into<String>) -> Self {
-        Excuse { judgement: Judgement::Unspecified, rule: rule.into() }
+        Excuse { judgement: Judgement::Unspecified, rule: rule.into(), need: None }
+    }
+
+    /// What is legal only if the history lacks something. The verdict is unknown.
+    pub(crate) fn unless(need: impl Into<Need>, rule: impl Into<String>) -> Self {
+        Excuse { need: Some(need.into()), ..Excuse::unspecified(rule) }
+    }
+}
+
+/// What a history does not say, and a case depends on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Need {
+    /// A guarantee of its recorder.
+    Claim(Claim),
+    /// The `isolation.level` of consumers.
+    Isolation,
+    /// Whether topics are compacted.
+    CleanupPolicy,
+    /// Where a consumer started.
+    Start,
+    /// Whether producers use transactions.
+    Transactions,
+    /// How long a transaction may stay open.
+    TransactionTimeout,
+}
+
+impl From<Claim> for Need {
+    fn from(claim: Claim) -> Self {
+        Need::Claim(claim)
+    }
+}
+
+/// Whether anything explains a case. The most informative cases come first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Standing {
+    /// No legal behaviour does.
+    #[default]
+    Sound,
+    /// Only something that the history does not say.
+    Open(Need),
+    /// Something that the history shows.
+    Legal,
+}
+
+impl Standing {
+    /// That of a case with this excuse, or with none.
+    pub(crate) fn of(excuse: Option<&Excuse>) -> Self {
+        excuse.map_or(Standing::Sound, |excuse| excuse.need.map_or(Standing::Legal, Standing::Open))
+    }
+}
+
+impl From<bool> for Standing {
+    fn from(is_sound: bool) -> Self {
+        if is_sound { Standing::Sound } else { Standing::Legal }
+    }
+}
+
+/// How many cases are open, by what they need, in ascending order.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Open(Vec<(Need, u64)>);
+
+impl Open {
+    pub(crate) fn add(&mut self, need: Need, cases: u64) {
+        match self.0.binary_search_by_key(&need, |(need, _)| *need) {
+            Ok(at) => self.0[at].1 += cases,
+            Err(at) => self.0.insert(at, (need, cases)),
+        }
+    }
+
+    /// One case has turned out to be legal.
+    pub(crate) fn remove(&mut self, need: Need) {
+        self.0
+            .iter_mut()
+            .filter(|(own, _)| *own == need)
+            .for_each(|(_, cases)| *cases = cases.saturating_sub(1));
+    }
+
+    pub(crate) fn merge(&mut self, other: &Open) {
+        other.iter().for_each(|(need, cases)| self.add(need, cases));
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Need, u64)> {
+        self.0.iter().copied().filter(|(_, cases)| *cases > 0)
     }
 }
 
@@ -76,6 +161,8 @@ pub(crate) struct Tally<T> {
     pub(crate) count: u64,
     /// Those that no legal behaviour explains.
     pub(crate) sound: u64,
+    /// Those that only something that the history does not say explains.
+    pub(crate) open: Open,
     /// Where they are.
     pub(crate) spots: Spots,
     cases: Vec<(Rank, T)>,
@@ -89,7 +176,7 @@ pub(crate) type At = Option<(usize, Option<KeyId>)>;
 /// are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Rank {
-    is_doubtful: bool,
+    pub(crate) standing: Standing,
     pub(crate) weight: i64,
     at: At,
 }
@@ -97,17 +184,35 @@ pub(crate) struct Rank {
 impl<T> Tally<T> {
     /// An empty tally that keeps at most `max` cases.
     pub(crate) fn new(max: usize) -> Self {
-        Tally { count: 0, sound: 0, spots: Spots::default(), cases: Vec::new(), max: max.max(1) }
+        Tally {
+            count: 0,
+            sound: 0,
+            open: Open::default(),
+            spots: Spots::default(),
+            cases: Vec::new(),
+            max: max.max(1),
+        }
     }
 
-    /// Counts one case. Sound cases come first, then those with the smallest weight, then the earliest row.
-    pub(crate) fn add(&mut self, sound: bool, weight: i64, at: At, case: T) {
-        self.add_at(sound, weight, (at, None), case);
+    /// Counts one case. Sound cases come first and open ones next, then those with the smallest weight, then the earliest row.
+    pub(crate) fn add(&mut self, standing: impl Into<Standing>, weight: i64, at: At, case: T) {
+        self.add_at(standing, weight, (at, None), case);
     }
 
     /// Counts one case, with the offset that its example would name.
-    pub(crate) fn add_at(&mut self, sound: bool, weight: i64, place: (At, Option<i64>), case: T) {
+    pub(crate) fn add_at(
+        &mut self,
+        standing: impl Into<Standing>,
+        weight: i64,
+        place: (At, Option<i64>),
+        case: T,
+    ) {
         let (at @ Some((_, key)), offset) = place else { return };
+        let standing = standing.into();
+        let sound = standing == Standing::Sound;
+        if let Standing::Open(need) = standing {
+            self.open.add(need, 1);
+        }
         if let Some(key) = key {
             let spot = &mut self.spots.0.entry(key.0).or_default()[usize::from(sound)];
             spot.count += 1;
@@ -116,7 +221,7 @@ impl<T> Tally<T> {
         }
         self.count += 1;
         self.sound += u64::from(sound);
-        self.keep(Rank { is_doubtful: !sound, weight, at }, case);
+        self.keep(Rank { standing, weight, at }, case);
     }
 
     fn keep(&mut self, rank: Rank, case: T) {
@@ -131,11 +236,12 @@ impl<T> Tally<T> {
         self.cases.truncate(self.max);
     }
 
-    /// This tally with the cases that `is_legal` explains no longer counted as sound. Every case must have been kept.
-    pub(crate) fn without(self, max: usize, is_legal: impl Fn(&T) -> bool) -> Tally<T> {
+    /// This tally with the cases that have an excuse no longer counted as sound. Every case must have been kept.
+    pub(crate) fn without(self, max: usize, excuse: impl Fn(&T) -> Option<Excuse>) -> Tally<T> {
         let mut tally = Tally::new(max);
-        for (Rank { is_doubtful, weight, at }, case) in self.cases {
-            tally.add(!is_doubtful && !is_legal(&case), weight, at, case);
+        for (Rank { standing, weight, at }, case) in self.cases {
+            let own = || standing.max(Standing::of(excuse(&case).as_ref()));
+            tally.add(if standing == Standing::Legal { standing } else { own() }, weight, at, case);
         }
         tally
     }
@@ -145,20 +251,21 @@ impl<T> Tally<T> {
         self,
         excuse: impl Fn(&T) -> Option<Excuse>,
     ) -> Tally<(T, Option<Excuse>)> {
-        let Tally { count, sound, spots, mut cases, max } = self;
+        let Tally { count, sound, open, spots, mut cases, max } = self;
         cases.sort_by_key(|(rank, _)| *rank);
         cases.truncate(max);
         let explain = |(rank, case): (Rank, T)| {
-            let excuse = excuse(&case).filter(|_| rank.is_doubtful);
+            let excuse = excuse(&case).filter(|_| rank.standing != Standing::Sound);
             (rank, (case, excuse))
         };
-        Tally { count, sound, spots, cases: cases.into_iter().map(explain).collect(), max }
+        Tally { count, sound, open, spots, cases: cases.into_iter().map(explain).collect(), max }
     }
 
     /// Counts the cases of another tally as well.
     pub(crate) fn merge(&mut self, other: Tally<T>) {
         self.count += other.count;
         self.sound += other.sound;
+        self.open.merge(&other.open);
         self.spots.merge(other.spots);
         for (rank, case) in other.cases {
             self.keep(rank, case);

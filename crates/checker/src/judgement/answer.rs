@@ -2,9 +2,10 @@
 
 use crate::facts::Context;
 use crate::facts::fates::Damaged;
-use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
 use crate::ledger::{Answer, Fates};
+use crate::names;
+use crate::observations::FaultTimeline;
 use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
@@ -216,7 +217,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         said.extend(already_read(fates));
     }
     if duplicated > 0 {
-        let clause = allowed.duplicated.clause(duplicated, violates("duplicate"));
+        let clause = allowed.duplicated.clause(duplicated, violates(names::DUPLICATE));
         let twice =
             some(duplicated, "is in the log more than once", "are in the log more than once");
         said.push(format!("{twice}{clause}."));
@@ -236,7 +237,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         let open = words::counted(undetermined, "record is", "records are");
         said.push(format!("No read shows whether {open} still there."));
     }
-    if present > 0 && lost + duplicated == 0 && report.coverage.final_read == "absent" {
+    if present > 0 && lost + duplicated == 0 && report.coverage.final_read == names::READ_ABSENT {
         said.push(
             "Without a final read, a record counts as present if the last read found it.".into(),
         );

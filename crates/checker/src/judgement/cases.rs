@@ -6,10 +6,11 @@
 use super::contract::{Judge, Rule};
 use crate::catalogue::{Clause, Entry};
 use crate::facts::tally::Excuse;
+use crate::facts::tally::Standing;
+use crate::observations::Recording;
 use crate::options::Contract;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
-use perjury_history::History;
 
 /// How many cases of an anomaly are looked at one by one.
 pub(crate) const CASES_MAX: usize = 100_000;
@@ -17,7 +18,7 @@ pub(crate) const CASES_MAX: usize = 100_000;
 /// The same cases, but those that were not prohibited where and when they happened no longer count as violations.
 pub(crate) fn by_case(
     judge: &Judge<'_>,
-    history: &History,
+    history: &Recording<'_>,
     entry: &Entry,
     mut found: Found,
 ) -> Found {
@@ -32,28 +33,37 @@ pub(crate) fn by_case(
     found
 }
 
-fn judged(judge: &Judge<'_>, history: &History, entry: &Entry, mut found: Found) -> Found {
-    let sound = found.sound_examples();
-    let mut all = Vec::new();
-    for (at, mut case) in found.cases.into_iter().enumerate() {
-        let (is_sound, was_read) = (at < sound, found.was_read);
-        case.excuse = case.excuse.or_else(|| {
-            let Rule { judgement, rule } =
-                of_case(judge, history, entry, &case.example, is_sound && was_read);
-            (judgement != Judgement::Violation).then_some(Excuse { judgement, rule })
-        });
-        found.sound -= u64::from(is_sound && case.excuse.is_some());
-        all.push((!is_sound || case.excuse.is_some(), case));
+fn judged(judge: &Judge<'_>, history: &Recording<'_>, entry: &Entry, mut found: Found) -> Found {
+    for case in &mut found.cases {
+        let standing = case.rank.standing;
+        if standing == Standing::Legal && case.excuse.is_some() {
+            continue;
+        }
+        let was_read = standing != Standing::Legal && found.was_read;
+        let Rule { judgement, rule, need } =
+            of_case(judge, history, entry, &case.example, was_read);
+        if judgement == Judgement::Violation {
+            continue;
+        }
+        match standing {
+            Standing::Sound => found.sound -= 1,
+            Standing::Open(need) => found.open.remove(need),
+            Standing::Legal => {}
+        }
+        case.excuse = Some(Excuse { judgement, rule, need });
+        if standing != Standing::Legal {
+            case.rank.standing = Standing::of(case.excuse.as_ref());
+            need.into_iter().for_each(|need| found.open.add(need, 1));
+        }
     }
-    all.sort_by_key(|(is_legal, _)| *is_legal);
-    found.cases = all.into_iter().map(|(_, case)| case).collect();
+    found.cases.sort_by_key(|case| case.rank.standing);
     found
 }
 
 /// What the contract says of one case.
 fn of_case(
     judge: &Judge<'_>,
-    history: &History,
+    history: &Recording<'_>,
     entry: &Entry,
     example: &Example,
     was_read: bool,

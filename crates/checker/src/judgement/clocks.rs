@@ -1,6 +1,6 @@
 //! Judges the cases that rest on the order of different clients' operations, if that order may come from clocks that disagree.
 //!
-//! Besides the hosts that `facts::clocks` reads, two things show such clocks: time that goes back, and records that were polled before they
+//! Besides the hosts that `observations::clocks` reads, two things show such clocks: time that goes back, and records that were polled before they
 //! were sent; with Unix times one is enough. What polls and offsets prove by themselves, such as a lost record, needs no clock.
 
 use super::contract::Judge;
@@ -9,27 +9,33 @@ use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::index::Sign;
 use crate::facts::tally::Excuse;
+use crate::facts::tally::Standing;
+use crate::names;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
-use perjury_history::{ProblemKind, wellformed};
+use perjury_history::Claim;
 use std::collections::BTreeSet;
 
 /// The anomalies whose cases say that one of their operations came before another.
 const OF_ORDER: [&str; 9] = [
-    "early-read",
-    "realtime-order",
-    "stale-read",
-    "offset-regression",
-    "zombie-write",
-    "zombie-commit",
-    "deleted-record-read",
-    "wrong-offset-for-time",
-    "lost-last-value",
+    names::EARLY_READ,
+    names::REALTIME_ORDER,
+    names::STALE_READ,
+    names::OFFSET_REGRESSION,
+    names::ZOMBIE_WRITE,
+    names::ZOMBIE_COMMIT,
+    names::DELETED_RECORD_READ,
+    names::WRONG_OFFSET_FOR_TIME,
+    names::LOST_LAST_VALUE,
 ];
 
 /// The anomalies whose cases also depend on when every commit to their topic-partition was made.
-const OF_COMMITS: [&str; 4] =
-    ["commit-regression", "phantom-commit", "redelivery-outside-window", "skipped-past-commit"];
+const OF_COMMITS: [&str; 4] = [
+    names::COMMIT_REGRESSION,
+    names::PHANTOM_COMMIT,
+    names::REDELIVERY_OUTSIDE_WINDOW,
+    names::SKIPPED_PAST_COMMIT,
+];
 
 const APART: &str =
     "The case rests on the order of operations of different clients, whose clocks may disagree.";
@@ -46,7 +52,7 @@ pub(crate) fn by_clocks(
     gate: &mut CoverageCheck,
 ) -> Found {
     let name = entry.name;
-    let is_cycle = name.ends_with("-realtime") || name.starts_with("strong-");
+    let is_cycle = names::is_cycle_in_real_time(name);
     let applies = found.sound > 0
         && !ctx.clocks.are_trusted
         && (is_cycle || OF_ORDER.contains(&name) || OF_COMMITS.contains(&name))
@@ -60,7 +66,8 @@ pub(crate) fn by_clocks(
     let cases = &mut found.cases[..sound];
     for case in &mut *cases {
         let is_sure = ctx.clocks.are_of_one(ctx.history, rows(ctx, name, &case.example));
-        case.excuse = (!is_sure).then(|| Excuse::unspecified(APART));
+        case.excuse = (!is_sure).then(|| Excuse::unless(Claim::OneClock, APART));
+        case.rank.standing = Standing::of(case.excuse.as_ref());
     }
     cases.sort_by_key(|case| case.excuse.is_some());
     let left = cases.partition_point(|case| case.excuse.is_none());
@@ -69,20 +76,17 @@ pub(crate) fn by_clocks(
         found.sound = left as u64;
         let message = format!(
             "Operations of different clients are in an impossible order ({name}), but {why}: clocks that disagree may explain it. \
-             Clients that share a clock can say so with the same `host` in their rows."
+             Clients that share a clock can say so with the same `host` in their rows, and --assume one-clock says it of all."
         );
-        gate.reason("clocks-may-disagree", message);
+        gate.waits_for(Claim::OneClock.into(), message);
     }
     found
 }
 
 /// Why the rows may not be in the order of real time, as the end of a sentence.
 fn doubt(ctx: &Context<'_>) -> Option<&'static str> {
-    if ctx.clocks.are_several {
-        return Some("the clients ran on several hosts");
-    }
-    if wellformed::check(ctx.history).iter().any(|p| p.kind == ProblemKind::ReversedTime) {
-        return Some("time goes back, as where the logs of clients are joined");
+    if let Some(why) = ctx.clocks.doubt(ctx.history) {
+        return Some(why);
     }
     match early_sends(ctx) {
         0 => None,
@@ -110,13 +114,13 @@ fn early_sends(ctx: &Context<'_>) -> usize {
 fn rows(ctx: &Context<'_>, name: &str, example: &Example) -> Vec<usize> {
     let mut rows: Vec<usize> =
         example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect();
-    if name == "lost-last-value" {
+    if name == names::LOST_LAST_VALUE {
         // Only polls after this row count as the final read.
         rows.extend(ctx.around.final_read.as_ref().map(|read| read.begin));
     }
     if OF_COMMITS.contains(&name) {
         // An offset that nobody ever committed is wrong in any order.
-        let matters = |offset: i64| name != "phantom-commit" || Some(offset) == example.offset;
+        let matters = |offset: i64| name != names::PHANTOM_COMMIT || Some(offset) == example.offset;
         let all = ctx.observed().commits.iter();
         let of_key = all.filter(|((_, key), _)| Some(key) == example.key.as_ref());
         rows.extend(of_key.flat_map(|(_, commits)| commits.rows(matters)));

@@ -1,7 +1,7 @@
 //! Coverage: did the run test anything? Missing coverage makes the verdict unknown, never valid.
 //!
 //! # Which histories must prove coverage
-//! Runs that Perjury recorded: the header has a workload or requests faults. An imported history does not record faults or final reads, so
+//! Runs: the header requests faults or names Perjury's recorder. An imported history does not record faults or final reads, so
 //! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
 //! # What is required
@@ -21,17 +21,15 @@
 
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
-use crate::facts::faults::FaultTimeline;
-use crate::facts::index::{Slot, reads_count};
+use crate::facts::index::Slot;
 use crate::facts::losses;
-use crate::facts::promises::is_used;
+use crate::facts::tally::Need;
+use crate::names;
+use crate::observations::{FaultTimeline, Recording, is_used, reads_count};
 use crate::options::{Contract, Options};
 use crate::report::{Coverage, ReasonDetail};
 use crate::words;
-use perjury_history::{
-    History, Kind, PROCESSES, Problem, ProblemKind, SHRUNK_FROM, formats, wellformed,
-};
-use serde_json::Value;
+use perjury_history::{Kind, Problem, ProblemKind, wellformed};
 use std::collections::BTreeMap;
 
 /// How many writes must be acknowledged during witnessed faults or shortly before.
@@ -48,6 +46,8 @@ pub(crate) struct CoverageCheck {
     pub(crate) notes: Vec<String>,
     /// Whether time goes back somewhere, so that nothing can be measured in it.
     pub(crate) time_reversed: bool,
+    /// What the history does not say, and the verdict waits for.
+    pub(crate) needs: std::collections::BTreeSet<Need>,
 }
 
 impl CoverageCheck {
@@ -59,47 +59,37 @@ impl CoverageCheck {
     }
 }
 
-/// Whether Perjury recorded the history.
-pub(crate) fn is_native(history: &History) -> bool {
-    history.header.workload.is_some() || !history.header.nemesis.is_empty()
-}
-
 /// Why a shard proves nothing without the others; `None` for a history that is not a shard.
-pub(crate) fn lone_shard(history: &History) -> Option<ReasonDetail> {
-    let of = history.header.shard?.of;
+pub(crate) fn lone_shard(history: &Recording<'_>) -> Option<ReasonDetail> {
+    let of = history.shard()?.of;
     let message = format!(
         "This is one of {of} shards of a history, and lacks the records of the others. Check the history itself."
     );
     Some(ReasonDetail { code: "part-of-a-history".into(), message })
 }
 
-/// The faults that were asked for.
-fn asked(history: &History) -> Vec<String> {
-    history.header.nemesis.iter().filter(|f| *f != "none").cloned().collect()
-}
-
 /// Judges whether the history shows enough. `kafka` is false for general histories, of which sends, polls and final reads
 /// are not demanded.
 pub(crate) fn gate(
-    history: &History,
+    history: &Recording<'_>,
     around: &FaultTimeline,
     options: &Options,
     kafka: bool,
 ) -> CoverageCheck {
-    let native = is_native(history);
+    let native = history.is_run();
     let ok = OkOps::count(history, &bands(around));
     let witnessed = around.faults.iter().filter(|f| f.witnessed);
     let mut gate = CoverageCheck {
         coverage: Coverage {
-            faults_asked: asked(history),
+            faults_asked: history.asked_faults(),
             faults_injected: around.faults.len() as u64,
             faults_witnessed: witnessed.clone().count() as u64,
             leader_kills: witnessed.filter(|f| f.killed_leader()).count() as u64,
             ok_sends_during_faults: ok.sends_during,
             ok_polls_during_faults: ok.polls_during,
             final_read: match &around.final_read {
-                None => "absent",
-                Some(read) if read.completed => "completed",
+                None => names::READ_ABSENT,
+                Some(read) if read.completed => names::READ_COMPLETED,
                 Some(_) => "incomplete",
             }
             .into(),
@@ -108,6 +98,9 @@ pub(crate) fn gate(
     };
     whole(history, around, &mut gate);
     names(history, &mut gate);
+    gate.notes.extend(
+        around.first_opaque.filter(|_| kafka).map(|row| super::open::opaque_note(history, row)),
+    );
     shape(history, native, &mut gate);
     if history.operations() == 0 {
         gate.reason("empty-history", "The history holds no client operations.");
@@ -127,19 +120,10 @@ pub(crate) fn gate(
 }
 
 /// Did clients do what the workload is about?
-fn least(history: &History, gate: &mut CoverageCheck) {
-    let asked = history.header.plan.get("coverage_min").and_then(|least| least.as_object());
-    let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return };
-    let done = |what: &str| {
-        let (kind, f) = what.split_once(' ').unwrap_or_default();
-        history.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count() as u64
-    };
-    let missing: Vec<String> = asked
-        .iter()
-        .filter_map(|(what, least)| {
-            let (least, done) = (least.as_u64()?, done(what));
-            (done < least).then(|| format!("{done} of {least} operations \"{what}\""))
-        })
+fn least(history: &Recording<'_>, gate: &mut CoverageCheck) {
+    let missing = history.demands().into_iter().filter(|one| one.done < one.least);
+    let missing: Vec<String> = missing
+        .map(|one| format!("{} of {} operations \"{}\"", one.done, one.least, one.what))
         .collect();
     if !missing.is_empty() {
         gate.reason(
@@ -169,13 +153,9 @@ fn bands(around: &FaultTimeline) -> Vec<(i64, i64)> {
 }
 
 /// Is the history whole?
-fn whole(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) {
-    let open = history.header.other.get(formats::OPEN).and_then(Value::as_array);
-    for reason in open.into_iter().flatten() {
-        let said = |name: &str| reason.get(name).and_then(Value::as_str).unwrap_or_default();
-        gate.reason(said("code"), said("message"));
-    }
-    if let Some(part) = history.header.part {
+fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageCheck) {
+    history.open_questions().for_each(|(code, message)| gate.reason(code, message));
+    if let Some(part) = history.part() {
         let (first, last) = (part.first, part.first + (history.len() as u64).saturating_sub(1));
         let message = format!(
             "This is only part of a history, from event {first} to {last}, and may depend on the other parts. Check the run directory to \
@@ -183,7 +163,7 @@ fn whole(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) {
         );
         gate.reason("part-of-a-history", message);
     }
-    if history.header.other.contains_key(SHRUNK_FROM) {
+    if history.is_shrunk() {
         let message =
             "This history was shrunk to show one anomaly: it says nothing about any other.";
         gate.reason("part-of-a-history", message);
@@ -226,12 +206,9 @@ fn whole(history: &History, around: &FaultTimeline, gate: &mut CoverageCheck) {
 }
 
 /// Clients that have names are numbered in reports.
-fn names(history: &History, gate: &mut CoverageCheck) {
-    let names = history.header.other.get(PROCESSES).and_then(Value::as_object);
-    let named = names
-        .into_iter()
-        .flatten()
-        .filter_map(|(process, name)| Some(format!("process {process} is {}", name.as_str()?)));
+fn names(history: &Recording<'_>, gate: &mut CoverageCheck) {
+    let named =
+        history.process_names().map(|(process, name)| format!("process {process} is {name}"));
     let named: Vec<String> = named.collect();
     if !named.is_empty() {
         gate.notes.push(format!("{}.", words::capital(&words::list_some(&named, 16))));
@@ -239,7 +216,7 @@ fn names(history: &History, gate: &mut CoverageCheck) {
 }
 
 /// Is the history well-formed?
-fn shape(history: &History, native: bool, gate: &mut CoverageCheck) {
+fn shape(history: &Recording<'_>, native: bool, gate: &mut CoverageCheck) {
     let mut problems = wellformed::check(history);
     let reversed =
         |p: &Problem| matches!(p.kind, ProblemKind::ReversedTime | ProblemKind::ClockNoise);
@@ -398,8 +375,8 @@ pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
 /// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
 pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
     let is_asked =
-        ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for("lost-write");
-    if !is_asked || is_native(ctx.history) {
+        ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for(names::LOST_WRITE);
+    if !is_asked || ctx.history.is_run() {
         return None;
     }
     let count: u64 = ctx.peers.gather(losses::before_starts(ctx)).into_iter().sum();
@@ -420,8 +397,8 @@ fn topic(key: &str) -> &str {
 }
 
 /// Did the faults take effect, and did clients work meanwhile?
-fn bitten(history: &History, around: &FaultTimeline, ok: OkOps, gate: &mut CoverageCheck) {
-    let asked = asked(history);
+fn bitten(history: &Recording<'_>, around: &FaultTimeline, ok: OkOps, gate: &mut CoverageCheck) {
+    let asked = history.asked_faults();
     if asked.is_empty() {
         if gate.coverage.faults_witnessed == 0 {
             gate.reason(

@@ -2,8 +2,9 @@
 
 use super::answer::Allowances;
 use crate::catalogue::{Entry, Rules};
-use crate::facts::faults::FaultTimeline;
 use crate::ledger::Fates;
+use crate::names;
+use crate::observations::FaultTimeline;
 use crate::phrases::{
     Told, broken_clause, configuration, counted, counted_together, follows, is_about_loss, place,
     proved, qualified, told, unknown_headline, violations,
@@ -46,7 +47,7 @@ impl SummaryWriter<'_> {
         };
         let what = counted(report, entry, anomaly);
         let what = match anomaly.examples.first().and_then(|e| e.value.as_ref()) {
-            Some(value) if report.contract.name == "invariant" => {
+            Some(value) if report.contract.name == names::INVARIANT => {
                 format!("{}: {}", entry.title, words::value(value))
             }
             // Those who test databases know cycles by their names.
@@ -75,7 +76,7 @@ impl SummaryWriter<'_> {
         parts.push(format!("violates {}", self.promise(report, entry)));
         let is_news = |other: &Entry| {
             let is_said = (unsaid.lost > 0 && is_about_loss(report, other.name))
-                || (unsaid.duplicated > 0 && other.name == "duplicate");
+                || (unsaid.duplicated > 0 && other.name == names::DUPLICATE);
             let earlier = found.iter().take_while(|(one, _)| one.name != other.name);
             !is_said && !earlier.into_iter().any(|(one, _)| follows(report, one.name, other.name))
         };

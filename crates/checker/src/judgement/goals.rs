@@ -1,7 +1,9 @@
 //! Checks the goals of a named plan against the history.
 
+use crate::names;
 use crate::report::{Goal, Report};
 use crate::words;
+use perjury_history::FaultKind;
 use perjury_history::note::RunNote;
 use perjury_history::{History, Note};
 
@@ -14,8 +16,12 @@ pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
         _ => None,
     });
     let Some((formation_ms, election_ms)) = aims else { return Vec::new() };
-    let kills: Vec<_> =
-        report.availability.faults.iter().filter(|fault| fault.f == "kill").collect();
+    let kills: Vec<_> = report
+        .availability
+        .faults
+        .iter()
+        .filter(|fault| fault.f == FaultKind::Kill.as_str())
+        .collect();
     let mut goals = Vec::new();
     if let Some(most) = formation_ms {
         let measured = report.availability.formation_ms;
@@ -31,7 +37,7 @@ pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
     let first = kills.iter().filter_map(|fault| fault.first_ok_send_after_ms).max();
     goals.push(goal("first acknowledged write after the kill", "", in_ms(first), None));
     let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-    let read_all = report.coverage.final_read == "completed" && fates.undetermined == 0;
+    let read_all = report.coverage.final_read == names::READ_COMPLETED && fates.undetermined == 0;
     let [acknowledged, lost, present] =
         [fates.acknowledged, fates.lost, fates.present].map(words::count);
     let shown = format!("{lost} lost of {acknowledged} acknowledged");

@@ -8,6 +8,7 @@ mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;
 pub(crate) mod goals;
+pub(crate) mod open;
 mod places;
 mod story;
 mod verdict;

@@ -2,6 +2,8 @@
 
 use super::explain::SummaryWriter;
 use crate::catalogue::{self, Entry};
+use crate::names;
+use crate::options::Contract;
 use crate::phrases::{
     OF_LOSS, configuration, counted, counted_cases, counted_together, follows, legal_if, place,
     qualified, violations,
@@ -14,13 +16,14 @@ use perjury_history::SubVia;
 fn legal_under(report: &Report, entry: &Entry) -> String {
     let contract = &report.contract;
     let is_refuted = |model: &str| contract.refuted.iter().any(|refuted| refuted == model);
-    match (contract.strongest.first(), legal_if(report, entry)) {
-        _ if is_refuted("read-uncommitted") => "No standard model allows it.".to_owned(),
-        (Some(model), _) if !contract.refuted.is_empty() => format!(
+    let legal = legal_if(report, entry);
+    match contract.strongest.first() {
+        _ if is_refuted(names::WEAKEST_MODEL) => "No standard model allows it.".to_owned(),
+        Some(model) if !contract.refuted.is_empty() => format!(
             "It is legal under {model}: if the store promises no more, choose that with --consistency-model."
         ),
-        (_, "") => "No configuration makes it legal.".to_owned(),
-        (_, legal) => format!("It would be legal under {legal}."),
+        _ if legal.is_empty() => "No configuration makes it legal.".to_owned(),
+        _ => format!("It would be legal under {legal}."),
     }
 }
 
@@ -74,8 +77,10 @@ impl SummaryWriter<'_> {
 
     fn promised(&self, report: &Report) -> Sentence {
         let said = match report.contract.name.as_str() {
-            "none" => Some("The promises are unknown: no model matches the operations.".to_owned()),
-            "invariant" => {
+            names::NO_CONTRACT => {
+                Some("The promises are unknown: no model matches the operations.".to_owned())
+            }
+            names::INVARIANT => {
                 Some(format!("What was promised: {}.", words::list(&report.contract.models)))
             }
             _ => None,
@@ -94,8 +99,10 @@ impl SummaryWriter<'_> {
             (false, false) => ", read by consumers with assigned partitions",
             (false, true) => "",
         };
-        let contract = match report.contract.name.as_str() {
-            "jepsen" => "judged by the set of anomalies that Jepsen's tests.kafka allows",
+        let contract = match report.contract.name.parse() {
+            Ok(Contract::Jepsen) => {
+                "judged by the set of anomalies that Jepsen's tests.kafka allows"
+            }
             _ => "judged by what Apache Kafka documents for it",
         };
         let text = format!("What was promised: {}{read}; {contract}.", configuration(config));
@@ -104,7 +111,7 @@ impl SummaryWriter<'_> {
 
     fn done(&self, report: &Report) -> Sentence {
         let (counts, coverage) = (&report.counts, &report.coverage);
-        if !report.contract.models.is_empty() || report.contract.name == "none" {
+        if !report.contract.models.is_empty() || report.contract.name == names::NO_CONTRACT {
             let n = words::counted(report.operations, "operation", "operations");
             return Sentence { text: format!("What was done: {n}."), ops: Vec::new() };
         }
@@ -149,7 +156,7 @@ impl SummaryWriter<'_> {
     }
 
     fn kept(&self, report: &Report) -> Sentence {
-        if report.contract.name == "none" {
+        if report.contract.name == names::NO_CONTRACT {
             return Sentence { text: "Nothing was checked.".into(), ops: Vec::new() };
         }
         let ranked = catalogue::all().filter_map(|e| Some((e, report.anomalies.get(e.name)?)));

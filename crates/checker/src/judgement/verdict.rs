@@ -6,6 +6,7 @@ use super::explain::SummaryWriter;
 use super::{answer, places};
 use crate::catalogue::{self, Clause, Entry, Origin};
 use crate::facts::tally::Excuse;
+use crate::names;
 use crate::options::Contract;
 use crate::report::{Anomaly, Example, Judgement, Report, RuleReport, Verdict};
 use crate::rules::Found;
@@ -41,7 +42,7 @@ pub(crate) fn record(
         Judgement::Violation if prohibited > 0 => {
             // If there are violations, each legal case says why it is not one.
             for (example, excuse) in examples.iter_mut().zip(excuses) {
-                if let Some(Excuse { judgement, rule }) = excuse
+                if let Some(Excuse { judgement, rule, .. }) = excuse
                     && prohibited < found.count
                 {
                     let text = format!(" This case is {}: {rule}", judgement.as_str());
@@ -51,7 +52,9 @@ pub(crate) fn record(
             (Judgement::Violation, prohibited, rule.rule)
         }
         Judgement::Violation => {
-            let Excuse { judgement, rule } = together(excuses, &rule.rule);
+            let Excuse { judgement, rule, .. } = together(excuses, &rule.rule);
+            let is_open = found.open.iter().next().is_some();
+            let judgement = if is_open { Judgement::Unspecified } else { judgement };
             (judgement, 0, rule)
         }
         other => (other, 0, rule.rule),
@@ -85,7 +88,7 @@ fn together(excuses: Vec<Option<Excuse>>, rule: &str) -> Excuse {
     let is_allowed = reasons.iter().all(|excuse| excuse.judgement == Judgement::Allowed);
     let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
     let rules: Vec<String> = reasons.into_iter().map(|excuse| excuse.rule).collect();
-    Excuse { judgement, rule: rules.join(" ") }
+    Excuse { judgement, rule: rules.join(" "), need: None }
 }
 
 /// Draws the conclusion and writes headline and story.
@@ -119,7 +122,7 @@ fn mark_harmless(report: &mut Report) {
             |rule: &RuleReport| rule.anomaly == *name && rule.judgement == Judgement::Violation;
         let is_explained = is_intact
             && anomaly.judgement == Judgement::Allowed
-            && (name == "lost-head"
+            && (name == names::LOST_HEAD
                 || (entry.clause.is_of_positions()
                     && report.contract.rules.iter().any(is_prohibited)));
         let is_consequence = report.findings.iter().any(|finding| finding.explains.contains(name));

@@ -6,9 +6,9 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::{Slot, reads_count, writes_count};
-use crate::facts::observed::rebalance_log;
+use crate::facts::index::Slot;
 use crate::facts::tally::Tally;
+use crate::observations::{Recorder, moves, reads_count, writes_count};
 use crate::options::Contract;
 use crate::words::capital;
 use perjury_history::{F, IsolationLevel, KeyId, Kind};
@@ -40,11 +40,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let history = ctx.history;
     // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says.
-    let has_level = |row: usize| history.header.workload.is_none() || *history.f(row) == F::Txn;
+    let has_level = |row: usize| history.recorder != Recorder::Perjury || *history.f(row) == F::Txn;
     let sees_all = |row: &usize| {
         has_level(*row)
             && ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
-            && rebalance_log(history, *row).is_none_or(Vec::is_empty)
+            && moves(history, *row).is_empty()
     };
     let mut tally = Tally::new(ctx.options.examples_max);
     for row in history.client_rows(reads_count, |kind| kind == Kind::Ok).filter(sees_all) {

@@ -9,8 +9,8 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::availability::Progress;
-use crate::facts::index::has_data;
 use crate::facts::tally::Tally;
+use crate::observations::{ends_producer, has_data};
 use crate::report::Example;
 use crate::words::{self, duration};
 use perjury_history::{F, Kind};
@@ -34,11 +34,6 @@ fn all(ctx: &Context<'_>, examples: Vec<Example>) -> Found {
     Found::of(tally, |example| example)
 }
 
-/// Errors after which an idempotent producer cannot continue (KIP-360: the broker and the producer no longer agree on what was
-/// written last).
-const FATAL: [&str; 4] =
-    ["OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH", "_FATAL"];
-
 /// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.
 fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)> {
     let at = ctx.around.place_of(fault)?;
@@ -46,7 +41,7 @@ fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)>
     (ctx.around.faults[at].row..next).find_map(|row| {
         let is_send = matches!(ctx.history.f(row), F::Send | F::Txn) && ctx.index.is_data(row);
         let error = ctx.history.error(row).filter(|_| is_send)?;
-        FATAL.contains(&error.code.as_str()).then_some((row, error.code.as_str()))
+        ends_producer(error).then_some((row, error.code.as_str()))
     })
 }
 

@@ -15,9 +15,9 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{expired, forgotten, moved, pending, unknown_members};
-use crate::facts::index::reads_count;
-use crate::facts::observed::Committed;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Committed, Op, reads_count};
 use perjury_history::SubVia;
 use std::collections::BTreeMap;
 
@@ -71,13 +71,18 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             (None, Some(before)) => told_before(ctx, before, seen)
                 // Nobody knows since when it had been kept.
                 .filter(|_| !expired(ctx, &seen.at, 0, seen.row))
-                .filter(|_| unknown_members(ctx, &seen.at.0, (before.invoked, seen.row)).is_none())
-                .map(|offset| (offset, before.row, None)),
+                .map(|offset| {
+                    (
+                        offset,
+                        before.row,
+                        unknown_members(ctx, &seen.at.0, (before.invoked, seen.row)),
+                    )
+                }),
             (None, None) => None,
         };
         if let Some((low, proof, excuse)) = case {
             let at = ctx.at_named(seen.row, &seen.at.1);
-            tally.add(excuse.is_none(), 0, at, ((seen, low, proof), excuse));
+            tally.add(Standing::of(excuse.as_ref()), 0, at, ((seen, low, proof), excuse));
         }
     }
     Found::excused(tally, |(seen, low, proof)| {
@@ -85,7 +90,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let (around, fault) = ctx.fault_around(*row);
         let returned =
             offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
-        let is_answer = ctx.history.f(proof).as_str() == "committed";
+        let is_answer = ctx.history.op(proof) == Op::Committed;
         let before =
             if is_answer { "The coordinator had returned" } else { "A client had committed" };
         let text = format!(

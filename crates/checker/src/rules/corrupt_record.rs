@@ -9,9 +9,9 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::{Slot, reads_count};
-use crate::facts::observed::{extension, to_text};
+use crate::facts::index::Slot;
 use crate::facts::tally::Tally;
+use crate::observations::{Field, RecordKey, reads_count};
 use crate::report::Example;
 use perjury_history::{KeyId, RecordsRef};
 use serde_json::json;
@@ -27,7 +27,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
         }
     }
-    if ctx.history.has_field("record_key") {
+    if ctx.history.says(Field::RecordKey) {
         other_keys(ctx, &mut tally);
     }
     Found::of(tally, |case| example(ctx, case))
@@ -43,12 +43,11 @@ fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<Case<'a>>) {
             return;
         };
         let writer = key.writer(slot).filter(|_| !ctx.was_written_again(key, slot));
-        let sent = writer.and_then(|writer| extension(ctx.history, writer, "record_key"));
         // A list would name one for each record of the operation.
-        match sent.filter(|sent| sent.is_string() || sent.is_number()) {
-            Some(sent) if to_text(sent) == *polled => drop(intact.insert(id)),
-            Some(_) => differing.entry(id).or_default().push((slot, offset)),
-            None => {}
+        match writer.and_then(|writer| ctx.history.record_key(writer)) {
+            Some(RecordKey::Plain(sent)) if sent == *polled => drop(intact.insert(id)),
+            Some(RecordKey::Plain(_)) => differing.entry(id).or_default().push((slot, offset)),
+            _ => {}
         }
     });
     for (id, records) in differing.into_iter().filter(|(id, _)| intact.contains(id)) {

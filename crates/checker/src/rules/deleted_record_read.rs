@@ -13,13 +13,12 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::faults::Fault;
 use crate::facts::index::Slot;
-use crate::facts::observed::{Deletion, seeks, unsettles};
-use crate::facts::promises::is_librdkafka;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Deletion, Fault, seeks, unsettles};
 use crate::words::capital;
-use perjury_history::{F, FaultKind, KeyId, Process};
+use perjury_history::{F, KeyId, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
 const UNDONE: &str = "Brokers checkpoint log start offsets once a minute: a deletion is undone if every replica stops before that (Kafka \
@@ -38,8 +37,7 @@ fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
         let after = fault.start.zip(deleted).map(|(start, deleted)| start.saturating_sub(deleted));
         (deletion..until).contains(&fault.row) && after.is_none_or(|after| after <= WRITTEN_NS)
     };
-    // What another tool calls a fault may be anything.
-    let takes_down = |fault: &&Fault| fault.f.parse().map_or(true, FaultKind::takes_down);
+    let takes_down = |fault: &&Fault| ctx.around.may_take_down(fault.effect);
     let faults: Vec<&Fault> =
         ctx.around.faults.iter().filter(is_in_time).filter(takes_down).collect();
     let nodes: BTreeSet<i32> =
@@ -50,9 +48,10 @@ fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
         (deletion..until).contains(&row)
             && times.is_none_or(|(start, deleted)| start.saturating_sub(deleted) <= WRITTEN_NS)
     };
-    let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.takes_down());
+    let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.nodes >= replicas);
     let is_all = !faults.is_empty() && nodes.len().max(1) >= replicas;
-    (is_all || foreign.any(|fault| fault.nodes >= replicas)).then(|| Excuse::allowed(UNDONE))
+    (is_all || foreign.any(|fault| ctx.around.may_take_down(fault.effect)))
+        .then(|| Excuse::allowed(UNDONE))
 }
 
 /// The deletions of one topic-partition that succeeded, by their rows. Each has the furthest so far: its row, and the offset below which
@@ -96,7 +95,7 @@ fn answers(ctx: &Context<'_>) -> Found {
             let excuse = undone(ctx, deletion, ends.row)
                 .or_else(|| is_former().then(|| Excuse::unspecified(FORMER)));
             tally.add(
-                excuse.is_none(),
+                Standing::of(excuse.as_ref()),
                 0,
                 ctx.at_named(ends.row, &ends.key),
                 ((ends, beginning, below, deletion), excuse),
@@ -130,10 +129,7 @@ struct Held {
 impl Held {
     /// Applies the assign or subscribe of this row. Java's consumer keeps what it has fetched of a partition that is named again.
     fn assign(&mut self, ctx: &Context<'_>, row: usize) {
-        let header = &ctx.history.header;
-        let is_anew = header.workload.is_some()
-            || header.versions.keys().any(|name| is_librdkafka(name))
-            || seeks(ctx.history, row);
+        let is_anew = ctx.history.uses_librdkafka() || seeks(ctx.history, row);
         self.since = ctx.invoked(row).unwrap_or(row);
         let since =
             |id: &KeyId| self.keys.get(id).copied().filter(|_| !is_anew).unwrap_or(self.since);
@@ -162,7 +158,9 @@ fn read(ctx: &Context<'_>) -> Found {
         }
         match ctx.history.f(row) {
             F::Assign | F::Subscribe => moved.entry(process).or_default().assign(ctx, row),
-            f if unsettles(f, None) => moved.entry(process).or_default().keys.clear(),
+            _ if unsettles(ctx.history.op(row), None) => {
+                moved.entry(process).or_default().keys.clear()
+            }
             F::Poll | F::Txn => {
                 let Some(held) = moved.get(&process) else { continue };
                 // One case for each deletion that a poll went below.
@@ -181,7 +179,7 @@ fn read(ctx: &Context<'_>) -> Found {
                     let excuse = undone(ctx, deletion.0, row)
                         .or_else(|| is_behind.then(|| Excuse::allowed(FOLLOWER)));
                     let case = (id, slot, offset, deletion, held.since(id), row);
-                    tally.add(excuse.is_none(), 0, ctx.at(row, id), (case, excuse));
+                    tally.add(Standing::of(excuse.as_ref()), 0, ctx.at(row, id), (case, excuse));
                 }
             }
             _ => {}

@@ -12,9 +12,8 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
-use crate::facts::observed::{Assignment, moves, unsettles};
 use crate::facts::tally::Tally;
-use perjury_history::F;
+use crate::observations::{Assignment, Op, Recorder, moves, unsettles};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -64,10 +63,10 @@ fn has_left(ctx: &Context<'_>, owner: &Assignment, by: usize) -> bool {
     let process = ctx.history.process(owner.row);
     let rows = (owner.row + 1..by).filter(|row| ctx.history.process(*row) == process);
     // A static member that is restarted gets a new member id within the same generation (KIP-345). Perjury's recorders keep its name.
-    let is_foreign = ctx.history.header.workload.is_none();
-    let ends = |f: &F| is_foreign && (*f == F::Crash || unsettles(f, None));
+    let is_foreign = ctx.history.recorder != Recorder::Perjury;
+    let ends = |op: Op| is_foreign && (op == Op::Crash || unsettles(op, None));
     rows.into_iter().any(|row| {
-        ends(ctx.history.f(row))
+        ends(ctx.history.op(row))
             || moves(ctx.history, row).iter().any(|one| !one.assigned && one.is_about(&owner.key))
     })
 }

@@ -11,11 +11,13 @@
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot, writes_count};
-use crate::facts::promises::is_printed;
+use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Recorder, is_renamed, writes_count};
 use crate::report::Example;
 use crate::words;
+use perjury_history::Claim;
 use perjury_history::{KeyId, MopRef};
 use rustc_hash::FxHashMap;
 use serde_json::json;
@@ -43,10 +45,7 @@ fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
 
 /// In the logs of Kafka's tools, the last place of a value that a second producer sent too, which the reader renames as in `7#2`.
 fn last_repeated(ctx: &Context<'_>, key: &KeyIndex) -> Option<u32> {
-    let is_renamed = |slot: &Slot| {
-        let value = ctx.value(key, *slot).to_string();
-        value.rsplit_once('#').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
-    };
+    let is_renamed = |slot: &Slot| is_renamed(&ctx.value(key, *slot));
     let acknowledged = key.slots().filter(|slot| key.writer(*slot).is_some());
     acknowledged.filter(is_renamed).filter_map(|slot| key.index(slot)).max()
 }
@@ -92,7 +91,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
 fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize]) -> bool {
     let is_promised = |row: &usize| {
         let promises = ctx.promises.of_case(ctx.history, None, &[*row]);
-        promises.is_idempotent() || promises.config.retries == Some(0)
+        promises.is_idempotent() || ctx.settings(*row).retries == Some(0)
     };
     let is_new = |read: usize| sends.first().is_some_and(|sent| *sent < read);
     (1..copies(key, slot)).contains(&sends.len())
@@ -113,21 +112,23 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
             let may_be_unlogged = is_once
-                && is_printed(ctx.history)
+                && ctx.history.recorder == Recorder::Printed
+                && !ctx.history.claims.has(Claim::AllProducers)
                 && key.first_and_last(slot).is_some_and(|(first, _)| Some(first) < *repeated);
-            let excuse = excuse.or_else(|| may_be_unlogged.then(|| Excuse::unspecified(UNLOGGED)));
+            let excuse = excuse
+                .or_else(|| may_be_unlogged.then(|| Excuse::unless(Claim::AllProducers, UNLOGGED)));
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
             if key.is_tombstone(slot) && !is_surplus {
                 continue;
             }
-            let sound = (is_once || is_surplus) && excuse.is_none();
+            let standing = Standing::of(excuse.as_ref()).max((is_once || is_surplus).into());
             let is_older = key.has_older(slot) && copies(key, slot) < 2;
             let excuse = excuse.or_else(|| is_older.then(|| Excuse::allowed(OLDER)));
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
-            tally.add_at(sound, weight, (ctx.at(row, id), first), ((id, slot), excuse));
+            tally.add_at(standing, weight, (ctx.at(row, id), first), ((id, slot), excuse));
         }
     }
     let seen = Observations::collect(ctx, tally.cases().flat_map(|(case, _)| offsets(ctx, *case)));

@@ -17,8 +17,8 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::facts::observed::{LAST_STABLE, extension};
 use crate::facts::tally::Tally;
+use crate::observations::{Field, LAST_STABLE};
 use crate::report::Example;
 use perjury_history::{IsolationLevel, KeyId, Process};
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ fn reversed(
     }
     let writer =
         key.writer(slot).filter(|w| has_commits && reads_committed(ctx, read) && *w != read)?;
-    let commit = extension(ctx.history, writer, "commit_at")?.as_i64()?;
+    let commit = ctx.history.commit_at(writer)?;
     let early = commit.saturating_sub(ctx.history.time(read)?);
     (early > 0).then_some((read, Before::Commit(writer, early)))
 }
@@ -78,9 +78,10 @@ fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<C
             let before = Before::Open(writer, key.offset_at(first));
             tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
         }
-        let own = key.writer(slot).filter(|writer| ctx.is_ok(*writer)).and_then(|writer| {
-            Some((extension(history, writer, "commit_at")?.as_i64()?, writer, place))
-        });
+        let own = key
+            .writer(slot)
+            .filter(|writer| ctx.is_ok(*writer))
+            .and_then(|writer| Some((history.commit_at(writer)?, writer, place)));
         open = own.filter(|own| open.is_none_or(|open| open.0 < own.0)).or(open);
     }
 }
@@ -135,7 +136,7 @@ type Case = (KeyId, Slot, usize, Before);
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
-    let has_commits = ctx.history.has_field("commit_at");
+    let has_commits = ctx.history.says(Field::CommitAt);
     for (id, key) in ctx.index.keys() {
         let is_suspect = has_commits || key.slots_with(Sign::Early).len() > 0;
         for slot in key.slots().take_while(|_| is_suspect) {

@@ -19,11 +19,10 @@ use super::{Found, missing_outputs};
 use crate::facts::Context;
 use crate::facts::expiry::{expired, is_moved};
 use crate::facts::index::Slot;
-use crate::facts::observed::{extension, offset_in, to_text};
 use crate::facts::tally::Tally;
+use crate::observations::{Offsets, asked_offsets};
 use crate::report::Example;
 use perjury_history::{KeyId, Kind, Scalar};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 type At = (KeyId, Slot);
@@ -61,15 +60,12 @@ fn find(ctx: &Context<'_>, (id, value): &(KeyId, Scalar)) -> Option<At> {
 
 fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
     let rows = &ctx.observed().derived;
-    let at = |key: &Value, value: &Value| {
-        Some((ctx.key_named(&to_text(key))?, serde_json::from_value(value.clone()).ok()?))
-    };
+    let at = |(key, value): (String, Scalar)| Some((ctx.key_named(&key)?, value));
     let mut flows: BTreeMap<&str, Flow> = BTreeMap::new();
     for (row, group) in rows {
         let (row, flow) = (*row, flows.entry(group).or_default());
-        let pairs = extension(ctx.history, row, "derived").and_then(Value::as_array);
-        for pair in pairs.into_iter().flatten() {
-            let Some(input) = at(&pair[0], &pair[1]).and_then(|input| find(ctx, &input)) else {
+        for (input, output) in ctx.history.derived(row) {
+            let Some(input) = at(input).and_then(|input| find(ctx, &input)) else {
                 continue;
             };
             if ctx.history.kind(row) == Kind::Fail {
@@ -77,7 +73,7 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
                 continue;
             }
             let outputs = flow.outputs.entry(input).or_default();
-            outputs.extend(at(&pair[2], &pair[3]).map(|output| (output, row)));
+            outputs.extend(output.and_then(at).map(|output| (output, row)));
         }
         if ctx.history.kind(row) == Kind::Info {
             // It may have produced no output for the rest and committed its position.
@@ -85,12 +81,9 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
                 flow.outputs.entry((id, slot)).or_default();
             });
         }
-        let offsets = extension(ctx.history, row, "offsets").and_then(Value::as_object);
-        let ok = ctx.history.kind(row) == Kind::Ok;
-        for (key, offset) in offsets.into_iter().flatten().filter(|_| ok) {
-            let (Some(id), Some(offset)) = (ctx.key_named(key), offset_in(offset)) else {
-                continue;
-            };
+        let offsets = asked_offsets(ctx.history, row).filter(|_| ctx.is_ok(row));
+        for (key, offset) in offsets.into_iter().flat_map(Offsets::iter) {
+            let Some(id) = ctx.key_named(key) else { continue };
             let consumed = flow.consumed.entry(id).or_insert((offset, row));
             if consumed.0 < offset {
                 *consumed = (offset, row);
@@ -141,8 +134,7 @@ fn twice(
                 || was_moved(ctx, &at.1, from, until)
         };
         let has_position = |row: usize| {
-            let offsets = extension(ctx.history, row, "offsets");
-            offsets.and_then(|offsets| offset_in(offsets.get(&at.1)?)) > offset
+            asked_offsets(ctx.history, row).and_then(|offsets| offsets.of(&at.1)) > offset
         };
         let committed = outputs.iter().filter(|(_, row)| ctx.index.must_have_committed(*row));
         let mut seen =

@@ -12,9 +12,12 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::{Sign, Slot};
-use crate::facts::observed::extension;
+use crate::facts::tally::Need;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::Field;
 use crate::report::Example;
+use perjury_history::Claim;
 use perjury_history::{IsolationLevel, KeyId, Kind, MopRef};
 use rustc_hash::FxHashMap;
 
@@ -91,10 +94,10 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
 
 /// Whether the error of an operation that failed says nothing of whether it took effect.
 fn leaves_open(ctx: &Context<'_>, row: usize) -> bool {
-    // Perjury's recorders record when a commit was invoked.
-    let is_known = ctx.history.header.workload.is_some();
+    // A recorder whose failures are definite says when a commit was invoked.
+    let is_known = ctx.history.claims.has(Claim::DefiniteFailures);
     let may_commit = ctx.promises.atomic(ctx.history.f(row))
-        && (!is_known || extension(ctx.history, row, "commit_at").is_some());
+        && (!is_known || ctx.history.says_at(row, Field::CommitAt));
     ctx.history.error(row).is_some_and(|error| {
         ctx.promises.leaves_open(error) || (may_commit && error.leaves_commit_open())
     })
@@ -124,15 +127,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };
+            let is_aborted =
+                failed.is_some_and(|writer| ctx.promises.atomic(ctx.history.f(writer)));
             let excuse = if failed.is_some_and(|writer| leaves_open(ctx, writer)) {
                 Some(Excuse::unspecified(OPEN))
-            } else if level != Some(IsolationLevel::ReadCommitted)
-                && failed.is_some_and(|writer| ctx.promises.atomic(ctx.history.f(writer)))
-            {
-                Some(match level {
-                    Some(_) => Excuse::allowed(UNCOMMITTED),
-                    None => Excuse::unspecified(UNSAID),
-                })
+            } else if is_aborted && level == Some(IsolationLevel::ReadUncommitted) {
+                Some(Excuse::allowed(UNCOMMITTED))
             } else if offset.is_some_and(|offset| key.is_older(offset)) {
                 Some(Excuse::allowed(OLDER))
             } else if of.is_answered {
@@ -140,10 +140,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             } else if key.was_sent_again(slot) && is_others() {
                 Some(Excuse::unspecified(AGAIN))
             } else {
-                None
+                (is_aborted && level.is_none()).then(|| Excuse::unless(Need::Isolation, UNSAID))
             };
             tally.add_at(
-                excuse.is_none(),
+                Standing::of(excuse.as_ref()),
                 0,
                 (ctx.at(i, id), offset),
                 ((i, id, slot, offset, failed), excuse),

@@ -12,8 +12,10 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::observed::{Ends, HIGH_WATERMARK, LAST_STABLE};
+use crate::facts::tally::Need;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
 use std::collections::BTreeMap;
 
@@ -51,17 +53,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 let (Some(from), Some(to)) = times else { continue };
                 let stood = to.saturating_sub(from);
                 if stood > limit && !is_reported {
-                    let is_hindered = ctx.history.header.workload.is_none()
+                    let is_hindered = ctx.history.recorder != Recorder::Perjury
                         && ctx.around.may_have_moved(ctx.history, first.row, ends.invoked);
                     since
                         .insert(&ends.key, if is_hindered { (ends, false) } else { (first, true) });
                     let is_open = declared.is_none() && stood <= self::limit(TIMEOUT_MAX_MS);
-                    let excuse = is_open
-                        .then_some(UNSAID)
-                        .or(is_hindered.then_some(FAULT))
-                        .map(Excuse::unspecified);
+                    let excuse = is_hindered.then(|| Excuse::unspecified(FAULT)).or_else(|| {
+                        is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID))
+                    });
                     tally.add(
-                        excuse.is_none(),
+                        Standing::of(excuse.as_ref()),
                         0,
                         ctx.at_named(ends.row, &ends.key),
                         ((first, ends, stood), excuse),

@@ -18,10 +18,11 @@ use super::observe::Observations;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::tally::Tally;
+use crate::observations;
 use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, Scalar};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
@@ -76,13 +77,9 @@ struct Peeked {
 /// Every record of every peek: key, offset, value and row.
 fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)> {
     ctx.observed().peeks.iter().flat_map(move |row| {
-        let seen = ctx.history.json(*row).and_then(Value::as_object);
-        seen.into_iter().flatten().flat_map(move |(key, records)| {
-            let key = ctx.key_named(key);
-            records.as_array().into_iter().flatten().filter_map(move |record| {
-                let value = serde_json::from_value(record.get(1)?.clone()).ok()?;
-                Some((key?, record.get(0)?.as_i64()?, value, *row))
-            })
+        let records = observations::peeked(ctx.history, *row);
+        records.filter_map(move |(key, offset, value)| {
+            Some((ctx.key_named(key)?, offset, value, *row))
         })
     })
 }

@@ -3,13 +3,15 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::{extension, moves};
 use crate::facts::promises::OVERTAKES;
 use crate::facts::retention::retention;
+use crate::facts::tally::Need;
 use crate::facts::tally::{Excuse, Tally};
 use crate::facts::walk::Jump;
+use crate::observations::moves;
 use crate::report::Example;
 use crate::words;
+use perjury_history::Claim;
 use perjury_history::Kind;
 use serde_json::json;
 use std::ops::Range;
@@ -27,7 +29,7 @@ fn moved(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     }
     let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
     let otherwise = || ctx.positions.excuse(&ctx.index, ctx.observed(), jump);
-    is_silent.then(|| Excuse::unspecified(SILENT)).or_else(otherwise)
+    otherwise().or_else(|| is_silent.then(|| Excuse::unless(Claim::AllSeeks, SILENT)))
 }
 
 const SILENT: &str = "Consumers subscribe, and the history does not say when their groups were rebalanced: after a rebalance reading resumes \
@@ -46,15 +48,19 @@ pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
         let is_gone = ctx.is_removing && is_gone(ctx, jump);
         let excuse = || {
             if ctx.may_be_compacted {
-                Excuse::unspecified(KEYED)
+                Excuse::unless(Need::CleanupPolicy, KEYED)
             } else {
                 Excuse::allowed(removal(ctx, jump))
             }
         };
         let gone = is_gone.then(excuse);
-        gone.or_else(|| (ctx.may_lose && may_be_lost(ctx, jump)).then(|| Excuse::allowed(LOST)))
+        let lost = || (ctx.may_lose && may_be_lost(ctx, jump)).then(|| Excuse::allowed(LOST));
+        match gone {
+            Some(gone) if gone.need.is_none() => Some(gone),
+            open => lost().or(open),
+        }
     };
-    let tally = tally.clone().without(ctx.options.examples_max, |jump| absent(jump).is_some());
+    let tally = tally.clone().without(ctx.options.examples_max, absent);
     let excuse =
         |jump: &Jump| moved(ctx, jump).or_else(|| absent(jump)).or_else(|| copied(ctx, jump));
     found(tally.explained(excuse), ctx, poll_sentence)
@@ -135,7 +141,7 @@ fn overtaken(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     let is_in_flight = ctx.invoked(jump.row as usize).is_some_and(|invoked| invoked < before);
     if is_in_flight && !ctx.promises.of_case(ctx.history, None, &[before]).keeps_order() {
         Some(Excuse::allowed(OVERTAKES))
-    } else if is_in_flight && jump.before != jump.row && ctx.history.header.workload.is_none() {
+    } else if is_in_flight && jump.before != jump.row && !ctx.history.claims.has(Claim::SendOrder) {
         Some(Excuse::unspecified(CONCURRENT))
     } else if !key.was_sent(jump.from.0, Kind::Ok) {
         Some(Excuse::allowed(GIVEN_UP))
@@ -254,7 +260,7 @@ fn send_sentence(ctx: &Context<'_>, jump: &Jump) -> String {
         return format!("{} sent value {from}{at} and next {to}, {far}", words::capital(&after));
     }
     let before = ctx.op(jump.before as usize);
-    let producer = extension(ctx.history, jump.row as usize, "producer");
+    let producer = ctx.history.producer(jump.row as usize);
     let who =
         producer.map_or_else(|| process(ctx, jump), |p| format!("the producer of client {p}"));
     format!(

@@ -16,8 +16,8 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
 use crate::facts::index::Slot;
-use crate::facts::observed::{Claim, is_seek};
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Accepted, Op};
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::{F, KeyId};
@@ -29,11 +29,11 @@ const NAMED: &str = "The application chose the offset of this commit: it may com
 #[derive(Debug)]
 enum Case<'a> {
     /// The record that no member of the group received.
-    Beyond(&'a Claim, KeyId, Slot, i64),
+    Beyond(&'a Accepted, KeyId, Slot, i64),
     /// The end of the log, past which nothing was ever written.
-    Nowhere(&'a Claim, i64),
+    Nowhere(&'a Accepted, i64),
     /// The earlier commit of the same member.
-    Behind(&'a Claim, &'a Claim),
+    Behind(&'a Accepted, &'a Accepted),
 }
 
 /// Group and topic-partition, member, and generation.
@@ -41,7 +41,7 @@ type Identity<'a> = (&'a (String, String), &'a str, Option<i64>);
 
 /// Whether a group without a committed offset began at the beginning of the log. Otherwise it began at the end, and that was beyond
 /// what is committed if the record there had been written before the group came to it.
-fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
+fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Accepted) -> bool {
     let key = ctx.index.key(id);
     let came = ctx.given(&claim.at.0, Some(&claim.at.1)).first().and_then(|row| ctx.invoked(*row));
     let there = came.zip(key.slot_at_offset(claim.offset));
@@ -52,24 +52,24 @@ fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Claim) -> bool {
 
 /// Whether a member committed less than before although its application had not moved it. A transaction commits what it consumed,
 /// wherever that was.
-fn goes_back(ctx: &Context<'_>, before: &Claim, claim: &Claim) -> bool {
+fn goes_back(ctx: &Context<'_>, before: &Accepted, claim: &Accepted) -> bool {
     let history = ctx.history;
-    let moves = |row: &usize| is_seek(history.f(*row)) || *history.f(*row) == F::Assign;
+    let moves = |row: &usize| history.op(*row).is_seek() || *history.f(*row) == F::Assign;
     before.offset > claim.offset
         && before.row < claim.invoked
-        && matches!(history.f(claim.row), F::Other(_))
+        && history.op(claim.row) == Op::Commit
         && !ctx.moving(history.process(claim.row), before.row..claim.row).iter().any(moves)
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let claims = &ctx.observed().claims;
+    let claims = &ctx.observed().accepted;
     if claims.is_empty() {
         return Found::default();
     }
     let all = ctx.deliveries();
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut accepted: BTreeMap<&(String, String), i64> = BTreeMap::new();
-    let mut own: BTreeMap<Identity<'_>, &Claim> = BTreeMap::new();
+    let mut own: BTreeMap<Identity<'_>, &Accepted> = BTreeMap::new();
     for claim in claims {
         let committed_by_itself =
             ctx.promises.config.auto_commit == Some(true) && claim.is_position;

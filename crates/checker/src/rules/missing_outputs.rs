@@ -7,9 +7,10 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{expired, unknown_members};
-use crate::facts::index::{Slot, reads_count};
-use crate::facts::observed::{Committed, asked_offsets, offset_in, seeks};
+use crate::facts::index::Slot;
+use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
+use crate::observations::{Committed, Offsets, asked_offsets, reads_count, seeks};
 use crate::words::capital;
 use perjury_history::{F, KeyId, Kind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,10 +64,8 @@ fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
 /// Whether another operation may have committed the offset in this response.
 fn has_other_source(ctx: &Context<'_>, seen: &Committed, failed: &BTreeSet<(&str, i64)>) -> bool {
     seen.offset.is_some_and(|offset| failed.contains(&(seen.at.1.as_str(), offset)))
-        || ctx.promises.commits_otherwise
         || seen.offset.is_some_and(|at| ctx.observed().has_unnamed_source(&seen.at, at, seen.row))
         || expired(ctx, &seen.at, 0, seen.row)
-        || unknown_members(ctx, &seen.at.0, (0, seen.row)).is_some()
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -80,9 +79,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let reached = reached(ctx, read.begin);
     let failed = ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail);
-    let failed = failed.filter_map(|row| asked_offsets(ctx.history, row)).flatten();
     let failed =
-        failed.filter_map(|(key, offset)| Some((key.as_str(), offset_in(offset)?))).collect();
+        failed.filter_map(|row| asked_offsets(ctx.history, row)).flat_map(Offsets::iter).collect();
     let mut tally = Tally::new(ctx.options.examples_max);
     for (row, seen) in committed {
         let mut missing: Vec<(KeyId, Slot, Option<i64>)> = Vec::new();
@@ -102,12 +100,18 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             }
         });
         if !missing.is_empty() && !has_other_source(ctx, seen, &failed) {
+            let excuse = unknown_members(ctx, &seen.at.0, (0, seen.row));
             for case in missing {
-                tally.add(true, 0, ctx.at(row, case.0), (row, seen, case));
+                tally.add(
+                    Standing::of(excuse.as_ref()),
+                    0,
+                    ctx.at(row, case.0),
+                    ((row, seen, case), excuse.clone()),
+                );
             }
         }
     }
-    Found::of(tally, |(row, seen, (id, slot, offset))| {
+    Found::excused(tally, |(row, seen, (id, slot, offset))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
             "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",

@@ -59,6 +59,7 @@ use crate::catalogue::{
     Entry, availability as progress, durability, groups, log, order, transactions,
 };
 use crate::facts::Context;
+use crate::facts::tally::Open;
 use crate::facts::tally::{Excuse, Rank, Spots, Tally};
 use crate::report::Example;
 use serde::{Deserialize, Serialize};
@@ -66,7 +67,7 @@ use serde::{Deserialize, Serialize};
 /// A case that a report may list.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Listed {
-    rank: Rank,
+    pub(crate) rank: Rank,
     pub(crate) example: Example,
     /// What makes it legal, if it has a reason of its own.
     pub(crate) excuse: Option<Excuse>,
@@ -85,6 +86,8 @@ pub(crate) struct Found {
     pub(crate) count: u64,
     /// The cases that no legal behaviour explains: only these can be violations of the Kafka contract.
     pub(crate) sound: u64,
+    /// The cases that only something that the history does not say explains: they make the verdict unknown.
+    pub(crate) open: Open,
     /// Where all cases are.
     pub(crate) spots: Spots,
     /// The most informative cases first.
@@ -105,10 +108,11 @@ impl Found {
         mut example: impl FnMut(T) -> Example,
     ) -> Self {
         let (count, sound, spots) = (tally.count, tally.sound, std::mem::take(&mut tally.spots));
+        let open = std::mem::take(&mut tally.open);
         let cases = tally.ranked().into_iter();
         let cases =
             cases.map(|(rank, (case, excuse))| Listed { rank, example: example(case), excuse });
-        Found { count, sound, spots, cases: cases.collect(), was_read: false }
+        Found { count, sound, open, spots, cases: cases.collect(), was_read: false }
     }
 
     /// These and then cases of another kind, with at most `max` examples. Those that no legal behaviour explains come first.
@@ -121,6 +125,7 @@ impl Found {
     pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.count += other.count;
         self.sound += other.sound;
+        self.open.merge(&other.open);
         self.spots.merge(other.spots);
         self.was_read |= other.was_read;
         self.cases.extend(other.cases);

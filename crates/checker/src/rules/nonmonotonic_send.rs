@@ -9,15 +9,16 @@
 //!
 //! Operations that one producer has in flight together each have their own process, and record their `producer`. They are ordered
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
-//! It is sound only for Perjury's recorders, which enqueue in the order of their invocations; threads that share a producer need not.
+//! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
 use super::{Found, jumps};
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::extension;
 use crate::facts::tally::Tally;
 use crate::facts::walk::Jump;
+use crate::observations::Field;
 use crate::options::Contract;
+use perjury_history::Claim;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
 
@@ -33,9 +34,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
     let history = ctx.history;
     let mut last: FxHashMap<(u64, KeyId), (usize, Slot, i64)> = FxHashMap::default();
-    let naming = history.rows_that_may_have(&["producer"]);
+    let naming = history.rows_that_may_say(Field::Producer);
     for invoked in naming.filter(|row| history.kind(*row) == Kind::Invoke) {
-        let producer = extension(history, invoked, "producer").and_then(serde_json::Value::as_u64);
+        let producer = history.producer(invoked);
         let ended = history.pair(invoked).filter(|row| ctx.is_ok(*row));
         let (Some(producer), Some(row)) = (producer, ended) else { continue };
         ctx.index.for_each_write(row, |key, slot, offset| {
@@ -47,7 +48,7 @@ fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
             let Some((before, from, at)) = earlier.filter(is_back) else { return };
             let table = ctx.index.key(key);
             let first = |slot| table.first_and_last(slot).map(|(first, _)| first);
-            let sound = history.header.workload.is_some()
+            let sound = history.claims.has(Claim::SendOrder)
                 && first(slot) <= first(from)
                 && ctx.promises.of_case(history, None, &[before]).keeps_order();
             let delta = i64::from(table.index_from(offset)) - i64::from(table.index_from(at));

@@ -1,7 +1,8 @@
 //! Looks up which operations saw which value at an offset, for the few offsets that an example mentions.
 
 use crate::facts::Context;
-use crate::facts::index::{Slot, reads_count, writes_count};
+use crate::facts::index::Slot;
+use crate::observations::{reads_count, writes_count};
 use perjury_history::{KeyId, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 

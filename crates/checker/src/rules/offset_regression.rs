@@ -12,14 +12,13 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::{
-    Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH, extension, text,
-};
+use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
+use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::{IsolationLevel, KeyId};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 type Case<'a> = (&'a Ends, &'a Ends, usize);
@@ -110,7 +109,7 @@ fn latest(ctx: &Context<'_>, id: KeyId) -> [Vec<Latest>; 2] {
         let writer = key.writer(slot).filter(|writer| ctx.is_ok(*writer) && is_alone);
         let Some(writer) = writer.filter(|_| !ctx.was_written_again(key, slot)) else { continue };
         let sent = key.sent_at(slot).and_then(|row| i64::try_from(row).ok());
-        let commit = extension(ctx.history, writer, "commit_at").and_then(Value::as_i64);
+        let commit = ctx.history.commit_at(writer);
         for (all, since) in all.iter_mut().zip([sent, commit]) {
             let Some(since) = since else { continue };
             let own = Latest { offset, since, record: (slot, offset), writer };
@@ -131,10 +130,16 @@ fn beyond(ctx: &Context<'_>) -> Found {
         let figure = answer.figures[HIGH_WATERMARK].or(answer.figures[0]).max(answer.beginning);
         let (Some(figure), Some(end)) = (figure, *end) else { continue };
         if figure > end {
-            tally.add(true, 0, ctx.at_named(answer.row, &answer.key), (answer, figure, end));
+            let excuse = ctx.unrecorded_sends();
+            tally.add(
+                Standing::of(excuse.as_ref()),
+                0,
+                ctx.at_named(answer.row, &answer.key),
+                ((answer, figure, end), excuse),
+            );
         }
     }
-    Found::of(tally, |(answer, figure, end)| {
+    Found::excused(tally, |(answer, figure, end)| {
         let (around, fault) = ctx.fault_around(answer.row);
         let text = format!(
             "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
@@ -150,8 +155,7 @@ fn beyond(ctx: &Context<'_>) -> Found {
 
 /// The `isolation.level` of the query, if it matters and is known.
 fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
-    let own = text(ctx.history, ends.row, "isolation_level").and_then(|level| level.parse().ok());
-    let level = own.or_else(|| ctx.promises.isolation(ctx.history, ends.row));
+    let level = ctx.settings(ends.row).isolation;
     level.filter(|_| ctx.promises.has_transactions)
 }
 

@@ -18,8 +18,9 @@ use super::misplaced_commit::left_out;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
-use crate::facts::observed::{Committed, asked_offsets, group_of, offset_in};
+use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
+use crate::observations::{Committed, asked_offsets};
 use perjury_history::Kind;
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -33,9 +34,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
             let excuse = unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
-            let sound = excuse.is_none() && !ctx.promises.storage_at_risk();
+            let is_kept = !ctx.promises.storage_at_risk();
             tally.add(
-                sound,
+                Standing::of(excuse.as_ref()).max(is_kept.into()),
                 0,
                 ctx.at_named(seen.row, &seen.at.1),
                 ((seen, offset, Some(deletion)), excuse),
@@ -62,7 +63,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let since = last.map_or(0, |range| range.proof);
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
         tally.add(
-            excuse.is_none(),
+            Standing::of(excuse.as_ref()),
             0,
             ctx.at_named(seen.row, &seen.at.1),
             ((seen, offset, None), excuse),
@@ -144,8 +145,7 @@ fn refused(ctx: &Context<'_>, seen: &Committed, offset: i64) -> Option<usize> {
     let (group, key) = &seen.at;
     (0..seen.row).rev().find(|row| {
         ctx.history.kind(*row) == Kind::Fail
-            && group_of(ctx.history, *row).unwrap_or_default() == *group
-            && asked_offsets(ctx.history, *row)
-                .is_some_and(|asked| asked.get(key).and_then(offset_in) == Some(offset))
+            && ctx.history.group(*row).unwrap_or_default() == *group
+            && asked_offsets(ctx.history, *row).is_some_and(|asked| asked.of(key) == Some(offset))
     })
 }

@@ -5,17 +5,19 @@
 //! Every value of a key that any completion polled, and that neither a completion nor an open invocation sent to that key.
 //! One case for each key and value.
 //!
-//! Perjury's recorders know all producers; other recorders may not. If no operation sends to a topic, such as a copy that another
+//! The claims `all-producers` and `started-empty` give way to signs against them unless somebody states them. If no operation sends to a topic, such as a copy that another
 //! program makes, its writers were not recorded. A record before everything that was sent may be older than the history, unless it
 //! was sent to another partition of the topic. A send without a partition may have gone to any.
 
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
-use crate::facts::expiry::topic_of;
 use crate::facts::index::{KeyIndex, Sign, Slot};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{topic_of, unplaced_keys};
 use crate::report::Example;
+use perjury_history::Claim;
 use perjury_history::{KeyId, Scalar};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const ELSEWHERE: &str =
     "No operation in the history sends to this topic: its producer was not recorded.";
 const ANYWHERE: &str = "The value was sent to this topic, and the history does not say which partition the producer chose.";
-const EARLIER: &str =
-    "This is a later part of a history: the record may have been sent before it began.";
 const BEFORE: &str = "The record precedes everything that was sent in the history: it may have been in the log before the history began.";
 
 /// The operation that sent the value to this key, or was to.
@@ -58,9 +58,9 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
 }
 
 /// For each of them, why a producer outside the history may have sent it.
-fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<&'static str>> {
-    if ctx.history.first() > 0 || ctx.history.header.workload.is_some() {
-        return vec![(ctx.history.first() > 0).then_some(EARLIER); phantoms.len()];
+fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
+    if !ctx.peers.any(!phantoms.is_empty()) {
+        return Vec::new();
     }
     let topic = |id: KeyId| topic_of(ctx.history.key(id));
     let written = ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()));
@@ -84,18 +84,28 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<&'static str>>
     let unplaced =
         ctx.peers.ask(of_topics.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
             let value = ctx.history.value_id(value)?;
-            let names = [topic(*id).to_owned(), format!("{}--1", topic(*id))];
-            let open = names.into_iter().filter_map(|name| ctx.history.key_id(&name.into()));
-            open.filter(|to| ctx.index.owns(*to))
+            unplaced_keys(ctx.history, *id)
+                .into_iter()
+                .filter(|to| ctx.index.owns(*to))
                 .map(|to| ctx.index.key(to))
                 .find_map(|key| sender(key, key.slot_of(value)?))
         });
-    let excuse = |one: &Phantom| match ctx.history.key(one.key) {
+    let claims = &ctx.history.claims;
+    let excuse = |one: &Phantom| {
         // Jepsen's keys are numbers, each a partition that is new.
-        Scalar::Int(_) => None,
-        _ if unplaced.contains_key(&record(one)) => Some(ANYWHERE),
-        _ if !is_written(one.key) => Some(ELSEWHERE),
-        _ => (one.is_before && !misplaced.contains_key(&record(one))).then_some(BEFORE),
+        let is_named = matches!(ctx.history.key(one.key), Scalar::Str(_));
+        let is_open =
+            |claim: Claim| ctx.history.lacks(claim) || (is_named && !claims.states(claim));
+        if is_named && unplaced.contains_key(&record(one)) {
+            Some(Excuse::unspecified(ANYWHERE))
+        } else if !is_written(one.key) && is_open(Claim::AllProducers) {
+            Some(Excuse::unless(Claim::AllProducers, ELSEWHERE))
+        } else {
+            let may_be_older = one.is_before
+                && !misplaced.contains_key(&record(one))
+                && is_open(Claim::StartedEmpty);
+            may_be_older.then(|| Excuse::unless(Claim::StartedEmpty, BEFORE))
+        }
     };
     phantoms.iter().map(excuse).collect()
 }
@@ -105,8 +115,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let phantoms = phantoms(ctx);
     for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
         let row = ctx.index.key(*key).first_read(*slot).unwrap_or(usize::MAX);
-        let case = ((*key, *slot), excuse.map(Excuse::unspecified));
-        tally.add(excuse.is_none(), 0, ctx.at(row, *key), case);
+        tally.add(Standing::of(excuse.as_ref()), 0, ctx.at(row, *key), ((*key, *slot), excuse));
     }
     let place = |(id, slot): (KeyId, Slot)| {
         let key = ctx.index.key(id);

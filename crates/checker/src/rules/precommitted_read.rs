@@ -9,6 +9,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
 use perjury_history::{F, IsolationLevel, KeyId, MopRef};
 
@@ -58,7 +59,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         } else {
             is_another.then(|| Excuse::unspecified(ANOTHER))
         };
-        tally.add(excuse.is_none(), 0, ctx.at(i, key), ((i, (key, slot, offset)), excuse));
+        tally.add(
+            Standing::of(excuse.as_ref()),
+            0,
+            ctx.at(i, key),
+            ((i, (key, slot, offset)), excuse),
+        );
     }
     Found::excused(tally, |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);

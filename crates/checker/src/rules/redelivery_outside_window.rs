@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
-//! then (see `facts::observed::commits`). A case is a start below all of them, and below the member's own earlier position if it
+//! then (see `observations::commits`). A case is a start below all of them, and below the member's own earlier position if it
 //! may have resumed from there. Consumers that were moved on purpose are left out. Where the offsets may have expired or become
 //! visible late (see `facts::expiry`), or were beyond the end of the log, the case is not sound. Nor is it if a
 //! commit that does not name its offsets or its group may have stored the offset at which the member began.
@@ -11,9 +11,10 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{forgotten, moved, pending};
-use crate::facts::observed::{Range, Start, commits_without_offsets, is_confirmed};
-use crate::facts::points::{Points, figure};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Range, Start, commits_without_offsets, is_confirmed};
+use crate::points::{Points, figure};
 use perjury_history::{KeyId, Process};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,7 +109,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 .or_else(|| reset(ctx, start, range))
                 .or_else(|| unnamed.overwritten(ctx, start, range.proof));
             tally.add(
-                excuse.is_none(),
+                Standing::of(excuse.as_ref()),
                 0,
                 ctx.at_named(start.row, &start.at.1),
                 ((start, range.low, range.proof), excuse),

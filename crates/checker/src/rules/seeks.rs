@@ -6,18 +6,25 @@
 use super::Found;
 use super::misplaced_commit::left_out;
 use crate::facts::Context;
-use crate::facts::observed::{is_seek, moves, sought};
 use crate::facts::tally::Tally;
+use crate::observations::{Op, moves, sought, sought_keys};
 use crate::options::Contract;
 use crate::words::capital;
 use perjury_history::{KeyId, Kind, Process};
-use serde_json::Value;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 /// Operations that leave a consumer where it is, or move it by what they return.
-const STEADY: [&str; 8] =
-    ["poll", "txn", "send", "commit", "committed", "list-offsets", "pause", "resume"];
+const STEADY: [Op; 8] = [
+    Op::Poll,
+    Op::Txn,
+    Op::Send,
+    Op::Commit,
+    Op::Committed,
+    Op::ListOffsets,
+    Op::Pause,
+    Op::Resume,
+];
 
 /// The first record that a consumer received after a seek.
 #[derive(Debug, Clone, Copy)]
@@ -34,19 +41,18 @@ fn landings(ctx: &Context<'_>) -> Vec<Landing> {
     let mut all = Vec::new();
     let mut waiting: BTreeMap<Process, BTreeMap<KeyId, (usize, i64)>> = BTreeMap::new();
     for row in history.client_rows(|_| true, Kind::is_completion) {
-        let (Some(process), f) = (history.process(row), history.f(row)) else { continue };
-        if is_seek(f) {
+        let (Some(process), op) = (history.process(row), history.op(row)) else { continue };
+        if op.is_seek() {
             let seeks = waiting.entry(process).or_default();
             seeks.retain(|id, _| sought(history, row, &ctx.key(*id)).is_none());
-            let named = history.json(row).filter(|_| f.as_str() == "seek" && ctx.is_ok(row));
-            for key in named.and_then(Value::as_object).into_iter().flat_map(|all| all.keys()) {
+            for key in sought_keys(history, row).filter(|_| op == Op::Seek && ctx.is_ok(row)) {
                 let offset = sought(history, row, key).flatten();
                 seeks.extend(ctx.key_named(key).zip(offset.map(|offset| (row, offset))));
             }
             continue;
         }
         let Some(seeks) = waiting.get_mut(&process) else { continue };
-        if !(ctx.is_ok(row) && STEADY.contains(&f.as_str()) && moves(history, row).is_empty()) {
+        if !(ctx.is_ok(row) && STEADY.contains(&op) && moves(history, row).is_empty()) {
             waiting.remove(&process);
             continue;
         }

@@ -4,7 +4,7 @@
 //!
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
-//! then (see `facts::observed::commits`), and against the member's own earlier position if it may have resumed from there. A
+//! then (see `observations::commits`), and against the member's own earlier position if it may have resumed from there. A
 //! case is a start above all of them, if a record between must have been there. Where clients may commit automatically
 //! (`enable.auto.commit`, Kafka's default), which no history records, the group must not have received the record before.
 //! Records that may be gone are left out, and so are consumers that were moved on purpose, and those whose offsets expired or
@@ -22,8 +22,9 @@ use crate::facts::Context;
 use crate::facts::deliveries::missing;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
-use crate::facts::observed::Start;
+use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
+use crate::observations::Start;
 use perjury_history::KeyId;
 
 /// What shows where a member may have begun.
@@ -113,7 +114,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if let Some(skipped) = between(ctx, id, from, start) {
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
             tally.add_at(
-                excuse.is_none(),
+                Standing::of(excuse.as_ref()),
                 0,
                 (ctx.at(start.row, id), Some(skipped.0)),
                 ((start, from, id, skipped), excuse),

@@ -12,9 +12,10 @@
 use super::Found;
 use super::gaps;
 use crate::facts::Context;
-use crate::facts::observed::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use crate::facts::passed_over::{Class, Passed};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use crate::words::capital;
 use perjury_history::KeyId;
 use std::collections::BTreeMap;
@@ -100,7 +101,12 @@ fn ends(ctx: &Context<'_>) -> Found {
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
             let excuse = lags(ctx, ends, known, epochs[ends.key.as_str()]);
-            tally.add(excuse.is_none(), 0, ctx.at(ends.row, id), ((ends, end, known), excuse));
+            tally.add(
+                Standing::of(excuse.as_ref()),
+                0,
+                ctx.at(ends.row, id),
+                ((ends, end, known), excuse),
+            );
         }
     }
     Found::excused(tally, |(ends, end, (offset, is_read, row))| {

@@ -16,12 +16,12 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::expiry::topic;
-use crate::facts::observed::{is_seek, keys, moves, seeks, sought, sought_names};
-use crate::facts::promises::is_printed;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
 use crate::report::Example;
 use crate::words::duration;
+use perjury_history::Claim;
 use perjury_history::{F, KeyId, Kind, MopRef, Process, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
@@ -203,18 +203,32 @@ impl Walk<'_, '_> {
         let ctx = self.ctx;
         let case = starved(ctx, who, key, stand, last, self.limit).filter(|c| c.ns > self.limit);
         let Some(case) = case else { return };
-        let may_be_moved = match who {
+        let lacking = match who {
             Reader::Alone(process) => {
                 let came = self.came.get(process).map(|row| ctx.history.f(*row));
                 let subscribes = came.map_or(ctx.promises.subscribes(), |f| *f == F::Subscribe);
                 // What Kafka's tools subscribe to is what their groups gave them.
-                subscribes && !is_printed(ctx.history)
+                (subscribes && ctx.history.recorder != Recorder::Printed).then_some(Claim::AllSeeks)
             }
-            Reader::Group(_) => waiting.is_some() && ctx.history.header.workload.is_none(),
+            Reader::Group(_) => {
+                waiting.map(|_| Claim::AllPolls).filter(|claim| !ctx.history.claims.states(*claim))
+            }
         };
-        let why = ctx.promises.hides_uncommitted.then_some(OPEN).or(may_be_moved.then_some(MOVED));
+        // A member that is known to have been told of no rebalance has no partition.
+        let moved = |claim: Claim| {
+            if ctx.history.claims.states(claim) {
+                Excuse::unspecified(MOVED)
+            } else {
+                Excuse::unless(claim, MOVED)
+            }
+        };
+        let excuse = ctx
+            .promises
+            .hides_uncommitted
+            .then(|| Excuse::unspecified(OPEN))
+            .or_else(|| lacking.map(moved));
         let at = ctx.at(case.rows[2], key);
-        self.tally.add(why.is_none(), -case.ns, at, (case, why.map(Excuse::unspecified)));
+        self.tally.add(Standing::of(excuse.as_ref()), -case.ns, at, (case, excuse));
     }
 
     /// Whether what this process last subscribed to has the topic of this key.
@@ -252,8 +266,10 @@ impl Walk<'_, '_> {
                     self.leave(&Reader::Group(group), |key| keys.contains(&key));
                 }
             }
-            f if is_seek(f) => self.seek(process, row, time),
-            f if matches!(f.as_str(), "pause" | "resume") => self.pause(process, row, time),
+            _ if history.op(row).is_seek() => self.seek(process, row, time),
+            _ if matches!(history.op(row), Op::Pause | Op::Resume) => {
+                self.pause(process, row, time)
+            }
             _ => self.rebalance(process, row, time),
         }
     }
@@ -305,7 +321,7 @@ impl Walk<'_, '_> {
             let who = self.reader(process, id);
             let stand = self.stands.get_mut(&who).and_then(|stands| stands.get_mut(&id));
             match stand {
-                Some(stand) if ctx.history.f(row).as_str() == "pause" => stand.rest(&self.polls),
+                Some(stand) if ctx.history.op(row) == Op::Pause => stand.rest(&self.polls),
                 Some(stand) => stand.resume(process, (time, row), &self.polls),
                 None => {}
             }
@@ -416,7 +432,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let tally = Tally::new(ctx.options.examples_max);
     let (stands, owned, polls, came) = Default::default();
     let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();
-    for (id, _) in ctx.index.keys().filter(|_| ctx.history.has(is_seek)) {
+    for (id, _) in ctx.index.keys().filter(|_| ctx.history.has_op(Op::is_seek)) {
         let key = ctx.key(id);
         named.entry(topic(&key).to_owned()).or_default().push(id);
         named.entry(key).or_default().push(id);

@@ -13,13 +13,15 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::observed::{Ends, HIGH_WATERMARK};
-use crate::facts::points::{Points, by_name};
+use crate::facts::tally::Need;
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
+use crate::points::{Points, by_name};
 use crate::report::Example;
 use crate::words::capital;
-use perjury_history::{F, KeyId, Kind};
-use serde_json::{Value, json};
+use perjury_history::KeyId;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 const FORMER: &str = "A former leader that was cut off lacks the newest records, and a new one may not know yet that they are \
@@ -61,23 +63,10 @@ enum Evidence {
 }
 
 fn answers(ctx: &Context<'_>) -> Vec<Answer> {
-    let mut all = Vec::new();
-    let questions =
-        ctx.history.rows_of(|f| matches!(f, F::Other(f) if &**f == "offsets-for-times"));
-    // Figures below 0 are how the protocol asks for the ends of a log, and says that there is no record.
-    let figure = |value: &Value| value.as_i64().filter(|figure| *figure >= 0);
-    for row in questions.filter(|row| ctx.history.kind(*row) == Kind::Ok) {
-        let Some(invoked) = ctx.invoked(row) else { continue };
-        let replies = ctx.history.json(row).and_then(Value::as_object);
-        for (name, reply) in replies.into_iter().flatten() {
-            let asked = ctx.history.json(invoked).and_then(|asked| figure(&asked[name]));
-            let (offset, ts) = (figure(reply).or(figure(&reply["offset"])), figure(&reply["ts"]));
-            if let (Some(key), Some(asked)) = (ctx.key_named(name), asked) {
-                all.push(Answer { key, asked, offset, ts, invoked, row });
-            }
-        }
-    }
-    all
+    let known = |TimeLookup { key, asked, offset, ts, invoked, row }| {
+        Some(Answer { key: ctx.key_named(key)?, asked, offset, ts, invoked, row })
+    };
+    time_lookups(ctx.history).into_iter().filter_map(known).collect()
 }
 
 /// The timestamps of the records of the topic-partitions that were asked about.
@@ -173,7 +162,8 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     });
     reported.or_else(|| {
         let end = ctx.end_of(answer.key)?;
-        let excuse = (offset < end).then(|| Excuse::unspecified(MARKER));
+        let excuse = (offset < end).then(|| Excuse::unless(Need::Transactions, MARKER));
+        let excuse = excuse.or_else(|| ctx.unrecorded_sends());
         Some((Evidence::End(end.min(offset), None), excuse))
     })
 }
@@ -196,7 +186,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             .or_else(|| beyond(ctx, &answer));
         if let Some((evidence, excuse)) = wrong {
             let at = ctx.at(answer.row, answer.key);
-            tally.add(excuse.is_none(), 0, at, ((answer, evidence), excuse));
+            tally.add(Standing::of(excuse.as_ref()), 0, at, ((answer, evidence), excuse));
         }
     }
     Found::excused(tally, |(answer, evidence)| example(ctx, &answer, evidence))

@@ -11,8 +11,9 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
-use crate::facts::observed::{Assignment, Claim, moves};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Accepted, Assignment, Recorder, moves};
 use std::collections::BTreeMap;
 
 /// An assignment, and the highest generation up to it.
@@ -23,7 +24,7 @@ const OWN_EPOCH: &str = "The member had released the partition and moved on to a
 
 /// Whether the member had released the topic-partition before the generation of its commit. Perjury's recorders never make such
 /// commits.
-fn had_given_up(ctx: &Context<'_>, claim: &Claim, given: &[Given<'_>]) -> bool {
+fn had_given_up(ctx: &Context<'_>, claim: &Accepted, given: &[Given<'_>]) -> bool {
     let history = ctx.history;
 
     let before = &given[..given.partition_point(|(a, _)| a.row < claim.invoked)];
@@ -34,7 +35,7 @@ fn had_given_up(ctx: &Context<'_>, claim: &Claim, given: &[Given<'_>]) -> bool {
                 !one.assigned && one.is_about(&claim.at.1) && one.generation < claim.generation
             })
     };
-    history.header.workload.is_none()
+    history.recorder != Recorder::Perjury
         && own.is_some_and(|own| {
             own.generation < claim.generation && (own.row + 1..claim.invoked).any(gives_up)
         })
@@ -48,7 +49,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         all.push((assignment, all.last().and_then(|before| before.1).max(assignment.generation)));
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for claim in &observed.claims {
+    for claim in &observed.accepted {
         let (group, key) = &claim.at;
         // Generation -1 is used to commit for a group without members.
         let given =
@@ -62,11 +63,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
             let excuse = had_given_up(ctx, claim, given).then(|| Excuse::unspecified(OWN_EPOCH));
-            tally.add(excuse.is_none(), 0, ctx.at_named(claim.row, key), ((claim, by), excuse));
+            tally.add(
+                Standing::of(excuse.as_ref()),
+                0,
+                ctx.at_named(claim.row, key),
+                ((claim, by), excuse),
+            );
         }
     }
     Found::excused(tally, |(claim, by)| {
-        let Claim { at: (group, key), member, generation, row, offset, .. } = claim;
+        let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
         let (around, fault) = ctx.fault_around(*row);
         let text = format!(

@@ -9,10 +9,10 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::index::writes_count;
-use crate::facts::observed::{Init, extension, text};
-use crate::facts::points::{Points, figure};
+use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Init, Op, writes_count};
+use crate::points::{Points, figure};
 use perjury_history::{F, MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,10 +50,9 @@ fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
         let times = history.time(since).zip(history.time(row));
         times.is_some_and(|(since, now)| now.saturating_sub(since) >= kept)
     };
-    let id = |row: usize| text(history, row, "transactional_id");
+    let id = |row: usize| history.settings(row).transactional_id;
     let is_used = |other: &usize| {
-        let writes = writes_count(history.f(*other))
-            || history.f(*other).as_str().ends_with("init-transactions");
+        let writes = writes_count(history.f(*other)) || history.op(*other) == Op::InitTransactions;
         writes
             && ctx.is_ok(*other)
             && history.process(*other) != history.process(row)
@@ -72,7 +71,7 @@ fn fenced(
     (invoked, row): (usize, usize),
 ) -> Option<Init> {
     let own = inits.all().exactly(PROCESS, process).below(INVOKED, invoked).greatest(ROW)?;
-    let commit = extension(ctx.history, row, "commit_at").and_then(serde_json::Value::as_i64);
+    let commit = ctx.history.commit_at(row);
     let later = || inits.all().above(INVOKED, own.row);
     let before = [Some(later().below(ROW, invoked)), commit.map(|at| later().below(TIME, at))];
     let others =
@@ -101,9 +100,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         else {
             continue;
         };
-        let producer = extension(ctx.history, i, "producer").and_then(serde_json::Value::as_u64);
+        let producer = ctx.history.producer(i);
         let process = producer.and_then(|producer| u32::try_from(producer).ok()).unwrap_or(process);
-        let inits = match text(ctx.history, i, "transactional_id") {
+        let inits = match ctx.history.settings(i).transactional_id {
             Some(id) => by_id.get(id),
             None if *ctx.history.f(i) == F::Txn => only.get(&process).copied().flatten(),
             None => None,
@@ -119,7 +118,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let read = reads.get(&i).copied();
         if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
             let (excuse, at) = (expired(ctx, by, i), ctx.at(i, read.map(|(id, ..)| id)));
-            tally.add(excuse.is_none(), 0, at, ((i, by, read), excuse));
+            tally.add(Standing::of(excuse.as_ref()), 0, at, ((i, by, read), excuse));
         }
     }
     Found::excused(tally, |(i, by, read)| {

@@ -69,10 +69,18 @@ fn only_faults_that_take_data_excuse_a_lost_write() {
         let nemesis = vec!["kill".to_owned(), fault.to_owned()];
         judged(Header { config, nemesis, ..Header::default() }, Contract::Kafka, "lost-write")
     };
-    for fault in ["disk-slow", "disk-full", "pause", "partition", "forge-response", "slow-disk"] {
+    for fault in [
+        "disk-slow",
+        "disk-full",
+        "pause",
+        "partition",
+        "forge-response",
+        "slow-disk",
+        "earthquake",
+    ] {
         assert_eq!(after(fault), Violation, "{fault}");
     }
-    for fault in ["lose-tail", "bit-flip", "disk-error", "earthquake"] {
+    for fault in ["lose-tail", "bit-flip", "disk-error", "wipe-data"] {
         assert_eq!(after(fault), Unspecified, "{fault}");
     }
 }

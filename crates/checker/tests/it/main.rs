@@ -1,6 +1,7 @@
 //! What the checker finds: the golden corpus, each rule, each mutation that introduces an anomaly, and properties of all histories.
 
 mod causes;
+mod claims;
 mod contract;
 mod corpus;
 mod cycles;

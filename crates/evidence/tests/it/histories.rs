@@ -145,7 +145,7 @@ fn values_that_look_like_something_else_are_redacted_with_the_same_outcome() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../histories");
     for name in [
         "unknown/sent-as-numbers-and-polled-as-text.jsonl",
-        "valid/verifiable-producer-killed-and-run-again.log",
+        "unknown/verifiable-producer-killed-and-run-again.log",
     ] {
         let wanted = EvidenceOptions { redaction: "values".parse().unwrap(), anomaly: None };
         let made = bundle(Source::history(&root.join(name)).unwrap(), &wanted, None).unwrap();

@@ -20,6 +20,8 @@ pub(super) fn header(options: &Options) -> Header {
         seed: Some(options.seed),
         workload: Some("queue".into()),
         nemesis,
+        // Its clients behave as those of Perjury's recorder do, and it makes the same claims.
+        versions: [("perjury".to_owned(), json!("sim"))].into_iter().collect(),
         config: Configuration {
             acks: Some(Acks::All),
             idempotence: Some(true),

@@ -1,16 +1,17 @@
 //! What is wrong with the last operation of a case, and which offsets that concerns.
 
 use super::Case;
-use super::sketch::{Moment, Sketch, cell};
+use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::{chain, read_after, slots};
+use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::observed::Deletion;
 use crate::finding::diagram::{Cell, Mark};
+use crate::names;
+use crate::names::cause;
+use crate::observations::Deletion;
 use crate::words;
-use perjury_history::{KeyId, Scalar};
-use serde::Deserialize;
-use serde_json::Value;
+use perjury_history::KeyId;
 
 /// How the label of the last event changes.
 enum Says {
@@ -32,10 +33,10 @@ fn damaged(first: i64, last: i64, label: impl Into<String>) -> Cell {
 /// Marks the newest event, which is of the operation in the row `last`, as the damage and says why.
 pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
     let ctx = sketch.ctx;
-    let is_unread = matches!(case.anomaly, "lost-write" | "lost-tail" | "unseen");
+    let is_unread = matches!(case.anomaly, names::LOST_WRITE | names::LOST_TAIL | names::UNSEEN);
     if is_unread && case.rows().next() == Some(last) && passing(ctx, case).is_none() {
         let log = sketch.part(case.key);
-        if let (Some("missing-batch-accepted"), [_, next]) = (case.cause, case.chain) {
+        if let (Some(cause::MISSING_BATCH_ACCEPTED), [_, next]) = (case.cause, case.chain) {
             let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
             sketch.add(sketch.of(next), producer, label).coming_from(log);
         }
@@ -60,18 +61,17 @@ pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
         sketch.excerpt(case.key, cells);
     }
     copies_excerpt(sketch, case);
-    if case.anomaly.ends_with("nonmonotonic-send") {
+    if matches!(case.anomaly, names::NONMONOTONIC_SEND | names::INT_NONMONOTONIC_SEND) {
         order_of_sending(sketch, case, last);
     }
 }
 
 /// Draws that the two values of a case were sent in the other order.
 fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -> Option<()> {
-    let values = case.example.more.get("values")?.as_array()?;
+    let values = details::values(case.example)?;
     let (log, rows) = (sketch.part(case.key), [case.rows().next()?, last]);
     for ((verb, row), value) in ["sends", "then sends"].into_iter().zip(rows).zip(values) {
-        let (sent, value) =
-            (sketch.ctx.invoked(row)?, words::value(&Scalar::deserialize(value).ok()?));
+        let (sent, value) = (sketch.ctx.invoked(row)?, words::value(&value));
         let producer = sketch.client("producer", row);
         sketch.add(sketch.at(sent), producer, format!("{verb} value {value}")).going_to(log);
     }
@@ -80,7 +80,7 @@ fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -
 
 /// The first read beyond a record that was lost: its row, and what it shows.
 pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, String)> {
-    let is_lost = matches!(case.anomaly, "lost-write" | "torn-transaction");
+    let is_lost = matches!(case.anomaly, names::LOST_WRITE | names::TORN_TRANSACTION);
     let ((key, _), offset) = (case.record(ctx).filter(|_| is_lost)?, case.example.offset?);
     let table = ctx.index.key(key);
     let mut others = slots(ctx, key, offset, None).into_iter();
@@ -94,8 +94,8 @@ pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, Stri
 
 /// The first two offsets of a duplicate.
 pub(super) fn copies(case: &Case<'_>) -> Option<[i64; 2]> {
-    let offsets = case.example.more.get("offsets").filter(|_| case.anomaly == "duplicate")?;
-    Some([offsets.get(0)?.as_i64()?, offsets.get(1)?.as_i64()?])
+    let mut offsets = details::offsets(case.example).filter(|_| case.anomaly == names::DUPLICATE);
+    Some([offsets.next()?, offsets.next()?])
 }
 
 pub(super) fn copies_excerpt(sketch: &mut Sketch<'_, '_>, case: &Case<'_>) {
@@ -111,21 +111,24 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
     let (offset, value) = (case.example.offset?, words::value(case.example.value.as_ref()?));
     let it = |fate: &str| vec![damaged(offset, offset, format!("value {value}: {fate}"))];
     Some(match case.anomaly {
-        "lost-write" => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
-        "lost-last-value" if case.rows().count() > 2 => {
+        names::LOST_WRITE => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
+        names::LOST_LAST_VALUE if case.rows().count() > 2 => {
             let label =
                 format!("receives an older value of that record key, but not value {value}");
             (Says::Instead(label), it("the newest of its record key, and gone"))
         }
-        "corrupt-record" => {
-            let what = case.example.more.get("corrupt")?.as_str()?.replace("checksum", "content");
+        names::CORRUPT_RECORD => {
+            let what = details::corrupt(case.example)?.replace("checksum", "content");
             (Says::Also(format!(", but its {what} is not what was sent")), it("changed"))
         }
-        "truncated-log" | "stale-read" => (
+        names::TRUNCATED_LOG | names::STALE_READ => (
             Says::Instead(format!("reads past offset {offset} without receiving it")),
             it("skipped"),
         ),
-        "poll-skip" | "int-poll-skip" | "nonmonotonic-poll" | "int-nonmonotonic-poll" => {
+        names::POLL_SKIP
+        | names::INT_POLL_SKIP
+        | names::NONMONOTONIC_POLL
+        | names::INT_NONMONOTONIC_POLL => {
             let (_, from) = before_jump(ctx, case, |row, each| ctx.index.for_each_read(row, each))?;
             if offset <= from {
                 let label = format!("after offset {from}, goes back and receives offset {offset}");
@@ -135,7 +138,7 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let gap = damaged(from + 1, offset - 1, "skipped");
             (Says::Instead(label), vec![plain(from, "received"), gap, plain(offset, "received")])
         }
-        "nonmonotonic-send" | "int-nonmonotonic-send" => {
+        names::NONMONOTONIC_SEND | names::INT_NONMONOTONIC_SEND => {
             let (first, at) =
                 before_jump(ctx, case, |row, each| ctx.index.for_each_write(row, each))?;
             let label = format!(
@@ -144,11 +147,11 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let second = damaged(offset, offset, format!("value {value}, sent second"));
             (Says::Instead(label), vec![second, plain(at, format!("value {first}, sent first"))])
         }
-        "exactly-once-violation" if case.rows().all(|row| row == last) => (
+        names::EXACTLY_ONCE_VIOLATION if case.rows().all(|row| row == last) => (
             Says::Also(format!(", but offset {offset} was never processed")),
             it("never processed"),
         ),
-        "exactly-once-violation" => {
+        names::EXACTLY_ONCE_VIOLATION => {
             (Says::Also(format!(", having processed offset {offset} again")), it("processed twice"))
         }
         _ => return None,
@@ -161,7 +164,7 @@ fn before_jump(
     case: &Case<'_>,
     records: impl Fn(usize, &mut dyn FnMut(KeyId, Slot, Option<i64>)),
 ) -> Option<(String, i64)> {
-    let value = Scalar::deserialize(case.example.more.get("values")?.get(0)?).ok()?;
+    let value = details::values(case.example)?.into_iter().next()?;
     let (key, mut found) = (ctx.key_named(case.key)?, None);
     records(case.rows().next()?, &mut |of, slot, offset| {
         if of == key && ctx.value(ctx.index.key(key), slot) == value {
@@ -175,11 +178,11 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
     let (observed, first) = (ctx.observed(), case.rows().next()?);
     let start = || observed.starts.iter().find(|s| s.row == last && s.at.1 == case.key);
     let committed = || {
-        let claim = observed.claims.iter().find(|c| c.row == first && c.at.1 == case.key);
+        let claim = observed.accepted.iter().find(|c| c.row == first && c.at.1 == case.key);
         claim.map(|claim| claim.offset)
     };
     Some(match case.anomaly {
-        "skipped-past-commit" => {
+        names::SKIPPED_PAST_COMMIT => {
             let (from, start) = (case.example.offset?, start()?.offset);
             let skipped = damaged(from, start - 1, "skipped");
             let label = format!("starts at offset {start}, skipping {}", skipped.offsets());
@@ -187,20 +190,20 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
             let gap = [skipped, plain(start, "received")];
             (Says::Instead(label), done.into_iter().chain(gap).collect())
         }
-        "redelivery-outside-window" => {
+        names::REDELIVERY_OUTSIDE_WINDOW => {
             let start = start()?.offset;
             let label = format!("starts at offset {start}, below the committed offset");
             let again =
                 committed().map(|to| damaged(start, to - 1, "committed, and delivered again"));
             (Says::Instead(label), Vec::from_iter(again))
         }
-        "commit-regression" => {
+        names::COMMIT_REGRESSION => {
             let again = case.example.offset.zip(committed());
             let again = again.map(|(told, to)| damaged(told, to - 1, "would be read again"));
             (Says::Also(": the group has gone back".to_owned()), Vec::from_iter(again))
         }
-        "starved-partition" => {
-            let (offset, ms) = (case.example.offset?, case.example.more.get("ms")?.as_i64()?);
+        names::STARVED_PARTITION => {
+            let (offset, ms) = (case.example.offset?, details::ms(case.example)?);
             let long = words::duration(ms.saturating_mul(1_000_000));
             let label = format!("still has not received offset {offset}, after {long} of polling");
             (Says::Instead(label), vec![damaged(offset, offset, "in the log, but not delivered")])
@@ -212,13 +215,13 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
 fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
     let offset = case.example.offset;
     Some(match case.anomaly {
-        "lost-head" => {
+        names::LOST_HEAD => {
             let start = log_start(ctx, case, last)?;
             let gone = damaged(offset?, start.saturating_sub(1), "gone");
             let label = format!("the log starts at offset {start}");
             (Says::Instead(label), vec![gone, plain(start, "log start offset")])
         }
-        "deleted-record-read" => {
+        names::DELETED_RECORD_READ => {
             let first = case.rows().next();
             let is_it = |d: &&Deletion| d.ended == first && d.key == case.key;
             let below = ctx.observed().deletions.iter().find(is_it)?.below?;
@@ -226,9 +229,9 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let cells = vec![kept, plain(below, "where the log should start")];
             (Says::Also(format!(", although the log should start at offset {below}")), cells)
         }
-        "wrong-offset-for-time" => {
-            let asked = case.example.more.get("asked")?;
-            let told = case.example.more.get("told").and_then(Value::as_i64);
+        names::WRONG_OFFSET_FOR_TIME => {
+            let asked = details::asked(case.example)?;
+            let told = details::told(case.example);
             let answer =
                 told.map_or_else(|| "that there is none".to_owned(), |at| format!("offset {at}"));
             let label =
@@ -247,22 +250,26 @@ fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
     let is_answer = |row: usize| ctx.observed().ends.iter().any(|ends| ends.row == row);
     let first = case.rows().next()?;
     Some(match case.anomaly {
-        "phantom-commit" => ", which no member had committed".into(),
-        "zombie-commit" => ", which is accepted although it no longer owns the partition".into(),
-        "double-ownership" => {
+        names::PHANTOM_COMMIT => ", which no member had committed".into(),
+        names::ZOMBIE_COMMIT => {
+            ", which is accepted although it no longer owns the partition".into()
+        }
+        names::DOUBLE_OWNERSHIP => {
             format!(", although {} owns the partition", chain::named(ctx, "consumer", first))
         }
-        "phantom-read" => ", which nobody had sent there".into(),
-        "resurrected-write" => ", which an earlier consumer had found missing".into(),
-        "realtime-order" => ", ahead of a record that was written earlier".into(),
-        "wrong-acknowledged-offset" if first != last => ", not where it was acknowledged".into(),
-        "hanging-transaction" => ": read_committed consumers are stuck".into(),
-        "stale-read" if is_answer(last) => {
+        names::PHANTOM_READ => ", which nobody had sent there".into(),
+        names::RESURRECTED_WRITE => ", which an earlier consumer had found missing".into(),
+        names::REALTIME_ORDER => ", ahead of a record that was written earlier".into(),
+        names::WRONG_ACKNOWLEDGED_OFFSET if first != last => {
+            ", not where it was acknowledged".into()
+        }
+        names::HANGING_TRANSACTION => ": read_committed consumers are stuck".into(),
+        names::STALE_READ if is_answer(last) => {
             format!(", although offset {} was in the log", case.example.offset?)
         }
-        "early-read" if is_answer(last) => ": the record was not stable yet".into(),
-        "offset-regression" if first != last && is_answer(first) && is_answer(last) => {
-            format!(": the {} has gone back", case.example.more.get("figure")?.as_str()?)
+        names::EARLY_READ if is_answer(last) => ": the record was not stable yet".into(),
+        names::OFFSET_REGRESSION if first != last && is_answer(first) && is_answer(last) => {
+            format!(": the {} has gone back", details::figure(case.example)?)
         }
         _ => return None,
     })

@@ -2,7 +2,8 @@
 
 use super::Case;
 use super::conclusion::passing;
-use super::sketch::{Sketch, is_of_broker, row_of};
+use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
+use crate::causes::chain::RECEIVE;
 use crate::causes::faults;
 use crate::facts::Context;
 use crate::finding::diagram::State;
@@ -22,7 +23,7 @@ pub(super) fn draw<'c, 'h>(
     let mut answers = 0;
     for link in finding.chain.iter().filter(|link| !is_of_broker(link)) {
         let Some(row) = row_of(link) else { continue };
-        let is_read = link.label.starts_with("receive");
+        let is_read = link.label.starts_with(RECEIVE);
         let client = if is_read { sketch.client("consumer", row) } else { sketch.actor(row) };
         let broker = link.node.map(|node| sketch.broker(node));
         sketch.add(sketch.of(link), client, &link.label).from = broker;

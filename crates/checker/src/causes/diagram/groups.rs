@@ -1,16 +1,22 @@
 //! Groups: the members, what they owned, and what they committed to their coordinator or heard from it.
 
 use super::Case;
-use super::sketch::{Moment, Sketch, is_of_broker};
+use super::sketch::{Drawn, Moment, Sketch, is_of_broker};
 use crate::facts::Context;
-use crate::facts::observed::{Assignment, asked_offsets, moves, offset_in};
 use crate::finding::diagram::State;
+use crate::names;
+use crate::names::cause;
+use crate::observations::{Assignment, asked_offsets, moves};
 use perjury_history::{F, Kind};
 use std::collections::BTreeSet;
 
 /// The anomalies in which it matters who owned the topic-partition.
-const OF_MEMBERS: [&str; 4] =
-    ["double-ownership", "redelivery-outside-window", "skipped-past-commit", "zombie-commit"];
+const OF_MEMBERS: [&str; 4] = [
+    names::DOUBLE_OWNERSHIP,
+    names::REDELIVERY_OUTSIDE_WINDOW,
+    names::SKIPPED_PAST_COMMIT,
+    names::ZOMBIE_COMMIT,
+];
 
 /// The assignments under which the clients of a case acted.
 fn assignments<'c>(ctx: &'c Context<'_>, case: &Case<'_>) -> Vec<&'c Assignment> {
@@ -52,7 +58,7 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
         sketch.period(member, from..=until, State::Active, format!("owns {key}"));
     }
     if case.chain.iter().any(is_of_broker) {
-        let is_coordinator = case.cause == Some("commits-lost-with-coordinator");
+        let is_coordinator = case.cause == Some(cause::COMMITS_LOST_WITH_COORDINATOR);
         let lane = sketch.part(if is_coordinator { "coordinator" } else { key });
         sketch.brokers(case.chain, Some(lane));
     }
@@ -60,9 +66,9 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
 
 /// The last commit before an answer that nobody had committed.
 pub(super) fn last_commit(ctx: &Context<'_>, case: &Case<'_>) -> Option<usize> {
-    let asked = case.rows().next_back().filter(|_| case.anomaly == "phantom-commit")?;
+    let asked = case.rows().next_back().filter(|_| case.anomaly == names::PHANTOM_COMMIT)?;
     let answer = ctx.observed().committed.iter().find(|a| a.row == asked && a.at.1 == case.key)?;
-    let before = ctx.observed().claims.iter().filter(|c| c.at == answer.at && c.row < asked);
+    let before = ctx.observed().accepted.iter().filter(|c| c.at == answer.at && c.row < asked);
     before.map(|claim| claim.row).max()
 }
 
@@ -74,11 +80,11 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
         Some(Some(offset)) => format!("is told that offset {offset} is committed"),
         Some(None) => "is told that no offset is committed".to_owned(),
         None => {
-            let offset = offset_in(asked_offsets(ctx.history, row)?.get(case.key)?)?;
-            let claim = ctx.observed().claims.iter().find(|claim| claim.row == row);
+            let offset = asked_offsets(ctx.history, row)?.of(case.key)?;
+            let claim = ctx.observed().accepted.iter().find(|claim| claim.row == row);
             let generation = claim.and_then(|claim| claim.generation).filter(|number| *number >= 0);
             match (ctx.history.kind(row), generation) {
-                (Kind::Ok, Some(number)) if case.anomaly == "zombie-commit" => {
+                (Kind::Ok, Some(number)) if case.anomaly == names::ZOMBIE_COMMIT => {
                     format!("commits offset {offset} in generation {number}")
                 }
                 (Kind::Ok, _) => format!("commits offset {offset}"),
@@ -103,8 +109,8 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
 /// Draws the answer that sent a member past its group's commit, where the cause implies one.
 pub(super) fn misled(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
     let what = match case.cause.filter(|_| !case.chain.is_empty())? {
-        "commit-taken-for-last" => "one too far",
-        "end-of-log-committed" => "the end of the log",
+        cause::COMMIT_TAKEN_FOR_LAST => "one too far",
+        cause::END_OF_LOG_COMMITTED => "the end of the log",
         _ => return None,
     };
     let start = sketch.ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == case.key)?;

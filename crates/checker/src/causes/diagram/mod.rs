@@ -15,21 +15,22 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::diagram::{Diagram, Mark};
 use crate::finding::{Finding, Link};
+use crate::names::cause;
 use crate::peers::Message;
 use crate::report::Example;
 use perjury_history::KeyId;
 
 /// The causes that are told by what the brokers did.
 const OF_REPLICAS: [&str; 9] = [
-    "acknowledged-early",
-    "deposed-leader-answers",
-    "divergent-log-kept",
-    "leader-cut-its-log",
-    "new-leader-behind",
-    "not-on-disk",
-    "served-uncommitted",
-    "topic-forgotten",
-    "unclean-election",
+    cause::ACKNOWLEDGED_EARLY,
+    cause::DEPOSED_LEADER_ANSWERS,
+    cause::DIVERGENT_LOG_KEPT,
+    cause::LEADER_CUT_ITS_LOG,
+    cause::NEW_LEADER_BEHIND,
+    cause::NOT_ON_DISK,
+    cause::SERVED_UNCOMMITTED,
+    cause::TOPIC_FORGOTTEN,
+    cause::UNCLEAN_ELECTION,
 ];
 
 /// The case that is drawn.
@@ -84,7 +85,7 @@ pub(super) fn draw(
             None => retries::draw(ctx, &case),
         };
         let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
-        if cause == Some("retention") {
+        if cause == Some(cause::RETENTION) {
             // Deleting old records is what retention is for.
             let cells =
                 diagram.logs.iter_mut().flat_map(|log| &mut log.cells).map(|cell| &mut cell.mark);

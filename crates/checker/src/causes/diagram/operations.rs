@@ -1,11 +1,12 @@
 //! Any other case: what each of its operations did with the topic-partition, or was told about it.
 
-use super::sketch::{Sketch, is_of_broker, row_of};
+use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use super::{Case, conclusion, groups};
 use crate::causes::{answers, chain};
 use crate::facts::Context;
-use crate::facts::index::{Slot, is_client};
-use crate::facts::observed::{HIGH_WATERMARK, LAST_STABLE};
+use crate::facts::index::Slot;
+use crate::names;
+use crate::observations::{HIGH_WATERMARK, LAST_STABLE, is_client};
 use crate::words;
 use perjury_history::{F, Kind};
 use std::collections::BTreeSet;
@@ -16,11 +17,11 @@ const ROWS_MAX: usize = 8;
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).collect();
     let mut last = answers::lookup(ctx, case.example).or(case.rows().next_back())?;
-    if case.anomaly == "misplaced-commit" {
-        let commits = |row: &usize| ctx.observed().claims.iter().any(|claim| claim.row == *row);
+    if case.anomaly == names::MISPLACED_COMMIT {
+        let commits = |row: &usize| ctx.observed().accepted.iter().any(|claim| claim.row == *row);
         last = case.rows().rfind(commits).unwrap_or(last);
     }
-    if case.anomaly == "lost-write" {
+    if case.anomaly == names::LOST_WRITE {
         // One consumer that missed the record says it all.
         let writer = case.rows().next()?;
         rows = BTreeSet::from([writer]);
@@ -53,7 +54,7 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
 fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
     // Of an assignment or a commit it does not matter what else the operation read.
     let is_given = |row| sketch.ctx.observed().assignments.iter().any(|a| a.row == row);
-    let is_of_owners = matches!(case.anomaly, "double-ownership" | "zombie-commit");
+    let is_of_owners = matches!(case.anomaly, names::DOUBLE_OWNERSHIP | names::ZOMBIE_COMMIT);
     if is_of_owners && case.rows().next() == Some(row) && is_given(row) {
         return;
     }
@@ -136,8 +137,10 @@ pub(super) fn answer_about_ends(
     let all = &sketch.ctx.observed().ends;
     let mut ends = all.iter().find(|ends| ends.row == row && ends.key == case.key)?.clone();
     match case.anomaly {
-        "lost-head" | "deleted-record-read" if ends.beginning.is_some() => ends.figures = [None; 4],
-        "hanging-transaction" => {
+        names::LOST_HEAD | names::DELETED_RECORD_READ if ends.beginning.is_some() => {
+            ends.figures = [None; 4]
+        }
+        names::HANGING_TRANSACTION => {
             ends.figures = [None, ends.figures[HIGH_WATERMARK], ends.figures[LAST_STABLE], None];
             ends.beginning = None;
         }

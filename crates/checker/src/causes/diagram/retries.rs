@@ -2,14 +2,17 @@
 
 use super::Case;
 use super::conclusion::{copies, copies_excerpt};
-use super::sketch::{Sketch, is_of_broker};
+use super::sketch::{Drawn, Sketch, is_of_broker};
 use crate::facts::Context;
 use crate::finding::Step;
+use crate::names;
+use crate::names::cause;
 use crate::rules::observe::Observations;
 
 /// Draws a duplicate that is proved to come from a retry. Clients do not record their attempts, so those are inferred.
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
-    let is_retry = case.anomaly == "duplicate" && case.cause != Some("old-producer-accepted");
+    let is_retry =
+        case.anomaly == names::DUPLICATE && case.cause != Some(cause::OLD_PRODUCER_ACCEPTED);
     let (key, slot) = case.record(ctx).filter(|_| is_retry && !case.chain.is_empty())?;
     let ([first, second], table) = (copies(case)?, ctx.index.key(key));
     let (sent, value) = (table.sent_at(slot)?, ctx.quoted(table, slot));

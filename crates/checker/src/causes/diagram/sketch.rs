@@ -1,10 +1,11 @@
 //! A diagram under construction: events may be added in any order, and lanes come into being when they are named.
 
+use crate::causes::chain::PRODUCER;
 use crate::causes::{chain, faults};
 use crate::facts::Context;
-use crate::facts::faults::Fault;
 use crate::finding::diagram::{Cell, Diagram, Event, Excerpt, Lane, Mark, Period, State};
 use crate::finding::{Link, Step};
+use crate::observations::Fault;
 use crate::words;
 use std::ops::RangeInclusive;
 
@@ -23,29 +24,38 @@ pub(super) struct Sketch<'c, 'h> {
     logs: Vec<Excerpt>,
 }
 
-impl Event {
-    pub(super) fn coming_from(&mut self, lane: usize) -> &mut Self {
+/// The strokes that complete an event of a sketch.
+pub(super) trait Drawn {
+    fn coming_from(&mut self, lane: usize) -> &mut Self;
+    fn going_to(&mut self, lane: usize) -> &mut Self;
+    fn damage(&mut self) -> &mut Self;
+    /// It happened, but nobody recorded when.
+    fn untimed(&mut self) -> &mut Self;
+    fn infer(&mut self) -> &mut Self;
+}
+
+impl Drawn for Event {
+    fn coming_from(&mut self, lane: usize) -> &mut Self {
         self.from = Some(lane);
         self
     }
 
-    pub(super) fn going_to(&mut self, lane: usize) -> &mut Self {
+    fn going_to(&mut self, lane: usize) -> &mut Self {
         self.to = Some(lane);
         self
     }
 
-    pub(super) fn damage(&mut self) -> &mut Self {
+    fn damage(&mut self) -> &mut Self {
         self.mark = Mark::Damage;
         self
     }
 
-    /// It happened, but nobody recorded when.
-    pub(super) fn untimed(&mut self) -> &mut Self {
+    fn untimed(&mut self) -> &mut Self {
         self.time = None;
         self
     }
 
-    pub(super) fn infer(&mut self) -> &mut Self {
+    fn infer(&mut self) -> &mut Self {
         self.inferred = true;
         self.untimed()
     }
@@ -202,7 +212,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
         let first = events.iter().map(|(_, event)| event.lane).find(|lane| lanes[*lane].client);
         let mut lanes: Vec<(usize, Lane)> = lanes.into_iter().enumerate().collect();
         lanes.sort_by_key(|(at, lane)| match lane.client {
-            true if Some(*at) == first || lane.name.starts_with("producer") => 0,
+            true if Some(*at) == first || lane.name.starts_with(PRODUCER) => 0,
             false => 1,
             true => 2,
         });

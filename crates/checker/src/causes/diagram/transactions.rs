@@ -3,17 +3,17 @@
 use super::Case;
 use super::conclusion::passing;
 use super::operations::answer_about_ends;
-use super::sketch::{Moment, Sketch, cell};
+use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
-use crate::causes::transactions::ENDED;
 use crate::facts::Context;
-use crate::facts::index::writes_count;
-use crate::facts::observed::extension;
 use crate::finding::diagram::{Mark, State};
+use crate::names;
+use crate::names::cause;
+use crate::observations::says_transaction_ended;
+use crate::observations::writes_count;
 use crate::words;
 use perjury_history::{KeyId, Kind};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -41,9 +41,9 @@ pub(super) struct Transaction {
 /// The transaction of a case of this family, with what all shards know of it.
 pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
     let at = match case.anomaly {
-        "torn-transaction" | "G1a" => Some(0),
-        "early-read" | "zombie-write" => Some(1),
-        "hanging-transaction" => None,
+        names::TORN_TRANSACTION | names::G1A => Some(0),
+        names::EARLY_READ | names::ZOMBIE_WRITE => Some(1),
+        names::HANGING_TRANSACTION => None,
         _ => return None,
     };
     let row = case.ask(ctx, || {
@@ -62,7 +62,7 @@ pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
         (rank(a), &a.key).cmp(&(rank(b), &b.key))
     });
     parts.first().filter(|part| part.key == case.key)?;
-    parts.truncate(if case.anomaly == "torn-transaction" { PARTS_MAX } else { 1 });
+    parts.truncate(if case.anomaly == names::TORN_TRANSACTION { PARTS_MAX } else { 1 });
     parts.sort_by(|a, b| a.key.cmp(&b.key));
     Some(Transaction { row, parts })
 }
@@ -102,12 +102,12 @@ pub(super) fn draw<'c, 'h>(
         let log = sketch.part(&part.key);
         sketch.add(began, log, format!("appends {what}")).coming_from(producer).untimed();
     }
-    let asked = extension(ctx.history, *row, "commit_at").and_then(Value::as_i64);
+    let asked = ctx.history.commit_at(*row);
     let ended = asked.map_or_else(|| sketch.at(*row), |time| sketch.or_row(Some(time), *row));
     sketch.period(producer, began..=ended, State::Active, "transaction open");
     let end = match (ctx.history.kind(*row), ctx.history.error(*row)) {
         (Kind::Ok, _) => "commits successfully".to_owned(),
-        (Kind::Fail, Some(error)) if ENDED.contains(&error.code.as_str()) => {
+        (Kind::Fail, Some(error)) if says_transaction_ended(error) => {
             "is refused: the transaction has already ended".to_owned()
         }
         (Kind::Fail, Some(error)) if asked.is_some() => format!("its commit fails: {}", error.code),
@@ -117,10 +117,10 @@ pub(super) fn draw<'c, 'h>(
     sketch.add(ended, producer, end).going_to(coordinator);
     let mut drawing = Drawing { sketch, case, row: *row, coordinator, ended };
     match case.anomaly {
-        "torn-transaction" => drawing.torn(parts),
-        "G1a" => drawing.aborted_read(),
-        "early-read" => drawing.early_read(),
-        "zombie-write" => drawing.zombie(),
+        names::TORN_TRANSACTION => drawing.torn(parts),
+        names::G1A => drawing.aborted_read(),
+        names::EARLY_READ => drawing.early_read(),
+        names::ZOMBIE_WRITE => drawing.zombie(),
         _ => drawing.hanging(),
     }?;
     Some(drawing.sketch)
@@ -161,8 +161,8 @@ impl Drawing<'_, '_, '_> {
         let (ctx, case) = (self.sketch.ctx, self.case);
         let (lost, passed) = (case.example.offset?, passing(ctx, case));
         let aborted = match case.cause {
-            Some("markers-differ") => Some("abort marker"),
-            Some("late-end-of-transaction") => Some("abort marker, from a late request"),
+            Some(cause::MARKERS_DIFFER) => Some("abort marker"),
+            Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
             _ => None,
         };
         for part in parts {
@@ -202,10 +202,10 @@ impl Drawing<'_, '_, '_> {
     fn aborted_read(&mut self) -> Option<()> {
         let (key, read) = (self.case.key, self.case.rows().next_back()?);
         match self.case.cause {
-            Some("aborted-records-served") if self.ended <= self.sketch.at(read) => {
+            Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
                 self.marker(key, read, "abort marker", Mark::Plain);
             }
-            Some("late-end-of-transaction") => {
+            Some(cause::LATE_END_OF_TRANSACTION) => {
                 self.marker(key, read, "commit marker, from a late request", Mark::Damage);
             }
             _ => {}
@@ -232,7 +232,7 @@ impl Drawing<'_, '_, '_> {
     fn hanging(&mut self) -> Option<()> {
         let (key, stable) = (self.case.key, self.case.example.offset?);
         let (first, last) = (self.case.rows().next()?, self.case.rows().next_back()?);
-        if self.case.cause == Some("marker-missing") {
+        if self.case.cause == Some(cause::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;
         }

@@ -1,24 +1,25 @@
 //! Builds the index in one walk over the rows.
 
+use super::Index;
 use super::key::KeyIndex;
-use super::{Index, has_data, reads_count, writes_count};
+use crate::observations::{Recording, has_data, reads_count, writes_count};
 use crate::par;
 use crate::peers::Peers;
-use perjury_history::{F, History, KeyId, Kind, MopRef, RecordsRef};
+use perjury_history::{F, KeyId, Kind, MopRef, RecordsRef};
 use std::collections::BTreeMap;
 
 /// For each key, whether the history has its records.
-pub(crate) fn own(history: &History) -> Vec<bool> {
+pub(crate) fn own(history: &Recording<'_>) -> Vec<bool> {
     let keys = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)));
-    keys.map(|key| history.header.shard.is_none_or(|shard| shard.owns(key))).collect()
+    keys.map(|key| history.shard().is_none_or(|shard| shard.owns(key))).collect()
 }
 
-pub(super) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
+pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
     par::by_key(history, &own(history), threads, |mine| fill(history, mine))
 }
 
 pub(super) fn complete<'h>(
-    history: &'h History,
+    history: &'h Recording<'h>,
     mut keys: Vec<KeyIndex>,
     shows_uncommitted: bool,
     threads: usize,
@@ -32,7 +33,7 @@ pub(super) fn complete<'h>(
 }
 
 /// Fills the tables of the keys of one thread.
-fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
+fn fill(history: &Recording<'_>, mine: &par::Keys) -> Vec<KeyIndex> {
     let mut keys: Vec<KeyIndex> = mine.ids().map(|_| KeyIndex::default()).collect();
     // How far ok operations have read each stretch of a log. Reading those records again changes nothing.
     let mut known = vec![0; history.stretches_len()];
@@ -74,7 +75,7 @@ fn fill(history: &History, mine: &par::Keys) -> Vec<KeyIndex> {
 }
 
 /// The keys that assignments and subscriptions name, ascending, by the id of their extra.
-fn named(history: &History) -> Vec<Option<Box<[KeyId]>>> {
+fn named(history: &Recording<'_>) -> Vec<Option<Box<[KeyId]>>> {
     let mut all = Vec::new();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
         let Some(extra) = history.extra_id(row).map(|id| id as usize) else { continue };
@@ -102,7 +103,7 @@ fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
 
 /// Whether the operation that completed at row `i` sent several records, and only some were acknowledged. The outcome of the others
 /// is unknown. This does not apply to recorders that write no answers at all.
-pub(crate) fn is_partly_answered(history: &History, i: usize) -> bool {
+pub(crate) fn is_partly_answered(history: &Recording<'_>, i: usize) -> bool {
     let is_done = |mop| matches!(mop, MopRef::Send { done: true, .. });
     let several = history.mops(i).len() > 1 && *history.f(i) == F::Send;
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)
@@ -110,7 +111,7 @@ pub(crate) fn is_partly_answered(history: &History, i: usize) -> bool {
 
 /// The info completions with at least one send that an ok operation read, each with the row of the first such read. A value that
 /// other operations sent too proves nothing: an application that repeats its work produces the same outputs.
-fn prove(history: &History, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<usize, usize> {
+fn prove(history: &Recording<'_>, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<usize, usize> {
     let first_read = |mop| {
         let MopRef::Send { key, value, .. } = mop else { return None };
         let key = &keys[key.index()];

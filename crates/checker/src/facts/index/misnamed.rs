@@ -9,12 +9,12 @@
 //!   or other acknowledgements of the same log named wrong offsets.
 
 use super::key::{KeyIndex, Slot};
-use super::{is_client, reads_count, writes_count};
-use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
-use perjury_history::{F, History, KeyId, Kind, MopRef, RecordsRef};
+use crate::observations::{
+    FaultTimeline, Op, Recording, is_client, reads_count, told_end, writes_count,
+};
+use perjury_history::{KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One such acknowledgement.
@@ -79,7 +79,7 @@ impl Polled {
 }
 
 /// The acknowledgements that name an offset at which another value is known, or whose value is known elsewhere as well.
-fn named(history: &History, tables: &[KeyIndex]) -> Named {
+fn named(history: &Recording<'_>, tables: &[KeyIndex]) -> Named {
     let doubtful: Vec<Vec<i64>> = tables.iter().map(KeyIndex::doubtful).collect();
     let repeated: Vec<Vec<Slot>> = tables.iter().map(KeyIndex::repeated).collect();
     let mut named = Named::new();
@@ -106,7 +106,7 @@ fn named(history: &History, tables: &[KeyIndex]) -> Named {
 
 /// Whether the log was reported to end at or below this offset after the acknowledgement, and not by a former leader.
 fn is_beyond(
-    history: &History,
+    history: &Recording<'_>,
     around: &FaultTimeline,
     key: KeyId,
     (offset, named): (i64, usize),
@@ -115,21 +115,19 @@ fn is_beyond(
     let read = around.final_read.as_ref().filter(|read| read.completed && named < read.begin);
     let reached = read.and_then(|read| read.reached.get(&key));
     let is_told = |row: usize| {
-        let told = history.json(row).and_then(|told| told.get(&key));
-        let one = |name: &str| told?.get(name).and_then(Value::as_i64);
-        let end = one("high_watermark").or_else(|| one("end")).or_else(|| told?.as_i64());
+        let end = told_end(history, row, &key);
         history.kind(row) == Kind::Ok
             && history.pair(row).is_some_and(|asked| named < asked)
             && end.is_some_and(|end| end <= offset)
             && !around.may_have_moved(history, named, row)
     };
-    let mut answers = history.rows_of(|f| matches!(f, F::Other(f) if &**f == "list-offsets"));
+    let mut answers = history.rows_of_ops(|op| op == Op::ListOffsets);
     reached.is_some_and(|reached| *reached <= offset) || answers.any(is_told)
 }
 
 /// Finds all of them and removes their offsets from the tables, which are not ordered yet.
 pub(crate) fn take_out(
-    history: &History,
+    history: &Recording<'_>,
     around: &FaultTimeline,
     promises: &Promises,
     tables: &mut [KeyIndex],

@@ -48,14 +48,16 @@ pub(crate) use build::{is_partly_answered, own};
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
 pub(crate) use tombstones::mark_tombstones;
-pub(crate) use unplaced::{mark_unplaced, unplaced_keys};
+pub(crate) use unplaced::mark_unplaced;
 
-use crate::facts::faults::FaultTimeline;
 use crate::facts::promises::Promises;
+use crate::observations::{
+    FaultTimeline, Recording, has_data, is_client, reads_count, writes_count,
+};
 use crate::options::Options;
 use crate::par;
 use crate::peers::Peers;
-use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
+use perjury_history::{KeyId, Kind, MopRef};
 use std::collections::BTreeMap;
 
 /// Means "no slot", "no row" or "no index" in the arrays.
@@ -65,7 +67,7 @@ pub(crate) const NONE: u32 = u32::MAX;
 #[derive(Debug)]
 pub(crate) struct Index<'h> {
     /// The history that was indexed.
-    pub(crate) history: &'h History,
+    pub(crate) history: &'h Recording<'h>,
     keys: Vec<KeyIndex>,
     /// For each key, whether its records are here and not in another shard.
     pub(super) own: Vec<bool>,
@@ -77,21 +79,26 @@ pub(crate) struct Index<'h> {
 }
 
 impl<'h> Index<'h> {
-    /// Builds the tables with at most `threads` threads.
-    pub(crate) fn build(history: &'h History, threads: usize) -> Self {
-        let promises = Promises::new(history, &FaultTimeline::default(), &Options::default());
-        let tables = Self::tables(history, threads);
-        Self::complete(history, tables, promises.shows_uncommitted(), threads, &Peers::default())
+    /// Builds the tables with one thread and the default options.
+    pub(crate) fn build(history: &'h Recording<'h>, around: &FaultTimeline) -> Self {
+        let promises = Promises::new(history, around, &Options::default());
+        Self::complete(
+            history,
+            Self::tables(history, 1),
+            promises.shows_uncommitted(),
+            1,
+            &Peers::default(),
+        )
     }
 
     /// The tables by key, before their logs are ordered. Those of other shards are empty.
-    pub(crate) fn tables(history: &History, threads: usize) -> Vec<KeyIndex> {
+    pub(crate) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
         build::tables(history, threads)
     }
 
     /// The index from these tables. See [`Promises::shows_uncommitted`].
     pub(crate) fn complete(
-        history: &'h History,
+        history: &'h Recording<'h>,
         tables: Vec<KeyIndex>,
         shows_uncommitted: bool,
         threads: usize,
@@ -211,24 +218,4 @@ impl<'h> Index<'h> {
         let own: Vec<_> = self.keys().collect();
         par::map(own.len(), threads, |at| work(own[at].0, own[at].1))
     }
-}
-
-/// Whether row `i` belongs to a client. Imported rows without a process count as rows of clients.
-pub(crate) fn is_client(history: &History, i: usize) -> bool {
-    history.process(i).is_none_or(Process::is_client)
-}
-
-/// Whether rows of this function send or poll.
-pub(crate) fn has_data(f: &F) -> bool {
-    matches!(f, F::Send | F::Poll | F::Txn)
-}
-
-/// Whether polls in rows of this function count.
-pub(crate) fn reads_count(f: &F) -> bool {
-    matches!(f, F::Poll | F::Txn)
-}
-
-/// Whether sends in rows of this function count.
-pub(crate) fn writes_count(f: &F) -> bool {
-    matches!(f, F::Send | F::Txn)
 }

@@ -4,9 +4,10 @@
 //! it was read before that send, or the send began after the lowest offset had been acknowledged. So is everything below an end offset
 //! that was reported before the first send. A copy that may come from a retry of the first sends stays a duplicate.
 
-use super::{Index, KeyIndex, writes_count};
-use crate::facts::observed::{Ends, HIGH_WATERMARK, Observed};
+use super::{Index, KeyIndex};
+use crate::observations::{Ends, HIGH_WATERMARK, Observed, writes_count};
 use crate::options::Contract;
+use perjury_history::Claim;
 use perjury_history::{KeyId, Kind, MopRef, Scalar};
 use std::collections::BTreeMap;
 
@@ -37,7 +38,7 @@ impl Index<'_> {
     /// Notes for each log below which offset its records are older than the history.
     pub(crate) fn mark_older(&mut self, observed: &Observed, contract: Contract) {
         let history = self.history;
-        if contract != Contract::Kafka || history.header.workload.is_some() {
+        if contract != Contract::Kafka || history.claims.states(Claim::StartedEmpty) {
             return;
         }
         // Jepsen's keys are numbers, each a partition that is new.

@@ -1,11 +1,16 @@
 //! Records without a value. All tombstones of a topic-partition share one slot, so only their offsets tell them apart.
 
 use super::KeyIndex;
+use crate::observations::Recording;
 use crate::options::Contract;
-use perjury_history::{History, Scalar};
+use perjury_history::Scalar;
 
 /// Marks the slot of tombstones in each table. The reference checker takes them for an ordinary value.
-pub(crate) fn mark_tombstones(history: &History, tables: &mut [KeyIndex], contract: Contract) {
+pub(crate) fn mark_tombstones(
+    history: &Recording<'_>,
+    tables: &mut [KeyIndex],
+    contract: Contract,
+) {
     let value = history.value_id(&Scalar::TOMBSTONE.into());
     if let Some(value) = value.filter(|_| contract == Contract::Kafka) {
         tables.iter_mut().for_each(|table| table.mark_tombstone(value));

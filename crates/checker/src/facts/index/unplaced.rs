@@ -3,21 +3,14 @@
 //! The partitioner may have chosen that same partition, so a record with such a value may come from either send.
 
 use super::KeyIndex;
-use crate::facts::expiry::topic_of;
+use crate::observations::{Recording, unplaced_keys};
 use crate::options::Contract;
 use crate::peers::Peers;
-use perjury_history::{History, KeyId, Scalar};
-
-/// The keys of sends that leave the choice of partition in this key's topic to the client.
-pub(crate) fn unplaced_keys(history: &History, id: KeyId) -> Vec<KeyId> {
-    let topic = topic_of(history.key(id));
-    let names = [topic.to_owned(), format!("{topic}--1")].into_iter();
-    names.filter_map(|name| history.key_id(&name.into())).filter(|other| *other != id).collect()
-}
+use perjury_history::{KeyId, Scalar};
 
 /// Marks these values in the tables of their partitions.
 pub(crate) fn mark_unplaced(
-    history: &History,
+    history: &Recording<'_>,
     tables: &mut [KeyIndex],
     contract: Contract,
     peers: &Peers<'_>,

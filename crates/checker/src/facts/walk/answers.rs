@@ -3,8 +3,8 @@
 use super::Keep;
 use super::key::{At, Moved};
 use crate::facts::index::{KeyIndex, NONE};
-use crate::facts::observed::{Move, moves, rebalance_log};
-use perjury_history::{History, KeyId, Kind, RecordsRef};
+use crate::observations::{Move, Recording, has_rebalance_log, moves};
+use perjury_history::{KeyId, Kind, RecordsRef};
 
 /// The first and the last record of an answer whose records are consecutive in the version order, if that is known without visiting
 /// each of them.
@@ -68,8 +68,8 @@ pub(super) fn is_overtaken(keep: Keep, table: &KeyIndex, from: At, to: At) -> bo
 }
 
 /// What the operation's rebalance log says about the key.
-pub(super) fn moved(history: &History, i: usize, key: KeyId) -> Moved {
-    if rebalance_log(history, i).is_none() {
+pub(super) fn moved(history: &Recording<'_>, i: usize, key: KeyId) -> Moved {
+    if !has_rebalance_log(history, i) {
         return Moved::Not;
     }
     moved_by(&moves(history, i), &history.key(key).to_string())

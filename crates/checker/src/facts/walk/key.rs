@@ -4,7 +4,10 @@ use super::answers::{delta, goes_back, is_overtaken, moved, passed_over, place, 
 use super::lag::{Lag, Reach};
 use super::{Gap, Jump, Keep, Start, Walk};
 use crate::facts::index::{KeyIndex, NONE, Slot};
-use perjury_history::{History, KeyId, Kind, RecordsRef};
+use crate::facts::tally::Standing;
+use crate::observations::Recording;
+use perjury_history::Claim;
+use perjury_history::{KeyId, Kind, RecordsRef};
 
 pub(super) type At = (Slot, Option<i64>);
 
@@ -122,7 +125,7 @@ impl KeyState {
     #[inline]
     pub(super) fn group(
         &mut self,
-        history: &History,
+        history: &Recording<'_>,
         table: &KeyIndex,
         group: RecordsRef<'_>,
         row: u32,
@@ -143,7 +146,7 @@ impl KeyState {
     #[inline(never)]
     fn records(
         &mut self,
-        history: &History,
+        history: &Recording<'_>,
         table: &KeyIndex,
         group: RecordsRef<'_>,
         row: u32,
@@ -162,7 +165,7 @@ impl KeyState {
 
     /// Processes one polled record of the operation in progress; `in_group` if the previous record came in the same answer.
     #[inline(always)]
-    fn read(&mut self, history: &History, table: &KeyIndex, at: At, in_group: bool) {
+    fn read(&mut self, history: &Recording<'_>, table: &KeyIndex, at: At, in_group: bool) {
         if self.polls.first.0.0 == NONE {
             self.polls.first = at;
             self.polls.last = at;
@@ -182,7 +185,7 @@ impl KeyState {
     }
 
     #[cold]
-    fn jump(&mut self, history: &History, table: &KeyIndex, pair: (At, At), near: bool) {
+    fn jump(&mut self, history: &Recording<'_>, table: &KeyIndex, pair: (At, At), near: bool) {
         match moved(history, self.polls.row as usize, self.id) {
             Moved::Not => {}
             Moved::Given if !self.keep.as_reference => {}
@@ -244,14 +247,25 @@ impl KeyState {
         }
         let row = self.polls.row;
         let jump = Jump { key: self.id, before: stand.row, row, from, to, delta };
+        let standing = |is_sound: bool| {
+            if is_sound && is_silent {
+                Standing::Open(Claim::AllSeeks.into())
+            } else {
+                is_sound.into()
+            }
+        };
         if delta > 1 {
             let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| still);
-            self.walk.poll_skip.add(passed.is_some() && !is_silent, -delta, jump.at(), jump);
+            self.walk.poll_skip.add(standing(passed.is_some()), -delta, jump.at(), jump);
             let passed = passed.filter(|_| is_sure);
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
-            let sound = still && !is_silent && goes_back(table, from, to);
-            self.walk.poll_back.add(sound, delta, jump.at(), jump);
+            self.walk.poll_back.add(
+                standing(still && goes_back(table, from, to)),
+                delta,
+                jump.at(),
+                jump,
+            );
         }
     }
 
@@ -281,7 +295,12 @@ impl KeyState {
 
     /// Compares the first send of the operation in progress with the last send of the process's previous operation. An operation of
     /// unknown outcome may take effect at any later time.
-    pub(super) fn continue_sends(&mut self, history: &History, table: &KeyIndex, before: Stand) {
+    pub(super) fn continue_sends(
+        &mut self,
+        history: &Recording<'_>,
+        table: &KeyIndex,
+        before: Stand,
+    ) {
         let (from, to) = (before.last, self.sends.first);
         let delta = delta(table, from, to);
         if delta < 1 {

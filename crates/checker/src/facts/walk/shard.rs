@@ -4,15 +4,15 @@ use super::answers::moved_by;
 use super::key::{KeyState, Moved, Stand};
 use super::lag::{Followed, Longest, Polls};
 use super::{Keep, Walk};
-use crate::facts::index::{Index, NONE, has_data, reads_count, writes_count};
-use crate::facts::observed::{
-    REBALANCE_LOGS, extension, is_rebalance, is_seek, moves, rebalance_log, seeks, sought,
-    unsettles,
+use crate::facts::index::{Index, NONE};
+use crate::observations::unsettles;
+use crate::observations::{
+    Field, Recording, asked_offsets, has_data, has_rebalance_log, moves, reads_count, seeks,
+    sought, writes_count,
 };
 use crate::par;
-use perjury_history::{F, History, KeyId, Kind, MopRef, Process};
+use perjury_history::{F, KeyId, Kind, MopRef, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::Value;
 
 /// What a process did with a key so far.
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ struct Client {
 
 struct Shard<'a, 'h> {
     index: &'a Index<'h>,
-    history: &'h History,
+    history: &'h Recording<'h>,
     mine: &'a par::Keys,
     keys: Vec<KeyState>,
     clients: FxHashMap<u32, Client>,
@@ -69,7 +69,7 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
         clients: FxHashMap::default(),
         spare: Vec::new(),
         lag: Longest::default(),
-        has_rebalance_logs: REBALANCE_LOGS.iter().any(|name| index.history.has_field(name)),
+        has_rebalance_logs: index.history.says(Field::RebalanceLog),
         unsettling: FxHashMap::default(),
         polled: Vec::new(),
         sent: Vec::new(),
@@ -107,31 +107,36 @@ impl Shard<'_, '_> {
                 }
             }
             F::Assign | F::Subscribe if kind != Kind::Fail => self.assigned(i),
-            f if is_seek(f) => self.moved(i, |key| sought(self.history, i, key).is_some()),
+            _ if self.history.op(i).is_seek() => {
+                self.moved(i, |key| sought(self.history, i, key).is_some())
+            }
             _ => {}
         }
         let f = self.history.f(i);
-        if !has_data(f) && (is_rebalance(f) || self.is_rebalanced(i)) {
+        if !has_data(f) && (self.history.op(i).is_rebalance() || self.is_rebalanced(i)) {
             self.rebalanced(i);
         }
         if self.unsettles(i) {
             self.moved(i, |_| true);
         }
         // A client that aborts a transaction goes back to its group's committed offsets.
-        if kind == Kind::Fail && *self.history.f(i) == F::Txn {
-            self.moved_to(i, extension(self.history, i, "offsets"));
+        if kind == Kind::Fail
+            && *self.history.f(i) == F::Txn
+            && let Some(offsets) = asked_offsets(self.history, i)
+        {
+            self.moved(i, |key| offsets.names(key));
         }
     }
 
     #[inline]
     fn is_rebalanced(&self, i: usize) -> bool {
-        self.has_rebalance_logs && rebalance_log(self.history, i).is_some()
+        self.has_rebalance_logs && has_rebalance_log(self.history, i)
     }
 
     /// Whether the process of row `i` may continue elsewhere after it, in all its topic-partitions.
     fn unsettles(&mut self, i: usize) -> bool {
         let f = self.history.f(i);
-        let find = || unsettles(f, self.history.error(i));
+        let find = || unsettles(self.history.op(i), self.history.error(i));
         match self.history.extra_id(i).filter(|_| reads_count(f)) {
             Some(extra) => *self.unsettling.entry(extra).or_insert_with(find),
             None => find(),
@@ -210,7 +215,7 @@ impl Shard<'_, '_> {
                     // or at a requested offset.
                     let began_there = !client.came
                         && state.keep.from_beginning
-                        && extension(self.history, i, "group").is_none();
+                        && !self.history.says_at(i, Field::Group);
                     if sought || began_there {
                         state.begin_polls(table);
                     } else if stand.is_none() && (!client.came || client.assigned.is_some()) {
@@ -262,13 +267,6 @@ impl Shard<'_, '_> {
         self.moved(i, |key| all.iter().any(|one| one.is_about(key)));
         if let Some(Process::Client(process)) = self.history.process(i) {
             self.clients.entry(process).and_modify(|client| client.tells = true);
-        }
-    }
-
-    /// The process was moved in the keys that an object names.
-    fn moved_to(&mut self, i: usize, offsets: Option<&Value>) {
-        if let Some(offsets) = offsets.and_then(Value::as_object) {
-            self.moved(i, |key| offsets.contains_key(key));
         }
     }
 

@@ -3,11 +3,12 @@
 use super::Rule;
 use crate::catalogue::{Budget, Clause};
 use crate::facts::promises::{OVERTAKES, Promises};
+use crate::facts::tally::Need;
 use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
 
 fn ruling(judgement: Judgement, rule: impl Into<String>) -> Rule {
-    Rule { judgement, rule: rule.into() }
+    Rule { judgement, rule: rule.into(), need: None }
 }
 
 pub(super) fn rule(p: &Promises, clause: Clause) -> Rule {
@@ -17,9 +18,7 @@ pub(super) fn rule(p: &Promises, clause: Clause) -> Rule {
     if p.aborts_apart && rests_on_sends(clause) {
         return ruling(Unspecified, ABORTED_APART);
     }
-    if p.commits_otherwise && matches!(clause, Clause::GroupPosition | Clause::GroupCommits) {
-        return ruling(Unspecified, COMMITS_OTHERWISE);
-    }
+
     let own = promise(p, clause);
     // A clause that is not promised even by lossless logs keeps its own reason.
     if own.judgement != Violation || !rests_on_logs(clause) {
@@ -35,10 +34,6 @@ const SHARED: &str = "Members of a share group take turns on a partition: each r
 /// Why an acknowledged send proves nothing where transactions end in rows of their own.
 const ABORTED_APART: &str = "Clients aborted transactions in separate operations, which undoes sends that had been acknowledged (KIP-98): \
                              record each transaction as one `txn`.";
-
-/// Why a group's committed offsets are unknown.
-const COMMITS_OTHERWISE: &str = "Clients may have committed offsets in operations that Perjury does not know: record each commit as \
-                                 `commit`, completed when its answer arrives.";
 
 /// Whether it is judged by acknowledged records that were not read.
 fn rests_on_sends(clause: Clause) -> bool {
@@ -299,7 +294,7 @@ fn isolation_unknown(what: &str) -> Rule {
         "Whether consumers see {what} depends on isolation.level, which the history does not say; read_uncommitted is the default of \
          Java's client (Kafka consumer configuration, isolation.level)."
     );
-    ruling(Unspecified, text)
+    Rule { need: Some(Need::Isolation), ..ruling(Unspecified, text) }
 }
 
 fn aborted_reads(p: &Promises) -> Rule {

@@ -1,7 +1,7 @@
 //! The set of error types that Jepsen's `tests.kafka` allows (its function `allowed-error-types`).
 
 use super::{Judge, Rule};
-use crate::catalogue::{Entry, Origin};
+use crate::catalogue::{Clause, Entry, Origin};
 use crate::report::Judgement;
 
 /// Allowed under every option: other records between two sends, and interleaved writes, are how Kafka works.
@@ -23,7 +23,7 @@ const WW_DEPS: [&str; 5] =
 
 pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Rule {
     let name = entry.name;
-    let (judgement, rule) = if name == "nonlinearizable" {
+    let (judgement, rule) = if entry.clause == Clause::Linearizability {
         (Judgement::Violation, "Knossos, Jepsen's checker of linearizability, does not allow it.")
     } else if entry.origin != Origin::Jepsen {
         (Judgement::Unspecified, "Jepsen's tests.kafka does not look for it.")
@@ -36,5 +36,5 @@ pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Rule {
     } else {
         (Judgement::Violation, "Jepsen's tests.kafka does not allow it.")
     };
-    Rule { judgement, rule: rule.into() }
+    Rule { judgement, rule: rule.into(), need: None }
 }

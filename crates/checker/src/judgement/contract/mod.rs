@@ -11,6 +11,7 @@ mod jepsen;
 
 use crate::catalogue::Entry;
 use crate::facts::promises::Promises;
+use crate::facts::tally::Need;
 use crate::options::{Contract, Options};
 use crate::report::Judgement;
 
@@ -21,6 +22,8 @@ pub(crate) struct Rule {
     pub(crate) judgement: Judgement,
     /// Why, with the source, as a sentence.
     pub(crate) rule: String,
+    /// What the history does not say, if that is why nothing is specified.
+    pub(crate) need: Option<Need>,
 }
 
 /// Judges anomalies by the contract that the caller chose.

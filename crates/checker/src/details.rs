@@ -1,0 +1,52 @@
+//! Reads back the details that rules put into an example's `more`.
+
+use crate::report::Example;
+use perjury_history::Scalar;
+use serde::Deserialize;
+use serde_json::Value;
+
+/// The time that a lookup asked for.
+pub(crate) fn asked(example: &Example) -> Option<i64> {
+    example.more.get("asked")?.as_i64()
+}
+
+/// The offset that a lookup by time returned, if any.
+pub(crate) fn told(example: &Example) -> Option<i64> {
+    example.more.get("told")?.as_i64()
+}
+
+/// For how many milliseconds it lasted.
+pub(crate) fn ms(example: &Example) -> Option<i64> {
+    example.more.get("ms")?.as_i64()
+}
+
+/// The group that starved.
+pub(crate) fn group(example: &Example) -> Option<&str> {
+    example.more.get("group")?.as_str()
+}
+
+/// What of a record differs from what was sent.
+pub(crate) fn corrupt(example: &Example) -> Option<&str> {
+    example.more.get("corrupt")?.as_str()
+}
+
+/// Which figure of a log went back.
+pub(crate) fn figure(example: &Example) -> Option<&str> {
+    example.more.get("figure")?.as_str()
+}
+
+/// The offsets of a duplicate.
+pub(crate) fn offsets(example: &Example) -> impl Iterator<Item = i64> {
+    example
+        .more
+        .get("offsets")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_i64)
+}
+
+/// The values that it is about.
+pub(crate) fn values(example: &Example) -> Option<Vec<Scalar>> {
+    Vec::deserialize(example.more.get("values")?).ok()
+}

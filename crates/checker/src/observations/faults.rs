@@ -1,0 +1,473 @@
+//! Faults and cluster observations: the rows that are not from clients.
+
+use super::foreign::{Effect, ForeignFault, elects_unclean};
+use super::replicas::Nodes;
+use super::when::When;
+use super::{Op, Recording, is_client, topic_of, writes_count};
+use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
+use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
+/// One fault, from its injection to its healing.
+#[derive(Debug, Clone)]
+pub(crate) struct Fault {
+    /// Its number in the plan.
+    pub(crate) id: u64,
+    /// What was done.
+    pub(crate) f: String,
+    /// What that does.
+    pub(crate) effect: Effect,
+    /// Its target.
+    pub(crate) target: Option<String>,
+    /// The nodes it hit.
+    pub(crate) nodes: Vec<i32>,
+    /// The topic-partition whose leader or follower was meant.
+    pub(crate) key: Option<String>,
+    /// The row in which it began.
+    pub(crate) row: usize,
+    /// When it began.
+    pub(crate) start: Option<i64>,
+    /// When it was healed; nothing if it never was.
+    pub(crate) healed: Option<i64>,
+    /// Whether an independent observation proves that it took effect.
+    pub(crate) witnessed: bool,
+    /// Why that is believed, or not.
+    pub(crate) why: Option<String>,
+    /// Whether one of the nodes led a topic-partition when it was hit.
+    pub(crate) hit_leader: bool,
+    /// The longest election that it caused: how long it took in milliseconds, and from when to when, as far as that is known.
+    pub(crate) election: Option<(u64, Option<(i64, i64)>)>,
+}
+
+impl Fault {
+    fn beginning(note: &FaultNote, row: usize, start: Option<i64>) -> Self {
+        Fault {
+            id: note.fault,
+            f: note.f.clone(),
+            effect: Effect::of_own(&note.f),
+            target: None,
+            nodes: Vec::new(),
+            key: None,
+            row,
+            start,
+            healed: None,
+            witnessed: false,
+            why: None,
+            hit_leader: false,
+            election: None,
+        }
+    }
+
+    /// Applies a further step. `leading` holds the leader of each topic-partition at that time.
+    fn goes_on(&mut self, note: FaultNote, time: Option<i64>, leading: &BTreeMap<String, i32>) {
+        self.target = self.target.take().or(note.target);
+        self.key = self.key.take().or(note.key);
+        if let Some(nodes) = note.nodes {
+            self.nodes = nodes;
+        }
+        let is_injected = note.phase == FaultPhase::Injected;
+        if is_injected || note.phase == FaultPhase::Inject {
+            let led = leading.values().any(|node| self.nodes.contains(node));
+            let aimed = matches!(self.target.as_deref(), Some("leader" | "all"));
+            self.hit_leader |= aimed || led;
+        }
+        self.witnessed |= is_injected && note.witnessed == Some(true);
+        let why = note.witness.and_then(|witness| witness.why);
+        if is_injected || self.why.is_none() {
+            self.why = why.or(self.why.take());
+        }
+        if note.phase == FaultPhase::Healed {
+            self.healed = time;
+        }
+    }
+
+    /// Whether it was aimed at every node.
+    pub(crate) fn is_aimed_at_all(&self) -> bool {
+        self.f == "kill-all" || self.target.as_deref() == Some("all")
+    }
+
+    /// Whether it was aimed at a leader.
+    pub(crate) fn is_aimed_at_leader(&self) -> bool {
+        self.target.as_deref() == Some("leader")
+    }
+
+    /// Whether it was aimed at followers.
+    pub(crate) fn is_aimed_at_followers(&self) -> bool {
+        matches!(self.target.as_deref(), Some("follower" | "followers"))
+    }
+
+    /// Whether it killed a leader.
+    pub(crate) fn killed_leader(&self) -> bool {
+        self.hit_leader && self.kills()
+    }
+
+    /// Whether it ends the processes of its nodes at once.
+    pub(crate) fn kills(&self) -> bool {
+        matches!(self.f.as_str(), "kill" | "kill-all" | "lose-tail" | "bit-flip")
+    }
+
+    /// What happened, as the end of a sentence: "node 2 was killed while leading orders-2".
+    pub(crate) fn phrase(&self) -> String {
+        self.phrase_of(&self.nodes)
+    }
+
+    /// What it did to its nodes: "killed", "paused".
+    pub(crate) fn done(&self) -> String {
+        match self.f.as_str() {
+            "kill" | "kill-all" => "killed".to_owned(),
+            "pause" => "paused".to_owned(),
+            "restart" | "rolling-restart" => "restarted".to_owned(),
+            "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
+            "lose-tail" => "killed by a power loss".to_owned(),
+            other => format!("hit by {other}"),
+        }
+    }
+
+    /// The phrase for only some of its nodes.
+    pub(crate) fn phrase_of(&self, nodes: &[i32]) -> String {
+        let who = match nodes {
+            [] => return format!("the fault {} began", self.f),
+            [one] => format!("broker {one} was"),
+            many => format!("brokers {} were", crate::words::list(many)),
+        };
+        let role = match (self.target.as_deref(), &self.key) {
+            (Some("leader"), Some(key)) if self.hit_leader => format!(" while leading {key}"),
+            // It may lead others, but that is not what it was hit for.
+            (Some("follower"), _) => String::new(),
+            _ if self.hit_leader && self.nodes.len() == 1 => " while leader".to_owned(),
+            _ => String::new(),
+        };
+        format!("{who} {}{role}", self.done())
+    }
+}
+
+/// The phase in which every topic-partition is read once more from its beginning.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct FinalRead {
+    /// The row in which it began.
+    pub(crate) begin: usize,
+    /// The row in which it ended.
+    pub(crate) end: usize,
+    /// Whether it ended with every target reached.
+    pub(crate) completed: bool,
+    /// Why not.
+    pub(crate) reason: Option<String>,
+    /// The offset up to which each key had to be read, by the name of the key.
+    pub(crate) targets: BTreeMap<String, i64>,
+    /// The offset up to which each key was read, by the name of the key.
+    pub(crate) reached: BTreeMap<String, i64>,
+    /// The offset of the first record that each key may have, by the name of the key, where the cluster reported it.
+    pub(crate) beginnings: BTreeMap<String, i64>,
+}
+
+/// Settings that the cluster described at one time.
+#[derive(Debug, Clone)]
+pub(crate) struct Described {
+    /// The row that says so.
+    pub(crate) row: usize,
+    /// The topic; absent for settings of brokers.
+    pub(crate) topic: Option<String>,
+    /// Each by Kafka's name.
+    pub(crate) values: BTreeMap<String, Setting>,
+}
+
+/// Everything that the rows of nemesis and cluster say.
+#[derive(Debug, Default)]
+pub(crate) struct FaultTimeline {
+    /// The faults, in order of their beginning.
+    pub(crate) faults: Vec<Fault>,
+    /// The position of each by its id.
+    places: BTreeMap<u64, usize>,
+    /// When faults and changes of leaders were; empty until the whole history is read.
+    pub(super) when: When,
+    /// The time span in which another tool's nemesis was active. Its rows have only a function.
+    pub(super) others: Option<(i64, i64)>,
+    /// The same for its rows of unknown names.
+    pub(super) opaque: Option<(i64, i64)>,
+    /// The first row of a fault of an unknown name.
+    pub(crate) first_opaque: Option<usize>,
+    /// Whether a rule has let something pass that only such a fault explains.
+    pub(super) rests_on_opaque: AtomicBool,
+    /// The rows of that nemesis.
+    pub(crate) foreign: Vec<ForeignFault>,
+    /// Whether an unclean election was requested.
+    pub(crate) elects_unclean: bool,
+    /// The first row that may have removed records, topics or offsets, without naming them in a known form.
+    pub(crate) unfollowed: Option<usize>,
+    /// The changes of leaders, in order: when it was seen, and the topic-partition.
+    pub(crate) leaders: Vec<(Option<i64>, String)>,
+    /// When responses about log ends had a newer leader epoch than before.
+    pub(super) epochs: Vec<Option<i64>>,
+    /// How long the cluster took to form.
+    pub(crate) formation_ms: Option<u64>,
+    /// The last final read phase.
+    pub(crate) final_read: Option<FinalRead>,
+    /// What went wrong with the recording, by row.
+    pub(crate) recorder_errors: Vec<(usize, String)>,
+    /// Why the run was cut short.
+    pub(crate) interrupted: Option<String>,
+    /// The time spans in which the recorder itself stalled, in order.
+    pub(crate) stalls: Vec<(i64, i64)>,
+    /// What the cluster said of its settings, in order.
+    pub(crate) described: Vec<Described>,
+    /// Where the cluster said that logs begin, with the row that says so.
+    pub(crate) beginnings: Vec<(usize, BTreeMap<String, i64>)>,
+    /// What is known of the nodes and their replicas.
+    pub(crate) nodes: Nodes,
+    /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
+    deleted: BTreeMap<String, Option<usize>>,
+    /// The topics that were deleted and recreated.
+    pub(crate) recreated: BTreeSet<String>,
+    /// Their final ids, if the cluster reported them.
+    pub(crate) new_ids: BTreeMap<String, String>,
+    /// The time of the last row.
+    pub(crate) end: Option<i64>,
+}
+
+impl FaultTimeline {
+    /// Reads the rows of nemesis and cluster.
+    pub(super) fn read(history: &Recording<'_>) -> Self {
+        let mut all = FaultTimeline { end: history.latest(), ..FaultTimeline::default() };
+        let mut leading: BTreeMap<String, i32> = BTreeMap::new();
+        let mut epochs: BTreeMap<&str, i64> = BTreeMap::new();
+        for i in history.other_rows() {
+            let time = history.time(i);
+            let outcome = (history.kind(i), history.error(i));
+            // A completion need not repeat the invocation's value.
+            let value = history.json(i).or_else(|| history.json(history.pair(i)?));
+            all.administered(i, history.op(i), outcome, value);
+            let answer = history.json(i).filter(|_| history.op(i) == Op::ListOffsets);
+            for (key, answer) in answer.and_then(Value::as_object).into_iter().flatten() {
+                let Some(epoch) = answer.get("leader_epoch").and_then(Value::as_i64) else {
+                    continue;
+                };
+                if epochs.insert(key, epoch).is_some_and(|before| before != epoch) {
+                    all.epochs.push(time);
+                }
+            }
+            match history.note(i) {
+                Some(Note::Fault(note)) => all.fault(i, time, note, &leading),
+                Some(Note::Run(note)) => all.run(i, time, note),
+                Some(Note::Cluster(note)) => {
+                    all.nodes.see(i, time, &note);
+                    all.cluster((i, time), note.seen, &mut leading);
+                }
+                None if history.process(i) == Some(Process::Nemesis) => {
+                    all.other_fault(i, (history.op(i), history.spelling(i)), time, value);
+                }
+                None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
+                None => {}
+            }
+        }
+        all.nodes.finish();
+        all.when = When::of(&all);
+        let is_asked = !all.deleted.is_empty();
+        for row in history.client_rows(|f| is_asked && writes_count(f), |kind| kind == Kind::Ok) {
+            for mop in history.mops(row) {
+                if let MopRef::Send { key, .. } = mop {
+                    all.written(history.key(key), history.pair(row).unwrap_or(row));
+                }
+            }
+        }
+        all
+    }
+
+    /// Applies a step of a fault.
+    fn fault(
+        &mut self,
+        row: usize,
+        time: Option<i64>,
+        note: FaultNote,
+        leading: &BTreeMap<String, i32>,
+    ) {
+        let at = *self.places.entry(note.fault).or_insert_with(|| {
+            self.faults.push(Fault::beginning(&note, row, time));
+            self.faults.len() - 1
+        });
+        if self.faults[at].effect == Effect::Opaque {
+            self.first_opaque.get_or_insert(row);
+        }
+        self.faults[at].goes_on(note, time, leading);
+    }
+
+    /// Applies a row of another tool's nemesis. Its fault lasts until a row undoes it.
+    fn other_fault(
+        &mut self,
+        row: usize,
+        (op, name): (Op, &str),
+        time: Option<i64>,
+        value: Option<&Value>,
+    ) {
+        let fault = ForeignFault::new(row, (op, name), value);
+        let until = time.filter(|_| fault.effect == Effect::Heals).unwrap_or(i64::MAX);
+        let span = if fault.effect == Effect::Opaque { &mut self.opaque } else { &mut self.others };
+        *span = Some((span.map_or(time.unwrap_or(i64::MIN), |(from, _)| from), until));
+        if fault.effect == Effect::Opaque {
+            self.first_opaque.get_or_insert(row);
+        }
+        self.elects_unclean |= elects_unclean(op, value);
+        if matches!(op, Op::DeleteRecords | Op::DeleteGroups | Op::RemoveOffsets | Op::OtherRemoval)
+        {
+            self.unfollowed.get_or_insert(row);
+        }
+        self.foreign.push(fault);
+    }
+
+    fn cluster(
+        &mut self,
+        (row, time): (usize, Option<i64>),
+        seen: Observation,
+        leading: &mut BTreeMap<String, i32>,
+    ) {
+        match seen {
+            Observation::Formation { ms } => self.formation_ms = Some(ms),
+            Observation::Leader(change) => {
+                let Some(to) = change.to else { return };
+                let before = leading.insert(change.key(), to).or(change.from);
+                if before.is_some_and(|before| before != to) {
+                    self.leaders.push((time, change.key()));
+                }
+            }
+            Observation::Election(election) => {
+                if let Some(at) = election.fault.and_then(|id| self.place_of(id)) {
+                    let fault = &mut self.faults[at];
+                    let time = |ns: Option<u64>| ns.and_then(|ns| i64::try_from(ns).ok());
+                    let span = time(election.fault_ns).zip(time(election.elected_ns));
+                    fault.election = fault.election.max(Some((election.ms, span)));
+                }
+            }
+            Observation::Settings { topic, values } => {
+                self.described.push(Described { row, topic, values });
+            }
+            Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
+            Observation::TopicRecreated { topic, id } => {
+                self.new_ids.insert(topic.clone(), id);
+                self.recreated.insert(topic);
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes what a client did that changes the promises: an unclean election, or a removal in an unknown form.
+    fn altered(
+        &mut self,
+        row: usize,
+        op: Op,
+        (kind, error): (Kind, Option<&OpError>),
+        value: Option<&Value>,
+    ) {
+        let may_be_done = kind != Kind::Fail || error.is_some_and(OpError::leaves_open);
+        if !(kind.is_completion() && may_be_done) {
+            return;
+        }
+        self.elects_unclean |= elects_unclean(op, value);
+        let has_offsets =
+            value.is_some_and(|value| value.is_object() && !value["topic"].is_string());
+        if op == Op::OtherRemoval || (op == Op::DeleteRecords && !has_offsets) {
+            self.unfollowed.get_or_insert(row);
+        }
+    }
+
+    /// Follows topics that a client deletes and recreates.
+    fn administered(
+        &mut self,
+        row: usize,
+        op: Op,
+        (kind, error): (Kind, Option<&OpError>),
+        value: Option<&Value>,
+    ) {
+        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !error.leaves_open());
+        let (deletes, creates) = (op == Op::DeleteTopics, op == Op::CreateTopics);
+        if !(deletes || creates) {
+            return;
+        }
+        let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
+        let names = value.map(|value| match named(value).unwrap_or(value) {
+            Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
+            other => Vec::from_iter(other.as_str()),
+        });
+        for name in names.into_iter().flatten() {
+            if creates {
+                if self.deleted.contains_key(name) && !has_failed {
+                    self.recreated.insert(name.to_owned());
+                }
+            } else if !kind.is_completion() {
+                self.deleted.entry(name.to_owned()).or_default();
+            } else if !has_failed {
+                self.deleted.insert(name.to_owned(), Some(row));
+            } else if self.deleted.get(name) == Some(&None) {
+                self.deleted.remove(name);
+            }
+        }
+    }
+
+    /// An operation that was invoked in this row wrote to a topic-partition. If its topic had been deleted, the write recreated it
+    /// (Kafka broker configuration, `auto.create.topics.enable`).
+    fn written(&mut self, key: &Scalar, invoked: usize) {
+        let deleted = self.deleted.get(topic_of(key)).copied().flatten();
+        if deleted.is_some_and(|deleted| deleted < invoked) {
+            self.recreated.insert(topic_of(key).to_owned());
+        }
+    }
+
+    /// Whether a client deleted the topic of this topic-partition, or may have.
+    pub(crate) fn is_deleted(&self, key: &Scalar) -> bool {
+        !self.deleted.is_empty() && self.deleted.contains_key(topic_of(key))
+    }
+
+    /// Whether the topic of this topic-partition was deleted and recreated.
+    pub(crate) fn is_recreated(&self, key: &str) -> bool {
+        !self.recreated.is_empty()
+            && key.rsplit_once('-').is_some_and(|(topic, _)| self.recreated.contains(topic))
+    }
+
+    fn run(&mut self, i: usize, time: Option<i64>, note: RunNote) {
+        let or_unknown = |why: Option<String>| why.unwrap_or("no reason was recorded".into());
+        match note {
+            RunNote::RecorderError { message } => {
+                self.recorder_errors.push((i, or_unknown(message)));
+            }
+            RunNote::Interrupted { reason } => self.interrupted = Some(or_unknown(reason)),
+            RunNote::FinalReads(FinalReads::Begin) => {
+                self.final_read = Some(FinalRead { begin: i, ..FinalRead::default() });
+            }
+            RunNote::FinalReads(FinalReads::End {
+                completed,
+                targets,
+                reached,
+                beginnings,
+                reason,
+            }) => {
+                let (begin, end) = (self.final_read.take().unwrap_or_default().begin, i);
+                self.final_read =
+                    Some(FinalRead { begin, end, completed, reason, targets, reached, beginnings });
+            }
+            RunNote::Stalled { ms } => {
+                let ns = i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000);
+                self.stalls.extend(time.map(|end| (end.saturating_sub(ns), end)));
+            }
+            RunNote::Phase { .. } | RunNote::FailFast { .. } | RunNote::Goals { .. } => {}
+        }
+    }
+
+    /// The time between two instants, minus the recorder's stalls, during which it cannot know what the cluster did.
+    pub(crate) fn between(&self, from: i64, to: i64) -> i64 {
+        let asleep = self.stalls.iter().map(|(began, ended)| {
+            let (began, ended) = ((*began).max(from), (*ended).min(to));
+            ended.saturating_sub(began).max(0)
+        });
+        to.saturating_sub(from).saturating_sub(asleep.sum())
+    }
+
+    /// The end of a fault's band: its healing, or the end of the history.
+    pub(crate) fn end_of(&self, fault: &Fault) -> Option<i64> {
+        fault.healed.or(self.end)
+    }
+
+    /// The position of the fault with this id.
+    pub(crate) fn place_of(&self, id: u64) -> Option<usize> {
+        self.places.get(&id).copied()
+    }
+}

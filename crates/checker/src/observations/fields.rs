@@ -1,0 +1,239 @@
+//! The further fields of an operation: on its completion, or else on its invocation.
+
+use super::values::{normal, offset_in, to_text};
+use super::{Op, Recording};
+use perjury_history::{Acks, History, IsolationLevel, Scalar};
+use serde::Deserialize;
+use serde_json::Value;
+
+/// What an operation may say besides its value.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Field {
+    Acks,
+    Idempotence,
+    Retries,
+    Isolation,
+    TransactionalId,
+    /// The process whose producer it used.
+    Producer,
+    /// When its transaction's commit was invoked.
+    CommitAt,
+    /// The offsets that its transaction commits.
+    Offsets,
+    /// From which inputs its outputs were derived.
+    Derived,
+    RecordKey,
+    RecordTs,
+    Tombstone,
+    Group,
+    Member,
+    Generation,
+    /// Which consumer of its process it used.
+    Consumer,
+    /// From which offset it asked to read.
+    Start,
+    /// That an assign moves the consumer to the beginning.
+    Rewinds,
+    RebalanceLog,
+    /// That a commit returned before its answer.
+    Async,
+    /// The machine whose clock timed it.
+    Host,
+}
+
+impl Field {
+    pub(super) fn names(self) -> &'static [&'static str] {
+        match self {
+            Field::Acks => &["acks"],
+            Field::Idempotence => &["idempotence"],
+            Field::Retries => &["retries"],
+            Field::Isolation => {
+                &["isolation_level", "isolation-level", "isolation.level", "isolationLevel"]
+            }
+            Field::TransactionalId => &["transactional_id"],
+            Field::Producer => &["producer"],
+            Field::CommitAt => &["commit_at"],
+            Field::Offsets => &["offsets"],
+            Field::Derived => &["derived"],
+            Field::RecordKey => &["record_key"],
+            Field::RecordTs => &["record_ts"],
+            Field::Tombstone => &["tombstone"],
+            Field::Group => &[
+                "group",
+                "group_id",
+                "group-id",
+                "group.id",
+                "groupId",
+                "consumer_group",
+                "consumer-group",
+            ],
+            Field::Member => &["member"],
+            Field::Generation => &["generation"],
+            Field::Consumer => &[
+                "member",
+                "consumer",
+                "consumer_id",
+                "client_id",
+                "client-id",
+                "client.id",
+                "clientId",
+            ],
+            Field::Start => &["offset", "fetch_offset", "start_offset", "from_offset"],
+            Field::Rewinds => &["seek_to_beginning", "seek-to-beginning?", "seek-to-beginning"],
+            Field::RebalanceLog => &["rebalance_log", "rebalance-log"],
+            Field::Async => &["async", "asynchronous"],
+            Field::Host => &["host", "hostname", "machine", "pod"],
+        }
+    }
+
+    /// The field in this row alone.
+    #[inline]
+    pub(super) fn in_row(self, history: &History, row: usize) -> Option<&Value> {
+        let fields = &history.extra(row)?.ext;
+        self.names().iter().find_map(|name| fields.get(*name))
+    }
+
+    /// The field of the operation of this row.
+    #[inline]
+    pub(super) fn of(self, history: &History, row: usize) -> Option<&Value> {
+        self.in_row(history, row).or_else(|| self.in_row(history, history.pair(row)?))
+    }
+
+    /// Whether the operation of this row has it, and it is true.
+    pub(super) fn is_set(self, history: &History, row: usize) -> bool {
+        self.of(history, row).is_some_and(|said| said == true)
+    }
+}
+
+/// A further field of the row, else of its invocation.
+pub(super) fn extension<'h>(history: &'h History, row: usize, name: &str) -> Option<&'h Value> {
+    let said = |row: usize| history.extra(row)?.ext.get(name);
+    said(row).or_else(|| history.pair(row).and_then(said))
+}
+
+/// An `isolation.level`.
+pub(super) fn level(said: &Value) -> Option<IsolationLevel> {
+    match &*normal(said.as_str()?) {
+        "readcommitted" => Some(IsolationLevel::ReadCommitted),
+        "readuncommitted" => Some(IsolationLevel::ReadUncommitted),
+        _ => None,
+    }
+}
+
+/// The record key with which an operation sent.
+#[derive(Debug)]
+pub(crate) enum RecordKey {
+    /// A string or a number, as polls show it.
+    Plain(String),
+    /// Another datum, as its text.
+    Encoded(String),
+    /// One for each record.
+    Each(Vec<String>),
+}
+
+/// A record by the name of its topic-partition and its value.
+type Named = (String, Scalar);
+
+/// The names of fields by which a subscription says that its group is a share group, in their [`normal`] form.
+const SHARE_FIELDS: [&str; 5] = ["share", "shared", "sharegroup", "sharegroupid", "shareconsumer"];
+/// The values by which any field of a subscription says so.
+const SHARE_VALUES: [&str; 4] = [
+    "share",
+    "shareconsumer",
+    "kafkashareconsumer",
+    "org.apache.kafka.clients.consumer.kafkashareconsumer",
+];
+
+impl Recording<'_> {
+    /// Whether any row has this field.
+    pub(crate) fn says(&self, field: Field) -> bool {
+        field.names().iter().any(|name| self.has_field(name))
+    }
+
+    /// Whether the operation of this row has this field.
+    pub(crate) fn says_at(&self, row: usize, field: Field) -> bool {
+        field.of(self, row).is_some()
+    }
+
+    /// Rows among which are all that have this field. There are none if no row has it.
+    pub(crate) fn rows_that_may_say(&self, field: Field) -> impl Iterator<Item = usize> {
+        self.rows_that_may_have(field.names())
+    }
+
+    /// The acks that the operation asks for by itself.
+    pub(crate) fn acks(&self, row: usize) -> Option<Acks> {
+        to_text(Field::Acks.of(self, row)?).parse().ok()
+    }
+
+    /// The process whose producer the operation used, if it says so.
+    pub(crate) fn producer(&self, row: usize) -> Option<u64> {
+        Field::Producer.of(self, row)?.as_u64()
+    }
+
+    /// When the commit of the operation's transaction was invoked, in nanoseconds since the start of the run.
+    pub(crate) fn commit_at(&self, row: usize) -> Option<i64> {
+        Field::CommitAt.of(self, row)?.as_i64()
+    }
+
+    /// The timestamp that the producer gave the operation's records, in milliseconds.
+    pub(crate) fn record_ts(&self, row: usize) -> Option<i64> {
+        Field::RecordTs.of(self, row)?.as_i64()
+    }
+
+    /// The record key with which the operation sent.
+    pub(crate) fn record_key(&self, row: usize) -> Option<RecordKey> {
+        Some(match Field::RecordKey.of(self, row)? {
+            Value::Array(all) => RecordKey::Each(all.iter().map(to_text).collect()),
+            key @ (Value::String(_) | Value::Number(_)) => RecordKey::Plain(to_text(key)),
+            other => RecordKey::Encoded(other.to_string()),
+        })
+    }
+
+    /// Whether the operation says that one of its records is a tombstone.
+    pub(crate) fn sends_tombstone(&self, row: usize) -> bool {
+        Field::Tombstone.of(self, row).is_some_and(|is| {
+            is == true || is.as_array().is_some_and(|all| all.iter().any(|is| is == true))
+        })
+    }
+
+    /// The inputs from which the operation derived something, each with its output.
+    pub(crate) fn derived(&self, row: usize) -> impl Iterator<Item = (Named, Option<Named>)> {
+        let named =
+            |key: &Value, value: &Value| Some((to_text(key), Scalar::deserialize(value).ok()?));
+        let all = Field::Derived.of(self, row).and_then(Value::as_array).into_iter().flatten();
+        all.filter_map(move |one| Some((named(&one[0], &one[1])?, named(&one[2], &one[3]))))
+    }
+
+    /// The group that the operation names, by a string or a number.
+    pub(crate) fn group(&self, row: usize) -> Option<String> {
+        let group = Field::Group.of(self, row)?;
+        (group.is_string() || group.is_number()).then(|| to_text(group))
+    }
+
+    /// The offset from which an assign or a poll asked to read.
+    pub(crate) fn start(&self, row: usize) -> Option<i64> {
+        offset_in(Field::Start.of(self, row)?)
+    }
+
+    /// Whether two operations name different groups or consumers.
+    pub(crate) fn are_of_two_consumers(&self, one: usize, other: usize) -> bool {
+        Field::Group.names().iter().chain(Field::Consumer.names()).any(|name| {
+            let both = extension(self, one, name).zip(extension(self, other, name));
+            both.is_some_and(|(one, other)| one != other)
+        })
+    }
+
+    /// Whether a client shows that it is a member of a share group.
+    pub(crate) fn has_share_groups(&self) -> bool {
+        let shares = |(name, value): (&String, &Value)| {
+            (SHARE_FIELDS.contains(&&*normal(name)) && value != false)
+                || value.as_str().is_some_and(|text| SHARE_VALUES.contains(&&*normal(text)))
+        };
+        let mut rows =
+            self.client_ops(|op| matches!(op, Op::Subscribe | Op::Acknowledge), |_| true);
+        rows.any(|row| {
+            self.op(row) == Op::Acknowledge
+                || self.extra(row).is_some_and(|extra| extra.ext.iter().any(shares))
+        })
+    }
+}

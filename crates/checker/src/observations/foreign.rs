@@ -1,0 +1,122 @@
+//! What a fault does, by its name, and the rows of another tool's nemesis.
+
+use super::Op;
+use super::values::{named, normal};
+use perjury_history::FaultKind;
+use serde_json::Value;
+
+/// What a fault does to the nodes that it hits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// They may lose data that they had written.
+    TakesData,
+    /// They stop serving, and keep their data.
+    TakesDown,
+    /// They may be cut off or slow.
+    Disturbs,
+    /// Their clocks jump.
+    MovesClocks,
+    /// It ends earlier faults.
+    Heals,
+    /// Its name is in no table. By the claim `all-faults` it destroys no data.
+    Opaque,
+}
+
+/// The names of faults in Jepsen and in other tools, in their [`normal`] form.
+const NAMES: [(Effect, &str); 5] = [
+    (
+        Effect::TakesData,
+        "bitflip corrupt corruptdata corruptdisk corruptfile corruptlog copyfilechunks bitflipfilechunks restorefilechunks \
+         truncatefilechunks deletedata deletedatadir diskerror diskfailure diskloss erasedata erasedisk hardreboot lazyfs \
+         losedata losedisk losetail loseunfsyncedwrites loseunsynced poweroff poweroffall powercut powercycle powerfailure \
+         powerloss powerlossall poweroutage reboot rebootall restoresnapshot truncate truncatefile truncatelog wipe wipeall \
+         wipedata wipedisk wipenode",
+    ),
+    (
+        Effect::TakesDown,
+        "brokerkill crash crashall crashbroker crashnode kill killall killbroker killcontroller killdatabase killleader \
+         killnode killpod killprocess podkill startkill",
+    ),
+    (
+        Effect::Disturbs,
+        "filldisk networkdelay networkloss networkpartition packetloss partitionhalves partitionleader partitionmajoritiesring \
+         partitionone pausebroker restartbroker restartnode slowdisk start startbroker startnode startpacket startpartition \
+         startpause stopbroker stopnode",
+    ),
+    (Effect::MovesClocks, "bumpclock checkclockoffsets clockskew resetclock skewclock strobeclock"),
+    (
+        Effect::Heals,
+        "heal healall healnetwork healpartition resume resumebroker stop stopkill stoppacket stoppartition stoppause",
+    ),
+];
+
+/// The faults that hit every node, whatever their row says.
+const OF_ALL: [&str; 6] =
+    ["crashall", "killall", "powerlossall", "poweroffall", "rebootall", "wipeall"];
+
+impl Effect {
+    /// That of a fault in Perjury's form, whose `stop` stops a node.
+    pub(super) fn of_own(name: &str) -> Self {
+        match name.parse::<FaultKind>() {
+            Ok(kind) if kind.takes_data() => Effect::TakesData,
+            Ok(kind) if kind.takes_down() => Effect::TakesDown,
+            Ok(FaultKind::ClockSkew) => Effect::MovesClocks,
+            Ok(_) => Effect::Disturbs,
+            Err(_) => named(&NAMES, &normal(name)).unwrap_or(Effect::Opaque),
+        }
+    }
+
+    /// That of a row of another nemesis, whose `stop` ends a fault.
+    fn of_foreign(name: &str) -> Self {
+        let name = normal(name);
+        let is_own = || FaultKind::BREAKING.iter().any(|kind| normal(kind.as_str()) == name);
+        let is_composed = || matches!(&*name, "rollingrestart" | "isolateleader");
+        let own = || (is_own() || is_composed()).then_some(Effect::Disturbs);
+        named(&NAMES, &name).or_else(own).unwrap_or(Effect::Opaque)
+    }
+}
+
+/// A row of another tool's nemesis.
+#[derive(Debug, Clone)]
+pub(crate) struct ForeignFault {
+    /// The row.
+    pub(crate) row: usize,
+    /// What it does.
+    pub(crate) effect: Effect,
+    /// How many nodes it hit, at least one; `usize::MAX` for all.
+    pub(crate) nodes: usize,
+}
+
+impl ForeignFault {
+    pub(super) fn new(row: usize, (op, name): (Op, &str), value: Option<&Value>) -> Self {
+        let nodes = match value.map(|value| value.get("nodes").unwrap_or(value)) {
+            _ if OF_ALL.contains(&&*normal(name)) => usize::MAX,
+            Some(Value::String(target)) if normal(target) == "all" => usize::MAX,
+            Some(Value::Array(nodes)) => nodes.len(),
+            // Jepsen reports a result for each node. Node names contain a digit; option names do not.
+            Some(Value::Object(results)) => {
+                results.keys().filter(|name| name.contains(char::is_numeric)).count()
+            }
+            _ => 1,
+        };
+        let effect = match Effect::of_foreign(name) {
+            // A nemesis may act as an administrator.
+            Effect::Opaque if op != Op::Opaque => Effect::Disturbs,
+            effect => effect,
+        };
+        ForeignFault { row, effect, nodes: nodes.max(1) }
+    }
+}
+
+/// Whether this requests the election of a leader that need not be in sync.
+pub(super) fn elects_unclean(op: Op, value: Option<&Value>) -> bool {
+    let is_type = |value: &Value| {
+        value
+            .as_str()
+            .is_some_and(|said| matches!(&*normal(said), "unclean" | "electiontype.unclean"))
+    };
+    let has_type = |value: &Value| {
+        is_type(value) || value.as_object().is_some_and(|all| all.values().any(is_type))
+    };
+    op == Op::ElectUnclean || (op == Op::ElectLeaders && value.is_some_and(has_type))
+}

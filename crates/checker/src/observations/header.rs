@@ -1,0 +1,132 @@
+//! What the header of a history says besides its configuration and its claims.
+
+use super::Recording;
+use super::foreign::Effect;
+use crate::options::Budgets;
+use perjury_history::{
+    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, formats,
+};
+use serde_json::Value;
+
+/// Who wrote a history. What it guarantees is in its claims; this says how its clients behave, and what its format can show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Recorder {
+    /// Perjury's own. Its consumers rewind after an operation that is not ok, stop reading when their session ends, and commit only
+    /// what they own. Its faults are short.
+    Perjury,
+    /// The reader of what Kafka's tools and applications print. There are no invocations, the members of a group are matched with one
+    /// another, and a consumer's subscription is what its group gave it.
+    Printed,
+    /// Any other.
+    Other,
+}
+
+impl Recorder {
+    pub(super) fn of(history: &History) -> Self {
+        match formats::source(history) {
+            Some(Format::Verifiable) => Recorder::Printed,
+            _ if history.header.versions.contains_key("perjury") => Recorder::Perjury,
+            _ => Recorder::Other,
+        }
+    }
+}
+
+/// Operations that a plan demands.
+#[derive(Debug)]
+pub(crate) struct Demand<'h> {
+    /// Their outcome and function: `ok txn`.
+    pub(crate) what: &'h str,
+    /// How many it demands.
+    pub(crate) least: u64,
+    /// How many there are.
+    pub(crate) done: u64,
+}
+
+impl Recording<'_> {
+    /// The configuration as the header states it.
+    pub(crate) fn stated_config(&self) -> &Configuration {
+        &self.header.config
+    }
+
+    /// Which shard of a history this is.
+    pub(crate) fn shard(&self) -> Option<Shard> {
+        self.header.shard
+    }
+
+    /// Which part of a longer history this is.
+    pub(crate) fn part(&self) -> Option<Part> {
+        self.header.part
+    }
+
+    /// The faults that were requested.
+    pub(crate) fn asked_faults(&self) -> Vec<String> {
+        self.header.nemesis.iter().filter(|f| *f != "none").cloned().collect()
+    }
+
+    /// Whether a fault that destroys data was requested.
+    pub(crate) fn asks_to_take_data(&self) -> bool {
+        self.header.nemesis.iter().any(|name| Effect::of_own(name) == Effect::TakesData)
+    }
+
+    /// Whether it is a run that must prove its coverage: it requests faults, or Perjury recorded it.
+    pub(crate) fn is_run(&self) -> bool {
+        self.recorder == Recorder::Perjury || !self.asked_faults().is_empty()
+    }
+
+    /// What the plan demands as `coverage_min`.
+    pub(crate) fn demands(&self) -> Vec<Demand<'_>> {
+        let asked = self.header.plan.get("coverage_min").and_then(Value::as_object);
+        let all = asked.into_iter().flatten().filter_map(|(what, least)| {
+            let (kind, f) = what.split_once(' ').unwrap_or_default();
+            let done =
+                self.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count();
+            Some(Demand { what, least: least.as_u64()?, done: done as u64 })
+        });
+        all.collect()
+    }
+
+    /// The budgets that the plan declares as `budgets.{gap,election,recovery,stuck,delivery}_ms` and `transaction_timeout_ms`.
+    pub(crate) fn budgets(&self) -> Budgets {
+        let plan = &self.header.plan;
+        let declared = |name: &str| plan["budgets"][name].as_u64();
+        Budgets {
+            gap_ms: declared("gap_ms"),
+            election_ms: declared("election_ms"),
+            recovery_ms: declared("recovery_ms"),
+            stuck_ms: declared("stuck_ms"),
+            delivery_ms: declared("delivery_ms"),
+            transaction_ms: plan["transaction_timeout_ms"].as_u64(),
+        }
+    }
+
+    /// What the reader of the history's format left undecided: a code and a message each.
+    pub(crate) fn open_questions(&self) -> impl Iterator<Item = (&str, &str)> {
+        let open = self.header.other.get(formats::OPEN).and_then(Value::as_array);
+        open.into_iter().flatten().map(|reason| {
+            let said = |name: &str| reason[name].as_str().unwrap_or_default();
+            (said("code"), said("message"))
+        })
+    }
+
+    /// The numbers of the clients that had names, with these names.
+    pub(crate) fn process_names(&self) -> impl Iterator<Item = (&str, &str)> {
+        let names = self.header.other.get(PROCESSES).and_then(Value::as_object);
+        names.into_iter().flatten().filter_map(|(number, name)| Some((&**number, name.as_str()?)))
+    }
+
+    /// Whether it was shrunk from another history.
+    pub(crate) fn is_shrunk(&self) -> bool {
+        self.header.other.contains_key(SHRUNK_FROM)
+    }
+
+    /// Whether this anomaly may be real. Removing operations creates anomalies, so a shrunk history shows only those of the whole.
+    pub(crate) fn may_show(&self, anomaly: &str) -> bool {
+        let of_whole = self.header.other.get(SHRUNK_FROM).and_then(|of| of["anomalies"].as_array());
+        of_whole.is_none_or(|all| all.iter().any(|one| one == anomaly))
+    }
+
+    /// The cause of this anomaly, as the history from which this one was shrunk proves it.
+    pub(crate) fn cause_in_whole(&self, anomaly: &str) -> Option<&str> {
+        self.header.other.get(SHRUNK_FROM).filter(|of| of["anomaly"] == anomaly)?["cause"].as_str()
+    }
+}

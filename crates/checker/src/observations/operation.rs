@@ -1,0 +1,186 @@
+//! What the function of a client's row means.
+
+use super::values::normal;
+use perjury_history::{F, History, Process};
+
+/// An operation of a Kafka client. `perjury_history::event` documents their rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Op {
+    Send,
+    Poll,
+    Txn,
+    Assign,
+    Subscribe,
+    Crash,
+    /// Moves the consumer to the offsets that it names.
+    Seek,
+    /// Moves the consumer to an end of the log, or to a time.
+    SeekElsewhere,
+    Commit,
+    Committed,
+    ListOffsets,
+    OffsetsForTimes,
+    Peek,
+    Assigned,
+    /// The member gave up topic-partitions, or lost them.
+    Revoked,
+    InitTransactions,
+    Pause,
+    Resume,
+    /// The consumer is closed, or unsubscribes: it forgets its positions.
+    Close,
+    /// A member of a share group settles records (KIP-932).
+    Acknowledge,
+    DeleteRecords,
+    CreateTopics,
+    DeleteTopics,
+    DeleteGroups,
+    /// Deletes or resets a group's offsets.
+    RemoveOffsets,
+    /// Sets a group's offsets.
+    AlterOffsets,
+    ElectLeaders,
+    ElectUnclean,
+    /// Changes nothing that a promise depends on.
+    Inert,
+    /// A query whose answer is not checked.
+    Query,
+    /// May replace or move the consumer.
+    Restart,
+    /// Commits offsets in a form that is not followed.
+    OtherCommit,
+    /// Aborts a transaction whose sends are operations of their own.
+    AbortTransaction,
+    AlterConfigs,
+    /// Removes records or topics in a form that is not followed.
+    OtherRemoval,
+    /// Its name is in no table.
+    Opaque,
+}
+
+/// The names of the operations that have no variant in [`F`], in their [`normal`] form.
+const NAMES: [(Op, &str); 30] = [
+    (Op::Crash, "crash"),
+    (Op::Seek, "seek"),
+    (
+        Op::SeekElsewhere,
+        "seektobeginning seektoend seektotimestamp seektotime seektooffset seektocommitted seekpartitions",
+    ),
+    (Op::Commit, "commit"),
+    (Op::Committed, "committed"),
+    (Op::ListOffsets, "listoffsets"),
+    (Op::OffsetsForTimes, "offsetsfortimes"),
+    (Op::Peek, "peek"),
+    (Op::Assigned, "assigned"),
+    (Op::Revoked, "revoked lost"),
+    (Op::InitTransactions, "inittransactions"),
+    (Op::Pause, "pause"),
+    (Op::Resume, "resume"),
+    (Op::Close, "close unsubscribe"),
+    (Op::Acknowledge, "acknowledge"),
+    (Op::DeleteRecords, "deleterecords"),
+    (Op::CreateTopics, "createtopic createtopics"),
+    (Op::DeleteTopics, "deletetopic deletetopics"),
+    (Op::DeleteGroups, "deletegroup deletegroups deleteconsumergroup deleteconsumergroups"),
+    (Op::RemoveOffsets, "deleteoffsets deleteconsumergroupoffsets resetoffsets"),
+    (Op::AlterOffsets, "alteroffsets altergroupoffsets alterconsumergroupoffsets"),
+    (Op::ElectLeaders, "electleader electleaders leaderelection"),
+    (
+        Op::ElectUnclean,
+        "uncleanelection uncleanleaderelection electunclean electuncleanleader electuncleanleaders",
+    ),
+    (
+        Op::Inert,
+        "fetch flush begintransaction committransaction createpartitions debugtopicpartitions",
+    ),
+    (
+        Op::Query,
+        "assignment beginningoffsets describecluster describeconfigs describeconsumergroups describetopics endoffsets \
+         getwatermarkoffsets listconsumergroupoffsets listconsumergroups listtopics metadata metrics partitionsfor position \
+         querywatermarkoffsets subscription",
+    ),
+    (Op::Restart, "restart reconnect rebalance enforcerebalance leave"),
+    (
+        Op::OtherCommit,
+        "commitasync commitsync commitoffset commitoffsets commitmessage storeoffsets sendoffsetstotransaction",
+    ),
+    (Op::AbortTransaction, "aborttransaction"),
+    (
+        Op::AlterConfigs,
+        "alterconfig alterconfigs incrementalalterconfigs altertopicconfig altertopicconfigs",
+    ),
+    (
+        Op::OtherRemoval,
+        "recreatetopic recreatetopics purgetopic purgerecords truncatetopic truncaterecords",
+    ),
+];
+
+impl Op {
+    /// The operation of a function. This reads its name: [`Recording::op`](super::Recording::op) has the result for each row.
+    pub(crate) fn of(f: &F) -> Op {
+        match f {
+            F::Send => Op::Send,
+            F::Poll => Op::Poll,
+            F::Txn => Op::Txn,
+            F::Assign => Op::Assign,
+            F::Subscribe => Op::Subscribe,
+            F::Crash => Op::Crash,
+            F::DebugTopicPartitions => Op::Inert,
+            F::Other(name) => super::values::named(&NAMES, &normal(name)).unwrap_or(Op::Opaque),
+        }
+    }
+
+    /// Whether the checker follows what it does.
+    pub(crate) fn is_followed(self) -> bool {
+        !matches!(
+            self,
+            Op::Query
+                | Op::Restart
+                | Op::OtherCommit
+                | Op::AbortTransaction
+                | Op::AlterConfigs
+                | Op::OtherRemoval
+                | Op::Opaque
+        )
+    }
+
+    /// Whether it moves its consumer on purpose.
+    pub(crate) fn is_seek(self) -> bool {
+        matches!(self, Op::Seek | Op::SeekElsewhere)
+    }
+
+    /// Whether its row is about a rebalance and nothing else.
+    pub(crate) fn is_rebalance(self) -> bool {
+        matches!(self, Op::Assigned | Op::Revoked)
+    }
+
+    /// Whether it removes groups or their offsets, or sets offsets by hand.
+    pub(super) fn changes_offsets(self) -> bool {
+        matches!(self, Op::DeleteGroups | Op::RemoveOffsets | Op::AlterOffsets)
+    }
+
+    /// Whether it sends, polls, assigns or subscribes, as nearly all rows do.
+    pub(super) fn is_ordinary(self) -> bool {
+        matches!(self, Op::Send | Op::Poll | Op::Txn | Op::Assign | Op::Subscribe)
+    }
+}
+
+/// Whether row `i` belongs to a client. Imported rows without a process count as rows of clients.
+pub(crate) fn is_client(history: &History, i: usize) -> bool {
+    history.process(i).is_none_or(Process::is_client)
+}
+
+/// Whether rows of this function send or poll.
+pub(crate) fn has_data(f: &F) -> bool {
+    matches!(f, F::Send | F::Poll | F::Txn)
+}
+
+/// Whether polls in rows of this function count.
+pub(crate) fn reads_count(f: &F) -> bool {
+    matches!(f, F::Poll | F::Txn)
+}
+
+/// Whether sends in rows of this function count.
+pub(crate) fn writes_count(f: &F) -> bool {
+    matches!(f, F::Send | F::Txn)
+}

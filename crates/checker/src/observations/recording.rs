@@ -1,0 +1,71 @@
+//! A history together with what its names mean and what its recorder guarantees.
+
+use super::{FaultTimeline, Op, Recorder};
+use crate::options::Options;
+use perjury_history::{Claims, History, Kind};
+
+/// A history as the later layers see it. Its columns are those of the [`History`].
+#[derive(Debug)]
+pub(crate) struct Recording<'h> {
+    history: &'h History,
+    /// The operation of each function, by its id.
+    ops: Vec<Op>,
+    /// Who wrote it.
+    pub(crate) recorder: Recorder,
+    /// What the recorder guarantees, less what the rows refute.
+    pub(crate) claims: Claims,
+    /// The same for the time from the first row on.
+    pub(super) amid: Claims,
+}
+
+/// Reads a history: its operations and claims, and what nemesis and cluster say.
+pub(crate) fn read<'h>(history: &'h History, options: &Options) -> (Recording<'h>, FaultTimeline) {
+    let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
+    let claims = Claims::of(&history.header).assuming(&options.assume);
+    let (ops, recorder) = (functions.map(Op::of).collect(), Recorder::of(history));
+    let mut recording = Recording { history, ops, recorder, claims, amid: claims };
+    let around = FaultTimeline::read(&recording);
+    recording.withdraw_refuted(&around);
+    (recording, around)
+}
+
+impl std::ops::Deref for Recording<'_> {
+    type Target = History;
+
+    #[inline]
+    fn deref(&self) -> &History {
+        self.history
+    }
+}
+
+impl Recording<'_> {
+    /// The operation of a row.
+    #[inline]
+    pub(crate) fn op(&self, row: usize) -> Op {
+        self.ops[usize::from(self.f_id(row))]
+    }
+
+    /// The function of a row as the history spells it, for sentences.
+    pub(crate) fn spelling(&self, row: usize) -> &str {
+        self.f(row).as_str()
+    }
+
+    /// Whether any row has such an operation.
+    pub(crate) fn has_op(&self, is_meant: impl Fn(Op) -> bool) -> bool {
+        self.ops.iter().copied().any(is_meant)
+    }
+
+    /// The rows of such operations, whoever did them, in order.
+    pub(crate) fn rows_of_ops(&self, is_meant: impl Fn(Op) -> bool) -> impl Iterator<Item = usize> {
+        self.rows_of(move |f| is_meant(Op::of(f)))
+    }
+
+    /// The rows of clients whose operation and kind match, in order.
+    pub(crate) fn client_ops(
+        &self,
+        is_meant: impl Fn(Op) -> bool,
+        kinds: impl Fn(Kind) -> bool,
+    ) -> impl Iterator<Item = usize> {
+        self.client_rows(move |f| is_meant(Op::of(f)), kinds)
+    }
+}
