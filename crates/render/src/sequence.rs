@@ -21,9 +21,9 @@ pub(crate) fn sequence(finding: &Finding) -> Vec<String> {
 fn event(event: &Event) -> String {
     let at = event.time.map_or_else(String::new, |time| format!("{}: ", words::seconds(time)));
     let sign = match event.mark {
-        Mark::Plain => "",
         Mark::Fault => "⚡ ",
         Mark::Damage => "❌ ",
+        _ => "",
     };
     let inferred = if event.inferred { " (inferred)" } else { "" };
     let text = format!("{sign}{at}{}{inferred}", event.label);
