@@ -1,29 +1,37 @@
 //! Checks a history event by event. Definite violations are known at once, and a report is available at any time.
 //!
 //! # Two parts
-//! - [`Live`] holds bounded state for each topic-partition and process, and reports violations that no later event can undo. Its memory
+//! - [`Live`] runs the final check on a window of recent events, and reports the violations that no later event can undo. Its memory
 //!   does not grow with the run, so it can check for hours; the history itself goes to disk.
 //! - [`Stream`] also keeps the history in columns (about 16 bytes for each polled record) and produces reports: at any time for the events
 //!   so far, and at the end the same one as [`check`](crate::check), to the byte.
 //!
+//! # The window
+//! A window is a history without the claim `ended` and, once it has forgotten anything, without `started-empty`. Open invocations, settings,
+//! faults and the last operation of each kind stay in it when the events around them are forgotten.
+//!
+//! It is checked before it forgets, and when somebody asks: if half of it is new, or if an event did more than continue the logs. Checks of
+//! the last kind are rationed, so that an event costs a constant on average however often one asks. Only a caller that asks often, while
+//! such events keep coming, learns of a violation late: after at most as many events again as the window holds.
+//!
 //! # What is definite when
 //! | at once | only at the end |
 //! |---|---|
-//! | `inconsistent-offsets`, `duplicate`, `G1a`, `precommitted-read`, `corrupt-record`, `realtime-order`, `nonmonotonic-send`, `int-nonmonotonic-send`, `int-poll-skip`, `int-nonmonotonic-poll`; with assigned consumers (as the header says) `poll-skip`, `nonmonotonic-poll`; `phantom-read` (which is called `early-read` if the send follows later) | `lost-write` and `lost-tail` (a consumer that lags may still read the record), `torn-transaction`, `truncated-log`, `stale-read`, `resurrected-write`, `unseen`, cycles, everything that is measured in time, coverage |
+//! | `inconsistent-offsets`, `duplicate`, `wrong-acknowledged-offset`, `G1a`, `precommitted-read`, `corrupt-record`, `realtime-order`, `nonmonotonic-send`, `int-nonmonotonic-send`, `int-poll-skip`, `int-nonmonotonic-poll`; with assigned consumers (as the header says) `poll-skip`, `nonmonotonic-poll`; until something is forgotten `phantom-read` (which is called `early-read` if the send follows later) | `lost-write` and `lost-tail` (a consumer that lags may still read the record), `torn-transaction`, `truncated-log`, `stale-read`, `resurrected-write`, `unseen`, cycles, everything that is measured in time, coverage |
 //!
 //! A violation is definite if the events so far prove it, whatever follows. Later events can still reclassify it: if a value turns out to
 //! be at several offsets, or at another offset than acknowledged, or to have been sent by several operations, the final report lists that
-//! instead of what the order of offsets alone had shown. The clients of another recorder may have clocks that disagree, so its
-//! `phantom-read` and `realtime-order` are left to the final check.
+//! instead of what the order of offsets alone had shown. `phantom-read` and `realtime-order` are left to the final check unless the claim
+//! `one-clock` is stated, and skips are if records may be removed.
 //!
 //! A lost record usually shows up at once as another anomaly: its offset holds something else, or a poll skips it. [`Status::passed_over`]
 //! counts acknowledged records that ok reads went past and that are still unread; any that remain at the end are lost.
 
-mod clients;
-mod keys;
+mod carried;
+mod definite;
 mod live;
-mod places;
-mod rules;
+mod tally;
+mod window;
 
 pub use live::{Live, LiveOptions, LiveViolation, Status};
 

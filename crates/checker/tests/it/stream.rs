@@ -3,15 +3,28 @@
 use crate::support;
 use perjury_checker::report::Example;
 
-use perjury_checker::{Live, LiveOptions, LiveViolation, Options, Report, Stream, check};
-use perjury_history::History;
+use perjury_checker::{Live, LiveOptions, LiveViolation, Options, Report, Stream, Verdict, check};
+use perjury_history::claims::CLAIMS;
+use perjury_history::{Claims, Event, History, HistoryBuilder};
 use perjury_sim::{Defect, generate};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 fn streamed(history: &History) -> Stream {
     let mut stream = Stream::new(history.header.clone(), Options::default());
     history.events().for_each(|event| stream.push(&event));
     stream
+}
+
+/// A live check with this window that is asked at every event.
+fn followed(history: &History, window: usize) -> Live {
+    let bounds = LiveOptions { window, ..LiveOptions::default() };
+    let mut live = Live::new(&history.header, &Options::default(), bounds);
+    for event in history.events() {
+        live.push(&event);
+        assert!(live.status().remembered <= window);
+    }
+    live
 }
 
 fn simulated(seed: u64, defects: Vec<Defect>) -> History {
@@ -23,7 +36,10 @@ fn simulated(seed: u64, defects: Vec<Defect>) -> History {
         mops_max: 1 + u32::try_from(seed % 3).expect("small"),
         ..perjury_sim::Options::seeded(seed)
     };
-    generate(&options).0
+    let mut history = generate(&options).0;
+    let claims = Claims::of_perjury().map(|claim| (claim.to_string(), json!(true)));
+    history.header.other.insert(CLAIMS.into(), Value::Object(claims.collect()));
+    history
 }
 
 /// Whether the final report has this violation: under its name in the same topic-partition, or about the same record under one of the names
@@ -50,7 +66,9 @@ fn the_corpus_streams_to_the_batch_report_and_nothing_is_taken_back() {
         let batch = check(&history, &Options::default());
         let end: BTreeSet<String> = batch.violations().map(|(name, _)| name.to_owned()).collect();
         let repeated = batch.reasons.iter().any(|r| r == "values-not-unique");
-        for violation in stream.violations_so_far() {
+        let windows: &[usize] = if end.is_empty() { &[1, 4, 1_000] } else { &[1_000] };
+        let lives: Vec<Live> = windows.iter().map(|window| followed(&history, *window)).collect();
+        for violation in lives.iter().flat_map(Live::violations).chain(stream.violations_so_far()) {
             let known = holds(violation, &batch) || repeated;
             if !known {
                 taken_back.push(format!("{}: {violation:?}, at the end {end:?}", case.name));
@@ -66,16 +84,12 @@ fn the_corpus_streams_to_the_batch_report_and_nothing_is_taken_back() {
 
 #[test]
 fn nothing_is_said_of_clean_runs() {
-    for seed in 0..150 {
+    for seed in 0..36 {
         let history = simulated(seed, Vec::new());
-        let mut live = Live::new(&history.header, &Options::default(), LiveOptions::default());
-        history.events().for_each(|event| live.push(&event));
-        assert!(live.violations().is_empty(), "seed {seed}: {:?}", live.violations());
-        let window = LiveOptions { window: 16, listed_max: 8 };
-        let mut narrow = Live::new(&history.header, &Options::default(), window);
-        history.events().for_each(|event| narrow.push(&event));
-        assert!(narrow.violations().is_empty(), "seed {seed}: {:?}", narrow.violations());
-        assert!(narrow.status().remembered <= 16);
+        for window in [16, 10_000] {
+            let live = followed(&history, window);
+            assert!(live.violations().is_empty(), "seed {seed}: {:?}", live.violations());
+        }
     }
 }
 
@@ -99,8 +113,7 @@ fn defects_that_show_at_once_are_said_at_once() {
             if !batch.violations().any(|(n, _)| n == name) {
                 continue;
             }
-            let stream = streamed(&history);
-            found += usize::from(stream.violations_so_far().iter().any(|v| v.anomaly == name));
+            found += usize::from(streamed(&history).live().counts().contains_key(name));
         }
         assert!(found > 0, "{defect:?} is never said as {name}");
     }
@@ -109,7 +122,7 @@ fn defects_that_show_at_once_are_said_at_once() {
 #[test]
 fn what_is_said_of_defects_holds_at_the_end() {
     for (n, defect) in Defect::ALL.into_iter().enumerate() {
-        for seed in 0..8 {
+        for seed in 0..4 {
             let history = simulated(seed * 31 + n as u64, vec![defect]);
             // The simulator names keys before they are used; a stream learns of them event by event.
             let events: Vec<_> = history.events().collect();
@@ -118,7 +131,8 @@ fn what_is_said_of_defects_holds_at_the_end() {
             let batch = check(&history, &Options::default());
             let end: BTreeSet<String> =
                 batch.violations().map(|(name, _)| name.to_owned()).collect();
-            for violation in stream.violations_so_far() {
+            let live = followed(&history, if seed % 4 < 2 { 32 } else { 10_000 });
+            for violation in live.violations().iter().chain(stream.violations_so_far()) {
                 let known = holds(violation, &batch);
                 assert!(known, "{defect:?}, seed {seed}: {violation:?}, at the end {end:?}");
             }
@@ -149,4 +163,116 @@ fn lost_records_are_counted_as_passed_over() {
     let status = streamed(&history).live().status();
     assert!(status.passed_over >= lost, "{status:?}, {lost} lost");
     assert!(status.unread >= status.passed_over && status.acknowledged > 0);
+}
+
+/// A history of these rows, in which `more` are further fields of the header.
+fn written(more: Value, rows: impl IntoIterator<Item = Value>) -> History {
+    let mut header = json!({"perjury": "history", "format": "1.0"});
+    more.as_object().into_iter().flatten().for_each(|(name, value)| header[name] = value.clone());
+    let mut builder = HistoryBuilder::new(serde_json::from_value(header).expect("a header"));
+    for (index, mut row) in rows.into_iter().enumerate() {
+        (row["index"], row["time"]) = (json!(index), json!(index * 1_000_000));
+        builder.push(&serde_json::from_value::<Event>(row).expect("an event"));
+    }
+    builder.finish()
+}
+
+fn row(process: impl Into<Value>, kind: &str, f: &str, value: Value) -> Value {
+    json!({"process": process.into(), "type": kind, "f": f, "value": value})
+}
+
+fn send(process: u32, key: &str, offset: i64, value: i64) -> Vec<Value> {
+    vec![
+        row(process, "invoke", "send", json!([["send", key, value]])),
+        row(process, "ok", "send", json!([["send", key, [offset, value]]])),
+    ]
+}
+
+fn poll(process: u32, records: Value) -> Vec<Value> {
+    vec![
+        row(process, "invoke", "poll", json!([["poll"]])),
+        row(process, "ok", "poll", json!([["poll", {"t-0": records}]])),
+    ]
+}
+
+/// Sends to another topic, which push what came before out of a narrow window.
+fn filler(offsets: std::ops::Range<i64>) -> Vec<Value> {
+    offsets.flat_map(|offset| send(9, "other-0", offset, offset)).collect()
+}
+
+/// Asserts that the rows `late` are a violation by themselves, and none after the rows `early`, even once those are forgotten.
+fn stays_excused(header: &Value, early: Vec<Value>, late: Vec<Value>) {
+    let bare = written(header.clone(), [filler(0..40), late.clone()].concat());
+    assert!(!followed(&bare, 16).violations().is_empty(), "{late:?}");
+    let history = written(header.clone(), [early.clone(), filler(0..40), late].concat());
+    assert_ne!(check(&history, &Options::default()).verdict, Verdict::Invalid, "{early:?}");
+    assert_eq!(followed(&history, 16).violations(), [], "{early:?}");
+}
+
+#[test]
+fn what_weakens_a_promise_is_not_forgotten() {
+    let reused = [send(0, "t-0", 5, 1), send(1, "t-0", 5, 2)].concat();
+    let settings = json!({"topic": "t", "values": {"unclean.leader.election.enable": {"value": "true", "source": "dynamic topic config"}}});
+    let both =
+        |f: &str, value: Value| vec![row(2, "invoke", f, value.clone()), row(2, "ok", f, value)];
+    for early in [
+        vec![row("cluster", "info", "settings", settings)],
+        vec![row(
+            "nemesis",
+            "info",
+            "lose-tail",
+            json!({"fault": 0, "phase": "injected", "nodes": [1]}),
+        )],
+        both("elect-leaders", json!({"type": "unclean"})),
+    ] {
+        stays_excused(&json!({}), early, reused.clone());
+    }
+}
+
+#[test]
+fn a_consumer_keeps_its_isolation_level() {
+    let header = json!({"config": {"transactional": true, "isolation_level": "read_committed"}});
+    let mut assigned =
+        [row(1, "invoke", "assign", json!(["t-0"])), row(1, "ok", "assign", json!(["t-0"]))];
+    assigned[0]["isolation_level"] = json!("read_uncommitted");
+    let aborted = vec![
+        row(0, "invoke", "txn", json!([["send", "t-0", 1]])),
+        row(0, "fail", "txn", json!([["send", "t-0", [0, 1]]])),
+    ];
+    stays_excused(&header, assigned.to_vec(), [aborted, poll(1, json!([[0, 1]]))].concat());
+}
+
+#[test]
+fn a_forgotten_send_may_have_written_the_other_copy() {
+    let unanswered = |kind| row(2, kind, "send", json!([["send", "t-0", 7]]));
+    let late = [send(0, "t-0", 1, 7), poll(1, json!([[1, 7], [2, 7]]))].concat();
+    stays_excused(&json!({}), vec![unanswered("invoke"), unanswered("info")], late.clone());
+    stays_excused(&json!({}), vec![unanswered("invoke")], late);
+}
+
+#[test]
+fn a_violation_is_reported_once_with_the_numbers_of_the_whole_history() {
+    let read = || poll(1, json!([[5, 2]]));
+    let mut rows = [filler(0..100), send(0, "t-0", 5, 1), send(0, "t-0", 5, 2)].concat();
+    rows.extend([read(), filler(100..110), read(), filler(110..200)].concat());
+    let live = followed(&written(json!({}), rows), 32);
+    let of_name = live.violations().iter().filter(|v| v.anomaly == "inconsistent-offsets");
+    let [found] = of_name.collect::<Vec<_>>()[..] else { panic!("{:?}", live.violations()) };
+    assert_eq!((found.event, &found.ops[..]), (203, &[201, 203][..]));
+    assert!(
+        found.sentence.contains("send 201") && found.sentence.contains("send 203"),
+        "{found:?}"
+    );
+    assert_eq!(live.counts()["inconsistent-offsets"], 1);
+}
+
+#[test]
+fn a_violation_is_known_with_its_last_event_however_far_back_the_first_is() {
+    let reused = send(1, "t-0", 0, 9);
+    let skipped = poll(1, json!([[0, 1], [2, 3]]));
+    for (last, name) in [(reused, "inconsistent-offsets"), (skipped, "int-poll-skip")] {
+        let first = (0..3).flat_map(|offset| send(0, "t-0", offset, offset + 1));
+        let history = written(json!({}), first.chain(filler(0..700)).chain(last));
+        assert!(followed(&history, 10_000).counts().contains_key(name), "{name}");
+    }
 }

@@ -1,0 +1,193 @@
+//! Runs the final check on a window, and keeps the violations that neither a later nor a forgotten event can undo.
+
+use super::carried::is_routine;
+use super::live::LiveViolation;
+use super::tally::Tally;
+use super::window::Window;
+use crate::check::check_within;
+use crate::options::{Contract, Model, Options};
+use crate::report::{Example, Judgement, Report};
+use perjury_history::{
+    Acks, Claim, Claims, Configuration, Header, History, HistoryBuilder, Process, Scalar, SubVia,
+};
+use perjury_linear::Limits;
+use std::collections::BTreeMap;
+
+/// What must hold for a violation on a window to be one of the whole history.
+#[derive(Debug, Clone, Copy)]
+enum Needs {
+    /// The history has this claim, and the window has not lost it.
+    Has(Claim),
+    /// The same, and it is stated: one that only follows from the format gives way to a later row.
+    States(Claim),
+    /// The window has every send from its invocation on.
+    AllSends,
+    /// No record with the same value is older than the window.
+    OwnValue,
+    /// Producers are idempotent and their records durable, so no copy of a record turns up.
+    OneCopy,
+    /// Brokers remember a producer for as long as it may be sending.
+    KnownProducers,
+    /// Nothing can turn out to have removed a record.
+    NothingRemoved,
+    /// No group can turn out to have moved a consumer.
+    NoGroups,
+}
+
+use Needs::{AllSends, Has, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States};
+
+const PROMISES: Needs = Has(Claim::AllFaults);
+const CONSUMERS: Needs = Has(Claim::AllSeeks);
+const CLOCK: Needs = States(Claim::OneClock);
+
+/// The anomalies that can be definite.
+const DEFINITE: [(&str, &[Needs]); 14] = [
+    ("inconsistent-offsets", &[PROMISES]),
+    ("duplicate", &[PROMISES, Has(Claim::AllProducers), OwnValue, KnownProducers]),
+    ("wrong-acknowledged-offset", &[PROMISES, OwnValue, OneCopy, KnownProducers]),
+    ("G1a", &[PROMISES, CONSUMERS, OwnValue]),
+    ("precommitted-read", &[PROMISES, CONSUMERS, OwnValue]),
+    ("corrupt-record", &[OwnValue]),
+    ("phantom-read", &[States(Claim::AllProducers), CLOCK, AllSends]),
+    ("realtime-order", &[PROMISES, CLOCK, OwnValue]),
+    ("nonmonotonic-send", &[PROMISES, OwnValue]),
+    ("int-nonmonotonic-send", &[PROMISES, OwnValue, OneCopy]),
+    ("int-poll-skip", &[PROMISES, CONSUMERS, NothingRemoved]),
+    ("int-nonmonotonic-poll", &[PROMISES]),
+    ("poll-skip", &[PROMISES, CONSUMERS, NothingRemoved, NoGroups]),
+    ("nonmonotonic-poll", &[PROMISES, CONSUMERS, NoGroups]),
+];
+
+/// The options with which windows of this history are checked.
+pub(super) fn options(header: &Header, asked: &Options) -> Options {
+    /// More than a window has: every case is counted.
+    const CASES_MAX: usize = 1 << 24;
+    let rules = asked.rules.among(|name| DEFINITE.iter().any(|(definite, _)| *definite == name));
+    let model = Some(Model::Kafka);
+    let mut options =
+        Options { model, rules, examples_max: CASES_MAX, threads: 1, ..asked.clone() };
+    // Jepsen counts steps in a version order that later events change. What offsets prove is among its cases in the end.
+    if asked.contract == Contract::Jepsen {
+        let rules = check(&HistoryBuilder::new(header.clone()).finish(), &options).contract.rules;
+        let prohibited = || rules.iter().filter(|rule| rule.judgement == Judgement::Violation);
+        options.rules = options.rules.among(|name| prohibited().any(|rule| rule.anomaly == name));
+        options.contract = Contract::Kafka;
+    }
+    options
+}
+
+/// No cycle is definite, so there is no budget to search for one.
+fn check(history: &History, options: &Options) -> Report {
+    check_within(history, options, &mut Limits::new(0, 0))
+}
+
+/// The definite violations in a window, in order.
+pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> Vec<LiveViolation> {
+    let history = window.history();
+    let mut options = options.clone();
+    let lost: BTreeMap<Claim, bool> = window.lost().iter().map(|claim| (*claim, false)).collect();
+    let claims = Claims::of(&history.header).assuming(&options.assume).assuming(&lost);
+    // A later part of a history lacks `started-empty` by itself, and only for what came before its first event.
+    options.assume.extend(lost.into_iter().filter(|(claim, _)| *claim != Claim::StartedEmpty));
+    let report = check(history, &options);
+    let grounds = Grounds { window, options: &options, claims, config: &report.contract.config };
+    let mut all = Vec::new();
+    for (anomaly, needs) in DEFINITE {
+        let found = report.anomalies.get(anomaly).filter(|found| found.violations > 0);
+        let Some(found) = found.filter(|_| needs.iter().all(|need| grounds.meet(*need))) else {
+            continue;
+        };
+        let is_by_value = needs.iter().any(|need| matches!(need, OwnValue));
+        let cases = found.listed_examples().iter();
+        let cases = cases.filter(|case| !is_by_value || grounds.has_own_value(case, tally));
+        all.extend(cases.filter_map(|case| violation(window, anomaly, case)));
+    }
+    all.sort_by_key(|violation| violation.event);
+    all
+}
+
+fn violation(window: &Window, anomaly: &'static str, case: &Example) -> Option<LiveViolation> {
+    let mut ops: Vec<u64> = case.ops.iter().map(|row| window.event(*row)).collect::<Option<_>>()?;
+    ops.sort_unstable();
+    ops.dedup();
+    Some(LiveViolation {
+        anomaly,
+        event: *ops.last()?,
+        ops,
+        key: case.key.clone()?,
+        offset: case.offset,
+        value: case.value.clone(),
+        sentence: case.sentence.clone(),
+    })
+}
+
+/// What is known of the history when a window is checked.
+struct Grounds<'a> {
+    window: &'a Window,
+    options: &'a Options,
+    claims: Claims,
+    /// The configuration by which the window was judged.
+    config: &'a Configuration,
+}
+
+impl Grounds<'_> {
+    fn meet(&self, need: Needs) -> bool {
+        let (history, config) = (self.window.history(), self.config);
+        match need {
+            Has(claim) => self.claims.has(claim),
+            States(claim) => self.claims.states(claim),
+            AllSends => self.window.is_whole() && history.has_invocations(),
+            // It is decided for each case.
+            OwnValue => true,
+            OneCopy => {
+                config.idempotence != Some(false)
+                    && config.acks.is_none_or(|acks| acks == Acks::All)
+                    && config.unclean_leader_election != Some(true)
+            }
+            KnownProducers => {
+                /// The default of `delivery.timeout.ms`.
+                const SENDING_MS: u64 = 120_000;
+                let sending = config.delivery_timeout_ms.unwrap_or(SENDING_MS);
+                config.producer_id_expiration_ms.is_none_or(|remembered| remembered >= sending)
+            }
+            NothingRemoved => self.keeps_records(),
+            NoGroups => {
+                let stated = &history.header.config.sub_via;
+                let ways = if stated.is_empty() { &self.options.sub_via } else { stated };
+                !ways.is_empty() && !ways.contains(&SubVia::Subscribe)
+            }
+        }
+    }
+
+    fn keeps_records(&self) -> bool {
+        /// Longer than any fault moves a clock.
+        const MARGIN_MS: i64 = 2 * 24 * 3_600_000;
+        let (history, config) = (self.window.history(), self.config);
+        let age_ms = history.latest().unwrap_or_default() / 1_000_000;
+        let may_expire = config.retention_bytes.is_some_and(|bytes| bytes >= 0)
+            || config.retention_ms.is_some_and(|ms| (0..age_ms + MARGIN_MS).contains(&ms));
+        // If nobody says how topics are cleaned, record keys and log start offsets may show it.
+        let may_show = || {
+            history.has_field("record_key")
+                || history.record_metas().any(|meta| meta.key.is_some())
+                || (!self.window.is_whole() && history.has(|f| f.as_str() == "list-offsets"))
+        };
+        let mut unusual = history.rows_of(|f| !is_routine(f));
+        config.compacted != Some(true)
+            && !(may_expire && config.expires != Some(false))
+            && !(config.compacted.or(config.expires).is_none() && may_show())
+            && !unusual.any(|row| history.process(row).is_none_or(Process::is_client))
+    }
+
+    /// Whether the value of a case identifies its record.
+    fn has_own_value(&self, case: &Example, tally: &Tally) -> bool {
+        let key = case.key.as_deref().unwrap_or_default();
+        let is_tombstone =
+            matches!(&case.value, Some(Scalar::Str(text)) if &**text == Scalar::TOMBSTONE);
+        let may_be_older = !self.claims.states(Claim::StartedEmpty)
+            && case.offset.zip(tally.lowest(key)).is_some_and(|(offset, lowest)| offset < lowest);
+        let may_be_repeated =
+            !self.claims.has(Claim::UniqueValues) && self.window.may_be_forgotten(case);
+        !(is_tombstone || may_be_older || may_be_repeated)
+    }
+}
