@@ -70,7 +70,7 @@ fn stretches(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Points<(), 2> {
         }
         next = offset.checked_add(1);
         if let Some(stretch) = all.last_mut().filter(|_| !ctx.was_written_again(key, slot)) {
-            let acknowledged = key.writer(slot).filter(|writer| ctx.is_ok(*writer));
+            let acknowledged = key.writer(slot).filter(|w| ctx.is_ok(*w) && !key.is_loose(slot));
             stretch.opened = stretch.opened.min(acknowledged.unwrap_or(usize::MAX));
             stretch.closed = stretch.closed.max(key.sent_at(slot).unwrap_or(0));
         }
@@ -191,7 +191,7 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
         };
         let (rows, stretches, turns) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
         // Whether it would have been read, and stays in its log.
-        let is_missing = |slot: Slot, writer: usize| match key.first_and_last(slot) {
+        let is_missing = |slot: Slot, writer: usize, places: Option<(u32, u32)>| match places {
             Some((_, last)) if contract == Contract::Jepsen => {
                 last <= bound && !ctx.may_be_gone(id, slot, None)
             }
@@ -217,14 +217,30 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
             }
         };
         let lost = unread.filter_map(|slot| {
+            if contract == Contract::Kafka && key.was_sent_again(slot) {
+                // Nobody ever read the value, so each send that took effect is missing at its own offset.
+                let missing = key.senders(slot).iter().filter(|one| {
+                    let place = one.offset.map(|offset| key.index_from(offset));
+                    one.is_committed
+                        && wrote_all(ctx, one.row)
+                        && place.is_none_or(|place| (place as usize) < key.len())
+                        && is_missing(slot, one.row, place.zip(place))
+                });
+                let missing = missing.map(|one| (ctx.promises.durable(ctx.acks(one.row)), one.row));
+                return missing.max().map(|(sound, writer)| Lost { key: id, slot, writer, sound });
+            }
             let together = |writer| ctx.promises.may_be_atomic(ctx.history.f(writer));
             let writer = key.writer(slot).filter(|w| wrote(ctx, *w, together(*w)))?;
-            // However often it was sent: one of the sends was acknowledged, and nobody ever read the value.
             let is_whole =
                 || !key.was_sent_again(slot) && ctx.promises.atomic(ctx.history.f(writer));
             let sound = ctx.promises.durable(ctx.acks(writer))
                 && (ctx.history.kind(writer) == Kind::Ok || is_whole());
-            is_missing(slot, writer).then_some(Lost { key: id, slot, writer, sound })
+            is_missing(slot, writer, key.first_and_last(slot)).then_some(Lost {
+                key: id,
+                slot,
+                writer,
+                sound,
+            })
         });
         lost.collect()
     });
@@ -306,7 +322,9 @@ impl End<'_> {
             let is_back = || highest()[self.id.index()] >= offset;
             is_beyond && ctx.options.contract == Contract::Kafka && !is_back()
         } else if offset.is_some() {
-            is_beyond || (ctx.overall.has_reads && sees_all(ctx) && !self.may_be_gone(slot))
+            // Perjury's recorder also reports a target as reached when nothing more arrives, as behind an open transaction.
+            let is_passed = sees_all(ctx) || !ctx.history.is_run();
+            is_beyond || (ctx.overall.has_reads && is_passed && !self.may_be_gone(slot))
         } else {
             *self.whole.get_or_init(|| was_read_whole(key, self.reached)) && !self.may_be_gone(slot)
         };

@@ -13,6 +13,7 @@ pub(crate) mod losses;
 mod overall;
 pub(crate) mod passed_over;
 pub(crate) mod positions;
+mod producers;
 pub(crate) mod promises;
 pub(crate) mod removals;
 pub(crate) mod retention;
@@ -135,8 +136,7 @@ impl<'a> Context<'a> {
         peers: &'a Peers<'a>,
     ) -> Self {
         let (tables, misnamed) = tables(history, around, promises, options, peers);
-        let mut index =
-            Index::complete(history, tables, promises.shows_uncommitted(), options.threads, peers);
+        let mut index = Index::complete(history, tables, promises, options.threads, peers);
         let overall = Overall::find(&index, peers);
         let mut observed = Observed::read(history, |row| offsets_taken(&index, promises, row));
         observed.forget(|key| around.is_recreated(key));
@@ -147,6 +147,7 @@ impl<'a> Context<'a> {
         let is_removing = options.contract == Contract::Kafka
             && (promises.removes_records()
                 || may_be_compacted
+                || (overall.has_unsent && promises.retention.has_age_limit())
                 || !observed.deletions.is_empty()
                 || observed.ends.iter().any(|ends| ends.beginning > Some(0)));
         let may_lose = options.contract == Contract::Kafka
@@ -249,7 +250,8 @@ impl<'a> Context<'a> {
 
     /// Whether the record was committed, as far as its being read can tell.
     pub(crate) fn was_committed(&self, key: &KeyIndex, slot: Slot) -> bool {
-        !self.index.shows_uncommitted || key.writer(slot).is_some_and(|writer| self.is_ok(writer))
+        !self.index.shows_uncommitted
+            || key.writer(slot).is_some_and(|writer| self.index.must_have_committed(writer))
     }
 
     /// Whether every commit of a group is in the history: clients do not commit automatically, and the recorder states that or
@@ -283,7 +285,7 @@ impl<'a> Context<'a> {
         let last = u32::try_from(key.len().checked_sub(1)?).ok()?;
         // A producer that is not in the history leaves holes.
         let is_whole = key.offset_at(last).saturating_sub(key.offset_at(0)) == i64::from(last);
-        let writes_once = !self.promises.has_transactions && config.idempotence != Some(false);
+        let writes_once = !self.promises.has_transactions && !self.promises.may_copy();
         // Only a recorded producer shows where the log ends: a consumer may lag.
         let is_last_sent = key.writer(key.picked_at(last)).is_some();
         // Records whose partition was left to the client may be here.
@@ -335,6 +337,16 @@ impl<'a> Context<'a> {
             let lasts = || self.is_ok(writer) && self.promises.durable(self.acks(writer));
             self.index.must_have_committed(writer) && (was_read || lasts())
         })
+    }
+
+    /// The same of the record at a place, whichever other records have its value.
+    pub(crate) fn was_there_at(&self, key: &KeyIndex, place: u32) -> bool {
+        let slot = key.picked_at(place);
+        if !key.was_sent_again(slot) {
+            return self.was_there(key, slot);
+        }
+        let writer = key.writer_at(slot, key.offset_at(place));
+        writer.is_some_and(|writer| self.promises.durable(self.acks(writer)))
     }
 
     /// Whether the record was visible to all consumers by the row `by`. A transaction's end is acknowledged before its markers are
@@ -470,7 +482,7 @@ impl<'a> Context<'a> {
 
     /// The acks that the operation at `row` asked for, if the history says so for each operation.
     pub(crate) fn acks(&self, row: usize) -> Option<Acks> {
-        self.history.acks(row)
+        self.promises.acks(self.history, row)
     }
 
     /// The settings of the client that ran the operation at `row`: its own, or else those of all clients.

@@ -3,7 +3,7 @@
 use crate::facts::index::{Index, KeyIndex, Sign, Slot};
 use crate::facts::removals;
 use crate::peers::Peers;
-use perjury_history::{KeyId, Scalar};
+use perjury_history::{Claim, KeyId, Scalar};
 use serde::{Deserialize, Serialize};
 
 /// The same in every shard of a history.
@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Overall {
     /// Whether an ok operation read any record.
     pub(crate) has_reads: bool,
+    /// Whether a record that nobody sent may be older than the history.
+    pub(crate) has_unsent: bool,
     /// Whether any record has a key.
     pub(crate) names_keys: bool,
     /// The greatest timestamp of a record, in milliseconds.
@@ -38,6 +40,8 @@ impl Overall {
         };
         let own = Overall {
             has_reads: index.keys().any(|(_, key)| key.totals.read > 0),
+            has_unsent: !history.claims.states(Claim::StartedEmpty)
+                && index.keys().any(|(_, key)| key.slots_with(Sign::Unsent).len() > 0),
             names_keys: removals::names_keys(history),
             newest: history.record_metas().filter_map(|meta| meta.ts).max(),
             repeated: index.keys().find_map(repeated),
@@ -45,6 +49,7 @@ impl Overall {
         };
         peers.gather(own).into_iter().fold(Overall::default(), |all, one| Overall {
             has_reads: all.has_reads || one.has_reads,
+            has_unsent: all.has_unsent || one.has_unsent,
             names_keys: all.names_keys || one.names_keys,
             newest: all.newest.max(one.newest),
             repeated: all.repeated.into_iter().chain(one.repeated).min(),

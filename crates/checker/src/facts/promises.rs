@@ -15,6 +15,7 @@
 //! ([`perjury_history::FaultKind::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
 
 use super::in_force::InForce;
+use super::producers::Producers;
 use super::retention::Retention;
 use crate::observations::leaves_open;
 use crate::observations::topic;
@@ -66,7 +67,8 @@ pub(crate) struct Promises {
     isolation: (Arc<Levels>, Option<IsolationLevel>),
     storage_faults: StorageFaults,
     /// Whether only transactional ids show that there are transactions, so that not every operation is one.
-    is_transactional_by_ids: bool,
+    pub(super) is_transactional_by_ids: bool,
+    pub(super) producers: Producers,
 }
 
 /// The source to cite for the presence of transactions, if the configuration does not say that every operation is one.
@@ -157,13 +159,13 @@ impl Promises {
             config.sub_via = observed(history);
         }
         let subscribes = config.sub_via.contains(&SubVia::Subscribe);
+        history.take_defaults(&mut config);
         let is_transactional_by_ids =
             config.transactional.is_none() && has_transactional_ids(history);
         if is_transactional_by_ids {
             config.transactional = Some(true);
             config.sources.insert("transactional".into(), IDS.into());
         }
-        history.take_defaults(&mut config);
         let isolation = (Arc::new(Levels::of(history)), config.isolation_level);
         if isolation.0.has(IsolationLevel::ReadCommitted) {
             config.isolation_level = Some(IsolationLevel::ReadCommitted);
@@ -179,7 +181,9 @@ impl Promises {
             in_force: Arc::new(in_force),
             retention,
             expires: retention.is_at_work(around.end),
-            asks_for_all: history.rows_that_may_say(Field::Acks).any(asks_for_all),
+            asks_for_all: (is_weak && is_transactional_by_ids)
+                || history.rows_that_may_say(Field::Acks).any(asks_for_all),
+            producers: Producers::of(history, &config, is_transactional_by_ids),
             asks_for_less: [Field::Acks, Field::Idempotence]
                 .into_iter()
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
@@ -209,7 +213,7 @@ impl Promises {
 
     /// Whether cases may have been promised different things.
     pub(crate) fn differ(&self) -> bool {
-        self.asks_for_less || self.in_force.differs()
+        self.producers.differ || self.in_force.differs()
     }
 
     /// What was promised in one case: by the settings of its topic meanwhile, and to the producers of these operations.
@@ -221,18 +225,20 @@ impl Promises {
     ) -> Self {
         let mut own = self.clone();
         let (first, last) = (rows.iter().min(), rows.iter().max());
-        if let (Some(key), Some((first, last))) = (key, first.copied().zip(last.copied())) {
-            let there = self.in_force.during(key, (first, last));
-            own.config.unclean_leader_election = there.unclean_leader_election;
-            own.config.min_insync_replicas = there.min_insync_replicas;
-            own.config.fsync_before_ack = there.fsync_before_ack;
+        if let (Some(key), Some(rows)) = (key, first.copied().zip(last.copied())) {
+            own = own.during(key, rows);
         }
-        if let Some(row) = rows.iter().find(|row| is_plain(history, **row)) {
-            own.config.acks = history.acks(*row).or(own.config.acks);
-            own.config.idempotence = Some(false);
-            own.asks_for_all = false;
-        }
+        own.narrow_to(history, rows);
         own
+    }
+
+    /// These promises with the settings that the topic of a key had from one row to another.
+    pub(crate) fn during(mut self, key: &str, rows: (usize, usize)) -> Self {
+        let there = self.in_force.during(key, rows);
+        self.config.unclean_leader_election = there.unclean_leader_election;
+        self.config.min_insync_replicas = there.min_insync_replicas;
+        self.config.fsync_before_ack = there.fsync_before_ack;
+        self
     }
 
     /// What retention may have deleted of the topic of a key from one row to another.
@@ -294,7 +300,7 @@ impl Promises {
         own.has(IsolationLevel::ReadUncommitted) || *others == Some(IsolationLevel::ReadUncommitted)
     }
 
-    /// Whether consumers may see records of aborted transactions, as Java's client does by default. Then a read proves no commit.
+    /// Whether consumers may see records of aborted transactions, as Java's client does by default. Their reads prove no commit.
     pub(crate) fn shows_uncommitted(&self) -> bool {
         let is_unsaid = self.config.transactional == Some(true) && self.isolation.1.is_none();
         is_unsaid || (self.has_transactions && self.reads_uncommitted())
@@ -313,14 +319,12 @@ impl Promises {
 
     /// Whether producers are idempotent, as they are by default and in transactions.
     pub(crate) fn is_idempotent(&self) -> bool {
-        self.config.idempotence != Some(false) || self.config.transactional == Some(true)
+        self.producers.is_idempotent
     }
 
     /// Whether records that one producer has in flight together are written in the order in which they were sent.
     pub(crate) fn keeps_order(&self) -> bool {
-        self.is_idempotent()
-            || self.config.max_in_flight == Some(1)
-            || self.config.retries == Some(0)
+        self.is_idempotent() || self.config.max_in_flight == Some(1) || self.sends_once()
     }
 
     /// After how many milliseconds brokers forget a producer, if it may still be sending a record then.
@@ -338,7 +342,7 @@ impl Promises {
 
     /// Whether a record may have been written although its send failed with this error.
     pub(crate) fn leaves_open(&self, error: &OpError) -> bool {
-        leaves_open(error) || (self.config.retries > Some(0) && error.is_retried())
+        leaves_open(error) || (self.producers.retry && error.is_retried())
     }
 
     /// Whether a replica that is not in sync may become leader.

@@ -16,8 +16,8 @@
 
 use super::Context;
 use super::index::{KeyIndex, Slot};
-use crate::observations::{Effect, Fault, Field, Op, seeks, sought};
-use perjury_history::{Configuration, F, KeyId, Kind, Process};
+use crate::observations::{Effect, Fault, Field, HIGH_WATERMARK, Op, seeks, sought};
+use perjury_history::{Claim, Configuration, F, KeyId, Kind, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -79,7 +79,13 @@ impl Retention {
         self.age.is_some_and(old)
     }
 
-    /// Whether a log of this many records may be too large.
+    /// Whether the history says that records expire.
+    pub(crate) fn has_age_limit(self) -> bool {
+        self.is_known && self.age.is_some()
+    }
+
+    /// Whether a log may be cut so that this many records remain. A segment is deleted only if the rest of the log still has
+    /// `retention.bytes` (Kafka, `UnifiedLog.deleteRetentionSizeBreachedSegments`).
     fn may_shorten(self, records: i64) -> bool {
         self.size.is_some_and(|size| size <= records.saturating_mul(RECORD_BYTES_MAX))
     }
@@ -156,6 +162,8 @@ pub(crate) struct Beginnings {
     seen: BTreeMap<KeyId, Vec<Beginning>>,
     /// The highest reported start offset that no client had requested, by key.
     highest: FxHashMap<KeyId, i64>,
+    /// The highest reported end, by key.
+    ends: FxHashMap<KeyId, i64>,
     /// The same as `seen` with what was held, by the rows since which each is known, with the lowest offset from there on. Few
     /// histories need it.
     later: OnceLock<BTreeMap<KeyId, Vec<(Beginning, i64)>>>,
@@ -170,6 +178,11 @@ impl Beginnings {
     pub(crate) fn find(ctx: &Context<'_>) -> Self {
         let mut all = Beginnings::default();
         for ends in &ctx.observed().ends {
+            if let Some(id) = ctx.key_named(&ends.key) {
+                let end = ends.figures[..=HIGH_WATERMARK].iter().flatten().max();
+                let highest = all.ends.entry(id).or_default();
+                *highest = end.map_or(*highest, |end| *end.max(highest));
+            }
             if let (Some(offset), Some(id)) = (ends.beginning, ctx.key_named(&ends.key)) {
                 all.note_reported(ctx, id, offset, ends.row, ends.invoked);
             }
@@ -309,9 +322,8 @@ impl Beginnings {
         let now = by.and_then(|row| ctx.history.time(row)).or(ctx.around.end);
         let are_moved = self.clocks_moved.is_some_and(|row| by.is_none_or(|by| row < by));
         let apart = if are_moved { MOVED_CLOCKS_NS } else { CLOCKS_NS };
-        let last = key.len().checked_sub(1).and_then(|last| u32::try_from(last).ok());
         let may_be_cut = is_reported
-            || retention.may_shorten(last.map_or(0, |last| key.offset_at(last).saturating_add(1)))
+            || retention.may_shorten(self.records_after(ctx, id, place))
             || place.is_some_and(|offset| self.old.contains(&(id, offset)))
             || retention.may_delete(sent(ctx, key, slot), now, apart);
         let was_there = |by: usize| {
@@ -328,6 +340,18 @@ impl Beginnings {
             })
         };
         may_be_cut && !by.is_some_and(was_there)
+    }
+
+    /// How many records a log may have after this offset: up to its highest known end, one for each value that may be at an offset
+    /// that nobody saw, and a transaction marker. Without all producers, the end is not known and the whole length counts.
+    fn records_after(&self, ctx: &Context<'_>, id: KeyId, offset: Option<i64>) -> i64 {
+        let key = ctx.index.key(id);
+        let known = key.highest().map(|highest| highest.saturating_add(1));
+        let end = known.max(self.ends.get(&id).copied()).unwrap_or(0);
+        let unplaced =
+            i64::try_from(key.slots().len().saturating_sub(key.len())).unwrap_or(i64::MAX);
+        let is_whole = ctx.history.claims.has(Claim::AllProducers) && key.totals.acknowledged > 0;
+        end.saturating_add(unplaced).saturating_sub(offset.filter(|_| is_whole).unwrap_or(0))
     }
 
     fn later(&self, ctx: &Context<'_>) -> &BTreeMap<KeyId, Vec<(Beginning, i64)>> {
@@ -377,14 +401,16 @@ pub(crate) fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usi
     ctx.promises.retention_of(|| (ctx.key(id), (sent(), by.unwrap_or(usize::MAX))))
 }
 
-/// When the record was written at the earliest, as far as that is known.
+/// When the record was written at the earliest, as far as that is known. One that is older than the history may be of any age.
 fn sent(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> Option<i64> {
-    sent_from(key, slot).or_else(|| key.first_read(slot)).and_then(|row| ctx.history.time(row))
+    let is_new = ctx.history.claims.states(Claim::StartedEmpty);
+    let row = sent_from(key, slot).filter(|_| !key.has_older(slot));
+    ctx.history.time(row.or_else(|| key.first_read(slot).filter(|_| is_new))?)
 }
 
-/// The row before which the record was not sent. Of several sends of one value only the last is known.
+/// The row before which the record was not sent.
 fn sent_from(key: &KeyIndex, slot: Slot) -> Option<usize> {
-    if key.was_sent_again(slot) { Some(0) } else { key.sent_at(slot) }
+    key.first_sent_at(slot).or_else(|| key.was_sent_again(slot).then_some(0))
 }
 
 #[cfg(test)]

@@ -123,7 +123,7 @@ impl Allowances {
             }
             for record in &key.duplicated {
                 let (promises, acks) = in_force(ctx, key.id, record);
-                let retries = !promises.is_idempotent() && promises.config.retries != Some(0);
+                let retries = !promises.is_idempotent() && !promises.sends_once();
                 let of_logs = Weakness::of_logs(&promises);
                 if retries {
                     own.duplicated.add(1, [Weakness::NoIdempotence]);
@@ -171,10 +171,9 @@ fn in_force<'a>(
     record: &Damaged,
 ) -> (std::borrow::Cow<'a, Promises>, Option<Weakness>) {
     let promises = if ctx.promises.differ() {
-        let rows = [record.writer, ctx.history.len() - 1];
-        let mut own = ctx.promises.of_case(ctx.history, Some(&ctx.key(id)), &rows);
-        let producer = ctx.promises.of_case(ctx.history, None, &rows[..1]).config;
-        (own.config.acks, own.config.idempotence) = (producer.acks, producer.idempotence);
+        let rows = (record.writer, ctx.history.len() - 1);
+        let own =
+            ctx.promises.of_case(ctx.history, None, &[record.writer]).during(&ctx.key(id), rows);
         std::borrow::Cow::Owned(own)
     } else {
         std::borrow::Cow::Borrowed(ctx.promises)

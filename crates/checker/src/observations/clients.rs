@@ -77,6 +77,19 @@ impl Recording<'_> {
             || self.header.versions.keys().any(|name| is_librdkafka(name))
     }
 
+    /// Whether a client library in the header retries a send unless it is told not to: all that are known here do, except the first
+    /// releases of the Java client (KIP-91) and of kafka-python.
+    pub(crate) fn retries_by_default(&self) -> bool {
+        self.header.versions.iter().any(|(name, version)| {
+            let version = to_text(version);
+            let is_early = matches!(
+                (name.as_str(), &parts(&version)[..]),
+                ("kafka-clients" | "kafka-python", [0 | 1, ..] | [2, 0, ..])
+            );
+            !is_early && defaults(name, &version).is_some()
+        })
+    }
+
     /// Applies the defaults of the client libraries in the header. Any of them may have run an operation, so the weakest producer settings
     /// apply, and an isolation level only if all agree.
     pub(crate) fn take_defaults(&self, config: &mut Configuration) {
@@ -110,11 +123,15 @@ impl Recording<'_> {
 /// A library's `acks`, `enable.idempotence` and `isolation.level`.
 type Defaults = (Acks, bool, IsolationLevel);
 
+/// The numbers of a version.
+fn parts(version: &str) -> Vec<u32> {
+    let parts = version.trim_start_matches('v').split(['.', '-']);
+    parts.map_while(|part| part.parse().ok()).collect()
+}
+
 /// The defaults of a client library, from its documentation or source (for Java, KIP-679).
 fn defaults(name: &str, version: &str) -> Option<Defaults> {
-    let parts = version.trim_start_matches('v').split(['.', '-']);
-    let parts: Vec<u32> = parts.map_while(|part| part.parse().ok()).collect();
-    Some(match (name, &parts[..]) {
+    Some(match (name, &parts(version)[..]) {
         _ if is_librdkafka(name) => (Acks::All, false, ReadCommitted),
         ("kafkajs", _) => (Acks::All, false, ReadCommitted),
         // A `Writer` literal defaults to acks=0 and `NewWriter` to acks=all. Only the weaker one is safe to assume.

@@ -89,10 +89,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
 
 /// Whether these sends cannot have left all copies of the value, and no other copies were there before them.
 fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize]) -> bool {
-    let is_promised = |row: &usize| {
-        let promises = ctx.promises.of_case(ctx.history, None, &[*row]);
-        promises.is_idempotent() || ctx.settings(*row).retries == Some(0)
-    };
+    let is_promised = |row: &usize| ctx.promises.writes_once(ctx.history, *row);
     let is_new = |read: usize| sends.first().is_some_and(|sent| *sent < read);
     (1..copies(key, slot)).contains(&sends.len())
         && !key.was_sent_unplaced(slot)

@@ -45,6 +45,8 @@ struct Sends {
     others: Vec<i64>,
     /// How many of the others may be at any offset.
     anywhere: usize,
+    /// Whether one of the others may have left copies, for lack of idempotence.
+    may_be_copied: bool,
     /// Whether an operation that failed as a whole got an offset for this record.
     is_answered: bool,
 }
@@ -66,26 +68,29 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     if all.is_empty() {
         return all;
     }
-    for mop in ctx.history.open_rows().flat_map(|row| ctx.history.mops(row)) {
+    let mops = |row| ctx.history.mops(row).map(move |mop| (row, mop));
+    for (row, mop) in ctx.history.open_rows().flat_map(mops) {
         let MopRef::Send { key, value, .. } = mop else { continue };
         let slot = ctx.index.key(key).slot_of(value);
         if let Some(sends) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
             sends.anywhere += 1;
+            sends.may_be_copied |= !ctx.promises.writes_once(ctx.history, row);
         }
     }
     for row in ctx.index.data_completions() {
         let is_failed = ctx.history.kind(row) == Kind::Fail;
         let is_divided = is_failed && is_divided(ctx, row);
         ctx.index.for_each_write(row, |id, slot, offset| {
-            match (all.get_mut(&(id, slot)), offset) {
-                (None, _) => {}
-                (Some(sends), _) if is_failed => {
+            let Some(sends) = all.get_mut(&(id, slot)) else { return };
+            sends.may_be_copied |= !is_failed && !ctx.promises.writes_once(ctx.history, row);
+            match offset {
+                _ if is_failed => {
                     sends.failed.get_or_insert(row);
                     sends.failed_at.extend(offset.map(|offset| (offset, row)));
                     sends.is_answered |= offset.is_some() && is_divided;
                 }
-                (Some(sends), Some(offset)) => sends.others.push(offset),
-                (Some(sends), None) => sends.anywhere += 1,
+                Some(offset) => sends.others.push(offset),
+                None => sends.anywhere += 1,
             }
         });
     }
@@ -109,8 +114,6 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     if sends.is_empty() {
         return Found::default();
     }
-    // Without idempotence the others may have left copies.
-    let is_once = ctx.promises.config.idempotence != Some(false);
     for i in ctx.index.data_completions().filter(|i| ctx.is_ok(*i)) {
         let level = ctx.promises.isolation(ctx.history, i);
         ctx.index.for_each_read(i, |id, slot, offset| {
@@ -123,7 +126,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let failed = own.or(of.failed);
             let is_others = || {
                 (of.anywhere > 0 && key.places(slot).len() <= of.anywhere + of.others.len())
-                    || !is_once
+                    || (of.may_be_copied && (own.is_none() || ctx.may_lose))
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };

@@ -33,13 +33,15 @@ struct Case {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    // Whether the acknowledgement of a value is durable.
-    let lasts = |key: &KeyIndex, slot: &u32| {
-        ctx.promises.durable(key.writer(Slot(*slot)).and_then(|writer| ctx.acks(writer)))
+    // Whether the acknowledgement of the value at this place is durable.
+    let lasts = |key: &KeyIndex, place: u32, slot: &u32| {
+        let writer = key.writer_at(Slot(*slot), key.offset_at(place));
+        ctx.promises.durable(writer.and_then(|writer| ctx.acks(writer)))
     };
     let all = || ctx.index.keys().flat_map(|(id, key)| key.conflicts().map(move |c| (id, c)));
     let offset = |id: KeyId, index: u32| ctx.index.key(id).offset_at(index);
-    let durable = all().all(|(id, (_, slots))| slots.iter().all(|s| lasts(ctx.index.key(id), s)));
+    let durable =
+        all().all(|(id, (at, slots))| slots.iter().all(|s| lasts(ctx.index.key(id), at, s)));
     let mut seen = Observations::default();
     if !durable {
         seen = Observations::collect(ctx, all().map(|(id, (index, _))| (id, offset(id, index))));
@@ -47,7 +49,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, (index, slots)) in all() {
         let polled = |s: &&u32| seen.get(id, offset(id, index), Slot(**s)).polled.is_some();
-        let stays = |slot: &&u32| lasts(ctx.index.key(id), slot) || polled(slot);
+        let stays = |slot: &&u32| lasts(ctx.index.key(id), index, slot) || polled(slot);
         let sound = slots.iter().filter(stays).count() > 1;
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
         tally.add_at(

@@ -87,7 +87,7 @@ fn passed(ctx: &Context<'_>, jump: &Jump) -> Range<u32> {
 /// Whether no record between the two need have been there.
 fn may_be_lost(ctx: &Context<'_>, jump: &Jump) -> bool {
     let (key, places) = (ctx.index.key(jump.key), passed(ctx, jump));
-    !places.is_empty() && places.clone().all(|place| !ctx.was_there(key, key.picked_at(place)))
+    !places.is_empty() && places.clone().all(|place| !ctx.was_there_at(key, place))
 }
 
 /// Why records may be gone from these logs.

@@ -17,6 +17,9 @@ use crate::words::capital;
 use perjury_history::KeyId;
 use rustc_hash::FxHashSet;
 
+/// The record with its offset, and where the log began.
+type Case = (KeyId, Slot, i64, Beginning);
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let lost: FxHashSet<(KeyId, Slot)> = ctx.lost().iter().map(|l| (l.key, l.slot)).collect();
     let mut tally = Tally::new(ctx.options.examples_max);
@@ -28,11 +31,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             while shown.next_if(|seen| seen.offset <= key.offset_at(place)).is_some() {}
             let Some(&seen) = shown.peek() else { break };
             let slot = key.picked_at(place);
-            let was_read = key.first_read(slot).is_some_and(|row| row < seen.row)
-                && ctx.was_committed(key, slot);
-            let acknowledged = key.writer(slot).filter(|w| wrote_all(ctx, *w));
+            // A value at several places was read at one of them; only an acknowledgement says which.
             let alone = key.first_and_last(slot) == Some((place, place));
-            let was_there = alone && (was_read || acknowledged.is_some_and(|w| w < seen.row));
+            let was_read = alone
+                && key.first_read(slot).is_some_and(|row| row < seen.row)
+                && ctx.was_committed(key, slot);
+            let offset = key.offset_at(place);
+            let writer = key.writer_at(slot, offset).filter(|_| alone || key.was_sent_again(slot));
+            let acknowledged = writer.filter(|w| wrote_all(ctx, *w) && *w < seen.row);
+            let was_there = was_read || acknowledged.is_some();
             // Compaction leaves the beginning of a log where it is.
             let is_compacted =
                 seen.shown != Shown::Reported && ctx.removals().is_superseded(id, slot);
@@ -44,27 +51,24 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let lasts = was_read || acknowledged.is_some_and(|w| ctx.promises.durable(ctx.acks(w)));
             let sound = lasts && !ctx.beginnings().explain(ctx, id, slot, Some(seen.row));
             is_read |= sound && was_read;
-            let at = (ctx.at(place as usize, id), Some(key.offset_at(place)));
-            tally.add_at(sound, 0, at, (id, slot, seen));
+            let at = (ctx.at(place as usize, id), Some(offset));
+            tally.add_at(sound, 0, at, (id, slot, offset, seen));
         }
     }
-    let explained = |(id, slot, seen): &(KeyId, Slot, Beginning)| {
+    let explained = |(id, slot, _, seen): &Case| {
         let by_retention = ctx.beginnings().explain(ctx, *id, *slot, Some(seen.row));
         let rule = || retention(ctx, *id, *slot, Some(seen.row)).rule();
         by_retention.then(|| Excuse::allowed(rule()))
     };
     let tally = tally.explained(explained);
-    Found {
-        was_read: is_read,
-        ..Found::excused(tally, |(id, slot, seen)| example(ctx, id, slot, seen))
-    }
+    Found { was_read: is_read, ..Found::excused(tally, |case| example(ctx, case)) }
 }
 
-fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, seen: Beginning) -> Example {
+fn example(ctx: &Context<'_>, (id, slot, offset, seen): Case) -> Example {
     let key = ctx.index.key(id);
     let (around, fault) = ctx.fault_around(seen.row);
-    let (proof, was) = match (key.first_read(slot), key.writer(slot)) {
-        (Some(read), _) if read < seen.row => (read, "read by"),
+    let (proof, was) = match (key.first_read(slot), key.writer_at(slot, offset)) {
+        (Some(read), _) if read < seen.row && key.places(slot).len() == 1 => (read, "read by"),
         (_, writer) => (writer.unwrap_or_default(), "acknowledged by"),
     };
     let shown = match seen.shown {
@@ -87,10 +91,10 @@ fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, seen: Beginning) -> Example
     };
     let text = format!(
         "{} was {was} {}; {shown}{around}.",
-        capital(&ctx.placed(id, slot, None)),
+        capital(&ctx.placed(id, slot, Some(offset))),
         ctx.op(proof),
     );
-    let mut example = ctx.example(id, slot, None, [proof, seen.row], text);
+    let mut example = ctx.example(id, slot, Some(offset), [proof, seen.row], text);
     example.fault = fault;
     example
 }

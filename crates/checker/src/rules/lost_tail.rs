@@ -6,8 +6,8 @@
 //! # How it is found
 //! Applies if the history has a final read phase that completed. For each key whose target the final read reached: every
 //! value whose ok send completed before the phase began, that no ok operation ever read, and whose acknowledged offset is at
-//! or above the offset reached. An offset below it counts only if consumers read uncommitted: else an open transaction may
-//! hide the record. A value without an offset counts if every offset from 0 to the one reached was read: an unread offset,
+//! or above the offset reached. An offset below it counts too, except in a run of Perjury whose consumers
+//! use `read_committed`: there an open transaction may hide the record. A value without an offset counts if every offset from 0 to the one reached was read: an unread offset,
 //! such as that of a control record, might be its own. Values that are lost writes already are not counted again, and
 //! neither are records that may be gone (see `facts::removals`). Without such a phase, the last response to `list-offsets`
 //! says where the log ends, for values without an offset.

@@ -3,8 +3,12 @@
 //!
 //! # How it is found
 //! Walking the offsets of a key from the last to the first, with the earliest acknowledgement seen so far: a value whose
-//! send was invoked after that acknowledgement is too early in the log. One case for each such value B; linear. Only
-//! values with exactly one offset count, so that a duplicate moves nothing; A's send is ok, B's may have any outcome.
+//! send was invoked after that acknowledgement is too early in the log. One case for each such record B; linear. A value
+//! that was sent once counts only if it has one offset, so that a duplicate moves nothing; A's send is ok, B's may have any outcome.
+//! Of a repeated value, A is the send that was told the offset, and B is the first send unless one was told the offset.
+//!
+//! If A was acknowledged without an offset and may have been written twice, what was read may be a late copy. Then it counts only if
+//! no offset below B is unknown.
 
 use super::Found;
 use crate::facts::Context;
@@ -13,34 +17,71 @@ use crate::facts::tally::Tally;
 use crate::report::Example;
 use perjury_history::{KeyId, Kind};
 use serde_json::json;
+use std::cell::LazyCell;
 
-/// A later send (the slot that is too early in the log), and the earlier one.
-type Case = (KeyId, Slot, Slot);
+/// A record, and the row of its acknowledgement or of the invocation of its send.
+#[derive(Debug, Clone, Copy)]
+struct Record {
+    row: usize,
+    slot: Slot,
+    offset: i64,
+}
 
-fn single(key: &KeyIndex, slot: Slot, place: u32) -> bool {
-    key.first_and_last(slot) == Some((place, place))
-        && !key.was_sent_again(slot)
-        && !key.has_older(slot)
+/// A later send (the record that is too early in the log), and the earlier one.
+type Case = (KeyId, Record, Record);
+
+/// The row before which nobody sent the record at this place, and that of its acknowledgement.
+fn rows(
+    ctx: &Context<'_>,
+    key: &KeyIndex,
+    slot: Slot,
+    place: u32,
+) -> (Option<usize>, Option<usize>) {
+    if key.has_older(slot) {
+        return (None, None);
+    }
+    if key.was_sent_again(slot) {
+        return match key.senders_at(slot, key.offset_at(place)) {
+            [own] if ctx.is_ok(own.row) => (Some(own.invoked), Some(own.row)),
+            _ => (key.first_sent_at(slot).filter(|_| !ctx.overall.has_unsent), None),
+        };
+    }
+    if key.first_and_last(slot) != Some((place, place)) {
+        return (None, None);
+    }
+    (key.sent_at(slot), key.writer(slot).filter(|_| key.was_sent(slot, Kind::Ok)))
+}
+
+/// How many places at the start of a log have no offset below them at which a record may be unseen.
+fn known_places(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> u32 {
+    let bridges = ctx.walk.bridges.get(id.index()).map(Vec::as_slice).unwrap_or_default();
+    let follows = |place: &u32| {
+        let next = place.checked_sub(1).map_or(0, |last| key.offset_at(last).saturating_add(1));
+        key.offset_at(*place) == next || bridges.get(*place as usize) == Some(&true)
+    };
+    let places = u32::try_from(key.len()).unwrap_or(u32::MAX);
+    (0..places).find(|place| !follows(place)).unwrap_or(places)
 }
 
 fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
     let mut tally = Tally::new(ctx.options.examples_max);
-    let mut earliest: Option<(usize, Slot)> = None;
+    let known = LazyCell::new(|| known_places(ctx, id, key));
+    // The earliest acknowledgement of a record that is certainly at its place, and of one that may be a late copy.
+    let mut earliest: [Option<Record>; 2] = [None, None];
     let places = u32::try_from(key.len()).unwrap_or(u32::MAX);
     for place in (0..places).rev() {
         let slot = key.picked_at(place);
-        if !single(key, slot, place) {
-            continue;
+        let (sent, acknowledged) = rows(ctx, key, slot, place);
+        let record = |row: usize| Record { row, slot, offset: key.offset_at(place) };
+        if let Some(sent) = sent {
+            let [sure, loose] = earliest.map(|one| one.filter(|one| one.row < sent));
+            if let Some(before) = sure.or_else(|| loose.filter(|_| place < *known)) {
+                tally.add(true, 0, ctx.at(sent, id), (id, record(sent), before));
+            }
         }
-        if let Some((acknowledged, before)) = earliest
-            && let Some(sent) = key.sent_at(slot)
-            && acknowledged < sent
-        {
-            tally.add(true, 0, ctx.at(sent, id), (id, slot, before));
-        }
-        let ok = key.writer(slot).filter(|_| key.was_sent(slot, Kind::Ok));
-        if let Some(writer) = ok.filter(|w| earliest.is_none_or(|(e, _)| *w < e)) {
-            earliest = Some((writer, slot));
+        let earliest = &mut earliest[usize::from(key.is_loose(slot))];
+        if let Some(row) = acknowledged.filter(|row| earliest.is_none_or(|one| *row < one.row)) {
+            *earliest = Some(record(row));
         }
     }
     tally
@@ -56,23 +97,22 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
 
 fn example(ctx: &Context<'_>, (id, later, earlier): Case) -> Example {
     let key = ctx.index.key(id);
-    let offset = |slot| key.index(slot).map(|i| key.offset_at(i));
-    let acknowledged = key.writer(earlier).unwrap_or_default();
-    let sent = key.sent_at(later).unwrap_or_default();
-    let row = key.writer(later).unwrap_or(sent);
+    let (acknowledged, sent) = (earlier.row, later.row);
+    let row = ctx.history.pair(sent).unwrap_or(sent);
     let (around, fault) = ctx.fault_over(&[acknowledged, row]);
     let text = format!(
         "{} was acknowledged by {}{around} before {} sent value {}, yet value {} comes before it, at offset {}.",
-        crate::words::capital(&ctx.placed(id, earlier, offset(earlier))),
+        crate::words::capital(&ctx.placed(id, earlier.slot, Some(earlier.offset))),
         ctx.op(acknowledged),
         ctx.op(row),
-        ctx.quoted(key, later),
-        ctx.quoted(key, later),
-        offset(later).unwrap_or_default(),
+        ctx.quoted(key, later.slot),
+        ctx.quoted(key, later.slot),
+        later.offset,
     );
-    let mut example = ctx.example(id, later, offset(later), [acknowledged, sent, row], text);
-    example.more.insert("earlier".into(), json!(ctx.value(key, earlier)));
-    example.more.insert("earlier_offset".into(), json!(offset(earlier)));
+    let mut example =
+        ctx.example(id, later.slot, Some(later.offset), [acknowledged, sent, row], text);
+    example.more.insert("earlier".into(), json!(ctx.value(key, earlier.slot)));
+    example.more.insert("earlier_offset".into(), json!(earlier.offset));
     example.fault = fault;
     example
 }

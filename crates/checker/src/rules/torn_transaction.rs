@@ -31,7 +31,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let lost = || ctx.lost().iter().filter(|lost| is_whole(lost.writer));
     let reads = ctx.peers.ask(lost().map(|lost| lost.writer).collect(), |writer| {
         let (key, slot, reader) = ctx.index.read_of(*writer)?;
-        Some((key, reader, ctx.placed(key, slot, None)))
+        let own = ctx.index.key(key).senders(slot).iter().find(|one| one.row == *writer);
+        let reader = ctx
+            .index
+            .taken_by(*writer)
+            .filter(|_| own.is_some() && !ctx.is_ok(*writer))
+            .unwrap_or(reader);
+        Some((key, reader, ctx.placed(key, slot, own.and_then(|one| one.offset))))
     });
     let torn = lost().filter(|lost| reads.contains_key(&lost.writer));
     let torn = torn.map(|l| (l.writer, l.sound, (l.key, l.slot, ctx.placed(l.key, l.slot, None))));

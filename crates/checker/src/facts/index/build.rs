@@ -1,11 +1,13 @@
 //! Builds the index in one walk over the rows.
 
-use super::Index;
 use super::key::KeyIndex;
+use super::{Index, senders};
+use crate::facts::promises::Promises;
 use crate::observations::{Recording, has_data, reads_count, writes_count};
 use crate::par;
 use crate::peers::Peers;
-use perjury_history::{F, KeyId, Kind, MopRef, RecordsRef};
+use perjury_history::{F, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// For each key, whether the history has its records.
@@ -21,11 +23,13 @@ pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
 pub(super) fn complete<'h>(
     history: &'h Recording<'h>,
     mut keys: Vec<KeyIndex>,
-    shows_uncommitted: bool,
+    promises: &Promises,
     threads: usize,
     peers: &Peers<'_>,
 ) -> Index<'h> {
-    let proved = if shows_uncommitted { BTreeMap::new() } else { prove(history, &keys, peers) };
+    senders::find(history, promises, &mut keys);
+    let proved = prove(history, &keys, promises, peers);
+    let shows_uncommitted = promises.shows_uncommitted();
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
     });
@@ -109,16 +113,59 @@ pub(crate) fn is_partly_answered(history: &Recording<'_>, i: usize) -> bool {
     several && history.kind(i) == Kind::Ok && history.mops(i).any(is_done)
 }
 
-/// The info completions with at least one send that an ok operation read, each with the row of the first such read. A value that
-/// other operations sent too proves nothing: an application that repeats its work produces the same outputs.
-fn prove(history: &Recording<'_>, keys: &[KeyIndex], peers: &Peers<'_>) -> BTreeMap<usize, usize> {
-    let first_read = |mop| {
-        let MopRef::Send { key, value, .. } = mop else { return None };
-        let key = &keys[key.index()];
-        key.first_read(key.slot_of(value).filter(|slot| !key.was_sent_again(*slot))?)
+/// The info completions with at least one record that an ok operation read, each with the row of the first such read. Only a
+/// `read_committed` consumer proves that a transaction committed. Of a value that other operations sent too, only the record at the
+/// operation's own offset counts: an application that repeats its work produces the same outputs.
+fn prove(
+    history: &Recording<'_>,
+    keys: &[KeyIndex],
+    promises: &Promises,
+    peers: &Peers<'_>,
+) -> BTreeMap<usize, usize> {
+    let shows_uncommitted = promises.shows_uncommitted();
+    let mut proofs = Vec::new();
+    let mut wanted: Vec<FxHashMap<_, usize>> = vec![FxHashMap::default(); keys.len()];
+    for row in history.client_rows(writes_count, |kind| kind == Kind::Info) {
+        let may_abort = promises.atomic(history.f(row)) || promises.aborts_apart;
+        for mop in history.mops(row) {
+            let MopRef::Send { key: id, value, offset, .. } = mop else { continue };
+            let key = &keys[id.index()];
+            let Some(slot) = key.slot_of(value) else { continue };
+            let Some(read) = key.first_read(slot) else { continue };
+            // Where logs may be truncated, another send may have taken the offset.
+            let is_own = |offset: &i64| {
+                promises.durable(promises.acks(history, row))
+                    && key.senders_at(slot, *offset).len() == 1
+            };
+            if key.was_sent_again(slot) {
+                wanted[id.index()].extend(offset.filter(is_own).map(|at| ((slot, Some(at)), row)));
+            } else if shows_uncommitted && may_abort {
+                wanted[id.index()].insert((slot, None), row);
+            } else {
+                proofs.push((row, read));
+            }
+        }
+    }
+    let is_asked = wanted.iter().any(|wanted| !wanted.is_empty());
+    let proves = |read: &usize| {
+        !shows_uncommitted
+            || promises.isolation(history, *read) == Some(IsolationLevel::ReadCommitted)
     };
-    let unknown = history.client_rows(writes_count, |kind| kind == Kind::Info);
-    peers.least(
-        unknown.filter_map(|i| Some((i, history.mops(i).filter_map(first_read).min()?))).collect(),
-    )
+    let reads = history.client_rows(reads_count, |kind| kind == Kind::Ok);
+    for read in reads.take_while(|_| is_asked).filter(proves) {
+        for group in history.polled(read) {
+            let (key, wanted) = (&keys[group.key.index()], &mut wanted[group.key.index()]);
+            if wanted.is_empty() {
+                continue;
+            }
+            for (offset, value) in group.iter() {
+                let Some(slot) = key.slot_of_record(offset, value) else { continue };
+                let record = (slot, offset.filter(|_| key.was_sent_again(slot)));
+                proofs.extend(wanted.remove(&record).map(|row| (row, read)));
+            }
+        }
+    }
+    proofs.sort_unstable();
+    proofs.dedup_by_key(|(row, _)| *row);
+    peers.least(proofs)
 }

@@ -1,6 +1,7 @@
 //! The tables of one key.
 
 use super::NONE;
+use super::senders::Senders;
 use super::tables::NumberMap;
 use perjury_history::{Kind, ValueId};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -81,6 +82,9 @@ pub(crate) struct KeyIndex {
     misnamed: FxHashSet<u32>,
     /// The offset below which records are older than the history, where that matters and is known.
     pub(super) older: Option<i64>,
+    /// Whether any value [was sent again](Self::was_sent_again).
+    has_repeats: bool,
+    pub(super) senders: Senders,
     /// The slot that all tombstones share.
     tombstone: Option<Slot>,
     /// The values that have each [`Sign`], ascending.
@@ -186,6 +190,10 @@ impl KeyIndex {
     /// Whether the value does not identify its record: several operations sent it, or it is a tombstone.
     pub(crate) fn was_sent_again(&self, slot: Slot) -> bool {
         self.flags[slot.at()] & SENT_AGAIN != 0
+    }
+
+    pub(super) fn has_repeats(&self) -> bool {
+        self.has_repeats
     }
 
     /// Whether the value was also sent to the topic without a partition.
@@ -344,12 +352,14 @@ impl KeyIndex {
             self.flags[slot as usize] |= SENT_OPEN;
         } else {
             self.flags[slot as usize] |= SENT_AGAIN;
+            self.has_repeats = true;
         }
     }
 
     /// Notes that the value was also sent to the topic without a partition.
     pub(super) fn send_unplaced(&mut self, slot: Slot) {
         self.flags[slot.at()] |= SENT_AGAIN | SENT_UNPLACED;
+        self.has_repeats = true;
     }
 
     /// Notes that records with this value are tombstones.
@@ -357,6 +367,7 @@ impl KeyIndex {
         self.tombstone = self.slot_of(value);
         if let Some(slot) = self.tombstone {
             self.flags[slot.at()] |= SENT_AGAIN;
+            self.has_repeats = true;
         }
     }
 
@@ -372,6 +383,7 @@ impl KeyIndex {
         let flags = &mut self.flags[slot as usize];
         if self.writers[slot as usize] != NONE {
             *flags |= SENT_AGAIN;
+            self.has_repeats = true;
         }
         *flags &= !SENT_OPEN;
         *flags |= match kind {
@@ -467,6 +479,7 @@ impl KeyIndex {
                 self.put(offset, slot);
             }
         }
+        self.senders.commit(|row| u32::try_from(row).is_ok_and(&committed));
         self.twice = FxHashSet::default();
         self.indices.fill(NONE);
         let first = self.by_offset.sorted();
@@ -507,13 +520,16 @@ impl KeyIndex {
             self.totals.acknowledged += u64::from(is_acknowledged);
             self.totals.read += u64::from(is_read);
             self.totals.unseen += u64::from(is_acknowledged & !is_read);
-            let is_written = || is_acknowledged || (flags & SENT_INFO != 0 && committed(writer));
+            let is_proved = flags & SENT_INFO != 0 && committed(writer);
+            if is_proved && flags & SENT_AGAIN == 0 {
+                self.senders.proved.insert(Slot(slot));
+            }
             for (sign, has) in [
                 (Sign::Repeated, flags & SENT_AGAIN != 0),
                 (Sign::Unsent, (writer == NONE) & (flags & POLLED != 0)),
                 (Sign::Refused, is_read & (flags & SENT_FAIL != 0)),
                 (Sign::Early, (writer != NONE) & (read <= invoked.min(writer))),
-                (Sign::Unread, !is_read && is_written()),
+                (Sign::Unread, !is_read & (is_acknowledged | is_proved)),
             ] {
                 if has {
                     self.signs[sign as usize].push(Slot(slot));

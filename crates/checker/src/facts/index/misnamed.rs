@@ -148,7 +148,7 @@ pub(crate) fn take_out(
         }
     }
     named.retain(|at, _| polled.elsewhere.contains_key(at) && !polled.kept.contains(at));
-    let is_once = promises.config.idempotence != Some(false) && !promises.has_transactions;
+    let is_once = |row: usize| promises.writes_once(history, row) && !promises.has_transactions;
     let is_compacted = promises.config.compacted == Some(true);
     let mut all: Vec<Misnamed> = Vec::new();
     let mut open = Vec::new();
@@ -158,14 +158,16 @@ pub(crate) fn take_out(
         let case = Misnamed { key, slot, named: offset, instead, found, rows: [row, poll] };
         // Compaction removes the first of two copies.
         let is_passed = polled.passed.contains(&(key, slot)) && !(is_compacted && offset < found);
+        // An open transaction may hide the acknowledged copy: the end that readers see is the last stable offset.
+        let may_be_hidden = promises.hides_uncommitted && !promises.writes_once(history, row);
         let is_missing = instead.is_some()
             || is_passed
-            || is_beyond(history, around, key, (offset, row))
-            || (is_once && tables[key.index()].is_apart(offset));
+            || (!may_be_hidden && is_beyond(history, around, key, (offset, row)))
+            || (is_once(row) && tables[key.index()].is_apart(offset));
         (if is_missing { &mut all } else { &mut open }).push(case);
     }
     let known: FxHashSet<KeyId> = all.iter().map(|case| case.key).collect();
-    all.extend(open.into_iter().filter(|case| is_once && known.contains(&case.key)));
+    all.extend(open.into_iter().filter(|case| is_once(case.rows[0]) && known.contains(&case.key)));
     for case in &all {
         tables[case.key.index()].take_back(case.named, case.slot, case.instead);
     }

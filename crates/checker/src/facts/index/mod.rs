@@ -40,6 +40,7 @@ mod build;
 mod key;
 mod misnamed;
 mod older;
+mod senders;
 mod tables;
 mod tombstones;
 mod unplaced;
@@ -74,7 +75,7 @@ pub(crate) struct Index<'h> {
     named: Vec<Option<Box<[KeyId]>>>,
     /// The info completions that must have committed, each with the first read of one of its sends.
     proved: BTreeMap<usize, usize>,
-    /// Whether consumers may see records of aborted transactions, so that a read proves no commit.
+    /// Whether consumers may see records of aborted transactions, so that not every read proves a commit.
     pub(crate) shows_uncommitted: bool,
 }
 
@@ -82,13 +83,7 @@ impl<'h> Index<'h> {
     /// Builds the tables with one thread and the default options.
     pub(crate) fn build(history: &'h Recording<'h>, around: &FaultTimeline) -> Self {
         let promises = Promises::new(history, around, &Options::default());
-        Self::complete(
-            history,
-            Self::tables(history, 1),
-            promises.shows_uncommitted(),
-            1,
-            &Peers::default(),
-        )
+        Self::complete(history, Self::tables(history, 1), &promises, 1, &Peers::default())
     }
 
     /// The tables by key, before their logs are ordered. Those of other shards are empty.
@@ -96,15 +91,15 @@ impl<'h> Index<'h> {
         build::tables(history, threads)
     }
 
-    /// The index from these tables. See [`Promises::shows_uncommitted`].
+    /// The index from these tables.
     pub(crate) fn complete(
         history: &'h Recording<'h>,
         tables: Vec<KeyIndex>,
-        shows_uncommitted: bool,
+        promises: &Promises,
         threads: usize,
         peers: &Peers<'_>,
     ) -> Self {
-        build::complete(history, tables, shows_uncommitted, threads, peers)
+        build::complete(history, tables, promises, threads, peers)
     }
 
     /// Whether the records of this key are here and not in another shard.

@@ -35,7 +35,7 @@ pub(super) fn passed_over(
         (Some(a), Some(b)) => (table.index_from(a.saturating_add(1)), table.index_from(b)),
         _ => (table.first_and_last(from.0)?.1 + 1, table.first_and_last(to.0)?.0),
     };
-    let committed = |place: u32| table.was_always_acknowledged(table.picked_at(place));
+    let committed = |place: u32| table.is_committed_at(place);
     let counts = !shows_uncommitted || (first..end).any(committed);
     (first < end && counts).then_some((first, end))
 }
@@ -45,7 +45,11 @@ pub(super) fn goes_back(table: &KeyIndex, from: At, to: At) -> bool {
     match (from.1, to.1) {
         (Some(a), Some(b)) => b <= a,
         _ => match (table.first_and_last(to.0), table.first_and_last(from.0)) {
-            (Some((_, last)), Some((first, _))) => last <= first,
+            (Some((_, last)), Some((first, _))) => {
+                // A repeated value without an offset may stand for a record that nobody saw, or for none.
+                let is_known = to.1.is_some() || !table.was_sent_again(to.0);
+                last <= first && is_known && (from.1.is_some() || table.hides_no_copy(from.0, last))
+            }
             _ => false,
         },
     }

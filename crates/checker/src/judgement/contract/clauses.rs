@@ -232,24 +232,30 @@ fn durability(p: &Promises) -> Rule {
 }
 
 fn once(p: &Promises) -> Rule {
-    if p.config.retries == Some(0) {
+    if p.sends_once() {
         return ruling(
             Violation,
             "retries=0: the producer sends each record once (Kafka producer configuration, retries).",
         );
     }
-    match (p.config.idempotence, p.config.transactional) {
-        (Some(true), _) | (_, Some(true)) => ruling(
+    let is_said = p.config.idempotence.is_some() || p.config.transactional == Some(true);
+    match (p.is_idempotent(), is_said) {
+        (true, true) => ruling(
             Violation,
             "enable.idempotence=true: a retried batch is recognised by its sequence number and written once \
              (KIP-98; Kafka producer configuration, enable.idempotence).",
         ),
-        (Some(false), _) => ruling(
+        (false, _) if p.config.retries == Some(0) => ruling(
+            Allowed,
+            "Even with retries=0 librdkafka sends a record again after NOT_LEADER_OR_FOLLOWER, which a broker may answer after it has \
+             appended the record: only enable.idempotence=true prevents a second copy (librdkafka, rdkafka_request.c).",
+        ),
+        (false, _) => ruling(
             Allowed,
             "With enable.idempotence=false a retry after a lost acknowledgement may write the record twice (Kafka \
              producer configuration, enable.idempotence).",
         ),
-        (None, _) => ruling(
+        (true, false) => ruling(
             Violation,
             "A retried batch is written once with enable.idempotence=true (assumed: the history does not say, and it \
              is the default since KIP-679).",
