@@ -31,6 +31,8 @@ pub struct Follower {
     /// Lines that are not events.
     unreadable: u64,
     first_violation_ns: Option<i64>,
+    /// The times of the events of this look, until there is a violation.
+    times: Vec<Option<i64>>,
 }
 
 /// The part of the history that is being read.
@@ -73,7 +75,21 @@ impl Follower {
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn look(&mut self, mut each: impl FnMut(&Event)) -> io::Result<bool> {
+    pub fn look(&mut self, each: impl FnMut(&Event)) -> io::Result<bool> {
+        let is_all = self.read(each);
+        // Asking may cost a check: it is done once for a look, and here, where callers expect to wait.
+        let times = std::mem::take(&mut self.times);
+        if let Some(live) = &self.live
+            && let Some(first) = live.violations().first()
+        {
+            let row = (first.event + times.len() as u64).saturating_sub(live.status().events);
+            let time = usize::try_from(row).ok().and_then(|row| *times.get(row)?);
+            self.first_violation_ns = self.first_violation_ns.or(time);
+        }
+        is_all
+    }
+
+    fn read(&mut self, mut each: impl FnMut(&Event)) -> io::Result<bool> {
         let part = match self.under_way.take() {
             Some(part) => part,
             None => match self.next_part()? {
@@ -195,8 +211,8 @@ impl Follower {
     fn event(&mut self, event: &Event, each: &mut impl FnMut(&Event)) {
         if let Some(live) = &mut self.live {
             live.push(event);
-            if self.first_violation_ns.is_none() && !live.violations().is_empty() {
-                self.first_violation_ns = event.time;
+            if self.first_violation_ns.is_none() {
+                self.times.push(event.time);
             }
         }
         each(event);
@@ -237,5 +253,6 @@ mod tests {
         let found = &follower.live().unwrap().violations()[0];
         assert_eq!((found.anomaly, found.event), ("inconsistent-offsets", 1));
         assert_eq!((events, follower.unreadable()), (2, 1));
+        assert_eq!(follower.first_violation_ns(), Some(1));
     }
 }

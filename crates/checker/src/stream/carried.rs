@@ -3,6 +3,7 @@
 //! It knows no rule. Of operations that look alike it keeps the last, and any operation that it does not know looks only like its equals.
 //! If that leaves too many, the oldest go, and with them the claim that they would have been needed for.
 
+use crate::observations::Op;
 use perjury_history::note::Observation;
 use perjury_history::{Claim, F, History, Kind, Note, Process, may_take_data};
 use rustc_hash::FxHashSet;
@@ -12,25 +13,33 @@ const OPERATIONS_MAX: usize = 4_096;
 /// The same for rows of faults, which are large.
 const FAULT_ROWS_MAX: usize = 1_024;
 
-/// The functions of clients, besides those that [`F`] names, that change neither logs nor settings.
-const ROUTINE: [&str; 12] = [
-    "assigned",
-    "commit",
-    "committed",
-    "init-transactions",
-    "list-offsets",
-    "lost",
-    "offsets-for-times",
-    "pause",
-    "peek",
-    "resume",
-    "revoked",
-    "seek",
-];
-
-/// Whether clients use this function in the ordinary course of writing and reading.
+/// Whether clients use this function in the ordinary course of writing and reading. Such an operation changes neither settings nor
+/// what a log already holds.
 pub(super) fn is_routine(f: &F) -> bool {
-    !matches!(f, F::Other(_)) || ROUTINE.contains(&f.as_str())
+    *f == F::DebugTopicPartitions
+        || matches!(
+            Op::of(f),
+            Op::Send
+                | Op::Poll
+                | Op::Txn
+                | Op::Assign
+                | Op::Subscribe
+                | Op::Crash
+                | Op::Close
+                | Op::Seek
+                | Op::SeekElsewhere
+                | Op::Commit
+                | Op::Committed
+                | Op::ListOffsets
+                | Op::OffsetsForTimes
+                | Op::Peek
+                | Op::Assigned
+                | Op::Revoked
+                | Op::InitTransactions
+                | Op::Pause
+                | Op::Resume
+                | Op::Query
+        )
 }
 
 /// Why an operation stays.

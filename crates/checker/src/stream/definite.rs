@@ -5,6 +5,8 @@ use super::live::LiveViolation;
 use super::tally::Tally;
 use super::window::Window;
 use crate::check::check_within;
+use crate::names;
+use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
 use crate::report::{Example, Judgement, Report};
 use perjury_history::{
@@ -89,6 +91,8 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
     let claims = Claims::of(&history.header).assuming(&options.assume).assuming(&lost);
     // A later part of a history lacks `started-empty` by itself, and only for what came before its first event.
     options.assume.extend(lost.into_iter().filter(|(claim, _)| *claim != Claim::StartedEmpty));
+    // Each record of a forgotten send would be a case.
+    options.rules = options.rules.among(|name| name != names::PHANTOM_READ || window.is_whole());
     let report = check(history, &options);
     let grounds = Grounds { window, options: &options, claims, config: &report.contract.config };
     let mut all = Vec::new();
@@ -170,13 +174,14 @@ impl Grounds<'_> {
         let may_show = || {
             history.has_field("record_key")
                 || history.record_metas().any(|meta| meta.key.is_some())
-                || (!self.window.is_whole() && history.has(|f| f.as_str() == "list-offsets"))
+                || (!self.window.is_whole() && history.has(|f| Op::of(f) == Op::ListOffsets))
         };
         let mut unusual = history.rows_of(|f| !is_routine(f));
-        config.compacted != Some(true)
-            && !(may_expire && config.expires != Some(false))
-            && !(config.compacted.or(config.expires).is_none() && may_show())
-            && !unusual.any(|row| history.process(row).is_none_or(Process::is_client))
+        let may_remove = config.compacted == Some(true)
+            || (may_expire && config.expires != Some(false))
+            || (config.compacted.or(config.expires).is_none() && may_show())
+            || unusual.any(|row| history.process(row).is_none_or(Process::is_client));
+        !may_remove
     }
 
     /// Whether the value of a case identifies its record.
@@ -186,8 +191,7 @@ impl Grounds<'_> {
             matches!(&case.value, Some(Scalar::Str(text)) if &**text == Scalar::TOMBSTONE);
         let may_be_older = !self.claims.states(Claim::StartedEmpty)
             && case.offset.zip(tally.lowest(key)).is_some_and(|(offset, lowest)| offset < lowest);
-        let may_be_repeated =
-            !self.claims.has(Claim::UniqueValues) && self.window.may_be_forgotten(case);
+        let may_be_repeated = !(self.window.is_whole() || self.claims.has(Claim::UniqueValues));
         !(is_tombstone || may_be_older || may_be_repeated)
     }
 }

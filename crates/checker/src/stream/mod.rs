@@ -8,7 +8,8 @@
 //!
 //! # The window
 //! A window is a history without the claim `ended` and, once it has forgotten anything, without `started-empty`. Open invocations, settings,
-//! faults and the last operation of each kind stay in it when the events around them are forgotten.
+//! faults and the last operation of each kind stay in it when the events around them are forgotten. From then on a value identifies its
+//! record only under the claim `unique-values`.
 //!
 //! It is checked before it forgets, and when somebody asks: if half of it is new, or if an event did more than continue the logs. Checks of
 //! the last kind are rationed, so that an event costs a constant on average however often one asks. Only a caller that asks often, while

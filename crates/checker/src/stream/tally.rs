@@ -36,14 +36,14 @@ struct Log {
     forgotten: Option<i64>,
     /// The last event that sent here, and the last offset that it got.
     last_sent: Option<(u64, i64)>,
-    /// The offset of the record that each process polled last.
-    positions: FxHashMap<Option<Process>, i64>,
 }
 
 /// The figures of a run, from the values in the window.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     logs: IndexMap<Scalar, Log, FxBuildHasher>,
+    /// The offset of the record that each process polled last, by the number of the log.
+    positions: FxHashMap<Option<Process>, FxHashMap<usize, i64>>,
     status: Status,
     /// Whether an event was out of the ordinary since this was last cleared.
     pub(super) is_irregular: bool,
@@ -66,14 +66,12 @@ impl Tally {
             _ if event.process.is_some_and(|process| !process.is_client()) => {}
             Payload::Mops(mops) => self.operation(event, mops),
             Payload::Keys(keys) if matches!(event.f, F::Assign | F::Subscribe) => {
+                let named: Vec<usize> =
+                    keys.iter().map(|key| number(&mut self.logs, key)).collect();
                 // Further fields say that the consumer was moved.
-                let is_moved = event.f == F::Subscribe || !event.ext.is_empty();
-                for key in keys {
-                    let log = log(&mut self.logs, key);
-                    if is_moved {
-                        log.positions.remove(&event.process);
-                    }
-                }
+                let stays = event.f == F::Assign && event.ext.is_empty();
+                let own = self.positions.entry(event.process).or_default();
+                own.retain(|log, _| stays && named.contains(log));
             }
             _ => {}
         }
@@ -85,19 +83,22 @@ impl Tally {
         for mop in mops.iter().filter(|_| event.kind.is_completion()) {
             let Mop::Poll(Some(groups)) = mop else { continue };
             for (key, records) in groups {
-                let log = log(&mut self.logs, key);
-                let mut position = log.positions.remove(&event.process);
+                let at = number(&mut self.logs, key);
+                let (log, own) =
+                    (&mut self.logs[at], self.positions.entry(event.process).or_default());
+                let mut position = own.get(&at).copied();
                 for record in records {
                     self.is_irregular |= log.polled(&mut self.status, event.kind, record);
                     self.is_irregular |= position.zip(record.offset).is_some_and(|s| log.jumps(s));
                     position = record.offset;
                 }
-                log.positions.extend(position.map(|offset| (event.process, offset)));
+                own.extend(position.filter(|_| event.kind == Kind::Ok).map(|offset| (at, offset)));
             }
         }
         for mop in mops {
             let Mop::Send { key, value, offset } = mop else { continue };
-            let log = log(&mut self.logs, key);
+            let at = number(&mut self.logs, key);
+            let log = &mut self.logs[at];
             self.is_irregular |= log.sent(&mut self.status, event.kind, value, offset.flatten());
         }
     }
@@ -113,26 +114,25 @@ impl Tally {
     /// Forgets the values that only events before this one name.
     pub(super) fn forget(&mut self, until: u64) {
         for log in self.logs.values_mut() {
-            let Log { values, offsets, forgotten, positions, .. } = log;
+            let Log { values, offsets, forgotten, .. } = log;
             values.retain(|_, known| known.named >= until);
             offsets.retain(|offset, value| {
                 let stays = values.contains_key(value);
                 *forgotten = (*forgotten).max((!stays).then_some(*offset));
                 stays
             });
-            positions.clear();
             if values.is_empty() {
                 values.shrink_to_fit();
             }
         }
+        self.positions.clear();
         self.status.remembered = self.logs.values().map(|log| log.values.len()).sum();
     }
 }
 
-fn log<'a>(logs: &'a mut IndexMap<Scalar, Log, FxBuildHasher>, key: &Scalar) -> &'a mut Log {
-    let at = logs.get_index_of(key);
-    let at = at.unwrap_or_else(|| logs.insert_full(key.clone(), Log::default()).0);
-    &mut logs[at]
+/// The position of a topic-partition's log, which is added if it is new.
+fn number(logs: &mut IndexMap<Scalar, Log, FxBuildHasher>, key: &Scalar) -> usize {
+    logs.get_index_of(key).unwrap_or_else(|| logs.insert_full(key.clone(), Log::default()).0)
 }
 
 /// Where these return a flag, it says whether what happened is out of the ordinary.

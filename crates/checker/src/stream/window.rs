@@ -1,14 +1,8 @@
 //! The recent events of a history, as a history of their own.
 
 use super::carried;
-use crate::report::Example;
-use perjury_history::{
-    Claim, Event, Header, History, HistoryBuilder, Kind, MopRef, Part, Payload, Scalar,
-};
-use rustc_hash::{FxHashMap, FxHashSet};
+use perjury_history::{Claim, Event, Header, History, HistoryBuilder, Part, Payload};
 use std::collections::{BTreeSet, VecDeque};
-
-const STRAYS_MAX: usize = 16_384;
 
 /// A few [`carried`] rows, and after them every event from one on.
 #[derive(Debug)]
@@ -26,10 +20,6 @@ pub(super) struct Window {
     weight: usize,
     /// The claims that the window lacks, whatever the history says.
     lost: BTreeSet<Claim>,
-    /// The highest offset in forgotten events, by the name of the topic-partition.
-    floors: FxHashMap<String, i64>,
-    /// The values of forgotten sends without an offset, whose records may be anywhere. Beyond [`STRAYS_MAX`] any value counts as one.
-    strays: FxHashSet<Scalar>,
 }
 
 impl Window {
@@ -43,8 +33,6 @@ impl Window {
             weights: VecDeque::new(),
             weight: 0,
             lost: BTreeSet::from([Claim::Ended]),
-            floors: FxHashMap::default(),
-            strays: FxHashSet::default(),
         }
     }
 
@@ -80,14 +68,6 @@ impl Window {
         self.start == 0
     }
 
-    /// Whether a forgotten event may have written or shown the record of this case.
-    pub(super) fn may_be_forgotten(&self, case: &Example) -> bool {
-        let floor = case.key.as_ref().and_then(|key| self.floors.get(key));
-        floor.is_some_and(|floor| case.offset <= Some(*floor))
-            || case.value.as_ref().is_some_and(|value| self.strays.contains(value))
-            || self.strays.len() > STRAYS_MAX
-    }
-
     /// The index of a row's event in the whole history; `None` for a carried row, which lacks its records and its neighbours.
     pub(super) fn event(&self, row: u64) -> Option<u64> {
         Some(self.start + row.checked_sub(self.carried as u64)?)
@@ -109,7 +89,6 @@ impl Window {
         let gone = usize::try_from(until - self.start).unwrap_or(usize::MAX);
         let (old, cut) = (std::mem::take(&mut self.rows), self.carried + gone);
         let history = old.so_far();
-        self.note_offsets(history, cut);
         let (rows, lost) = carried::before(history, cut);
         self.carried = rows.len();
         self.lost.extend(lost.into_iter().chain([Claim::StartedEmpty]));
@@ -129,31 +108,5 @@ impl Window {
             self.rows.push(&event);
         }
         (cut..history.len()).for_each(|row| self.rows.push(&history.event(row)));
-    }
-
-    /// Notes where the records of the operations that completed before the row `cut` may be.
-    fn note_offsets(&mut self, history: &History, cut: usize) {
-        let mut highest = FxHashMap::default();
-        for row in (0..cut).filter(|row| history.kind(*row) != Kind::Invoke) {
-            let mut note = |key, offset: Option<i64>| {
-                let known = highest.entry(key).or_insert(offset);
-                *known = offset.max(*known);
-            };
-            // A completion need not repeat the invocation's value.
-            let is_silent = history.mops(row).next().is_none();
-            for mop in history.mops(history.pair(row).filter(|_| is_silent).unwrap_or(row)) {
-                if let MopRef::Send { key, value, offset, .. } = mop {
-                    if offset.is_none() && self.strays.len() <= STRAYS_MAX {
-                        self.strays.insert(history.value(value));
-                    }
-                    note(key, offset);
-                }
-            }
-            history.polled(row).for_each(|group| note(group.key, group.highest()));
-        }
-        for (key, offset) in highest.into_iter().filter_map(|(key, at)| Some((key, at?))) {
-            let floor = self.floors.entry(history.key(key).to_string()).or_insert(offset);
-            *floor = offset.max(*floor);
-        }
     }
 }

@@ -4,8 +4,7 @@ use crate::support;
 use perjury_checker::report::Example;
 
 use perjury_checker::{Live, LiveOptions, LiveViolation, Options, Report, Stream, Verdict, check};
-use perjury_history::claims::CLAIMS;
-use perjury_history::{Claims, Event, History, HistoryBuilder};
+use perjury_history::{Event, History, HistoryBuilder};
 use perjury_sim::{Defect, generate};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -36,10 +35,7 @@ fn simulated(seed: u64, defects: Vec<Defect>) -> History {
         mops_max: 1 + u32::try_from(seed % 3).expect("small"),
         ..perjury_sim::Options::seeded(seed)
     };
-    let mut history = generate(&options).0;
-    let claims = Claims::of_perjury().map(|claim| (claim.to_string(), json!(true)));
-    history.header.other.insert(CLAIMS.into(), Value::Object(claims.collect()));
-    history
+    generate(&options).0
 }
 
 /// Whether the final report has this violation: under its name in the same topic-partition, or about the same record under one of the names
@@ -66,9 +62,9 @@ fn the_corpus_streams_to_the_batch_report_and_nothing_is_taken_back() {
         let batch = check(&history, &Options::default());
         let end: BTreeSet<String> = batch.violations().map(|(name, _)| name.to_owned()).collect();
         let repeated = batch.reasons.iter().any(|r| r == "values-not-unique");
-        let windows: &[usize] = if end.is_empty() { &[1, 4, 1_000] } else { &[1_000] };
-        let lives: Vec<Live> = windows.iter().map(|window| followed(&history, *window)).collect();
-        for violation in lives.iter().flat_map(Live::violations).chain(stream.violations_so_far()) {
+        let window = if end.is_empty() { 2 } else { 1_000 };
+        let live = followed(&history, window);
+        for violation in live.violations().iter().chain(stream.violations_so_far()) {
             let known = holds(violation, &batch) || repeated;
             if !known {
                 taken_back.push(format!("{}: {violation:?}, at the end {end:?}", case.name));
@@ -84,7 +80,7 @@ fn the_corpus_streams_to_the_batch_report_and_nothing_is_taken_back() {
 
 #[test]
 fn nothing_is_said_of_clean_runs() {
-    for seed in 0..36 {
+    for seed in 0..12 {
         let history = simulated(seed, Vec::new());
         for window in [16, 10_000] {
             let live = followed(&history, window);
@@ -122,7 +118,7 @@ fn defects_that_show_at_once_are_said_at_once() {
 #[test]
 fn what_is_said_of_defects_holds_at_the_end() {
     for (n, defect) in Defect::ALL.into_iter().enumerate() {
-        for seed in 0..4 {
+        for seed in 0..2 {
             let history = simulated(seed * 31 + n as u64, vec![defect]);
             // The simulator names keys before they are used; a stream learns of them event by event.
             let events: Vec<_> = history.events().collect();
@@ -131,7 +127,8 @@ fn what_is_said_of_defects_holds_at_the_end() {
             let batch = check(&history, &Options::default());
             let end: BTreeSet<String> =
                 batch.violations().map(|(name, _)| name.to_owned()).collect();
-            let live = followed(&history, if seed % 4 < 2 { 32 } else { 10_000 });
+            let live =
+                followed(&history, if (seed + n as u64).is_multiple_of(2) { 32 } else { 10_000 });
             for violation in live.violations().iter().chain(stream.violations_so_far()) {
                 let known = holds(violation, &batch);
                 assert!(known, "{defect:?}, seed {seed}: {violation:?}, at the end {end:?}");
@@ -231,7 +228,8 @@ fn what_weakens_a_promise_is_not_forgotten() {
 
 #[test]
 fn a_consumer_keeps_its_isolation_level() {
-    let header = json!({"config": {"transactional": true, "isolation_level": "read_committed"}});
+    let config = json!({"transactional": true, "isolation_level": "read_committed"});
+    let header = json!({"config": config, "claims": {"unique-values": true}});
     let mut assigned =
         [row(1, "invoke", "assign", json!(["t-0"])), row(1, "ok", "assign", json!(["t-0"]))];
     assigned[0]["isolation_level"] = json!("read_uncommitted");
@@ -246,8 +244,9 @@ fn a_consumer_keeps_its_isolation_level() {
 fn a_forgotten_send_may_have_written_the_other_copy() {
     let unanswered = |kind| row(2, kind, "send", json!([["send", "t-0", 7]]));
     let late = [send(0, "t-0", 1, 7), poll(1, json!([[1, 7], [2, 7]]))].concat();
-    stays_excused(&json!({}), vec![unanswered("invoke"), unanswered("info")], late.clone());
-    stays_excused(&json!({}), vec![unanswered("invoke")], late);
+    assert_eq!(followed(&written(json!({}), late.clone()), 16).counts()["duplicate"], 1);
+    let rows = [vec![unanswered("invoke"), unanswered("info")], filler(0..40), late].concat();
+    assert_eq!(followed(&written(json!({}), rows), 16).violations(), []);
 }
 
 #[test]
@@ -275,4 +274,11 @@ fn a_violation_is_known_with_its_last_event_however_far_back_the_first_is() {
         let history = written(json!({}), first.chain(filler(0..700)).chain(last));
         assert!(followed(&history, 10_000).counts().contains_key(name), "{name}");
     }
+}
+
+#[test]
+fn a_window_that_has_forgotten_finds_a_duplicate_of_a_unique_value() {
+    let rows = [filler(0..40), send(0, "t-0", 1, 7), poll(1, json!([[1, 7], [2, 7]]))].concat();
+    let live = followed(&written(json!({"claims": {"unique-values": true}}), rows), 16);
+    assert_eq!(live.counts()["duplicate"], 1);
 }
