@@ -1,0 +1,33 @@
+//! An executable specification of Kafka.
+//!
+//! A [`Trace`] is what clients asked and what they were answered. It is *legal* if some execution of Kafka gives these answers. An
+//! execution consists of the clients' operations and of [`Move`]s that no client sees: a retry, a compaction, an automatic commit. Where
+//! the recorder makes no [`Claim`](perjury_history::Claim) about something, a further move stands for what it may have left out.
+//!
+//! - [`decide`] finds such an execution, or shows that there is none.
+//! - [`generate()`] runs a small cluster with random features and writes down its history, and can plant a violation in it.
+//!
+//! The two share only the vocabulary, and a test holds each against the other. Neither knows the checker.
+//!
+//! ```
+//! use perjury_spec::{Decision, Plant, decide, generate};
+//!
+//! let legal = generate(7);
+//! assert!(matches!(decide(&legal.trace, 100_000), Decision::Legal(_)));
+//! let broken = legal.plant(Plant::Phantom, 7).expect("a poll that returned a record");
+//! assert!(matches!(decide(&broken.trace, 100_000), Decision::Illegal(_)));
+//! ```
+#![warn(clippy::disallowed_methods)]
+
+mod decide;
+mod generate;
+mod known;
+mod model;
+pub mod moves;
+mod search;
+pub mod trace;
+
+pub use decide::{Decision, Refutation, decide};
+pub use generate::{Features, Generated, Omission, Plant, generate};
+pub use moves::Move;
+pub use trace::Trace;

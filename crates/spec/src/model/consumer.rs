@@ -1,0 +1,350 @@
+//! A consumer: it receives every record from its position on, in order, and what else may change that position.
+
+use super::group::{Lookup, Source};
+use super::removal::Passage;
+use super::{Model, Step};
+use crate::moves::{Ground, Move};
+use crate::trace::{Change, Consumer, Destination, Offset, Operation, Outcome, Record, Reset, Row};
+use perjury_history::{Claim, IsolationLevel};
+
+/// What is known of a consumer's position.
+#[derive(Debug, Clone, Copy, Hash)]
+pub(super) struct Reader {
+    /// The position from which it may go on.
+    pub(super) at: Option<Offset>,
+    /// How it may take a new one instead.
+    pub(super) restart: Option<Restart>,
+    hold: Hold,
+    /// The row from which its group last gave it the partition.
+    pub(super) assigned: Row,
+    /// Records below this offset were deleted before it can have fetched them.
+    deleted: Offset,
+}
+
+/// Whether a consumer has the partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Hold {
+    /// Its group gave it the partition.
+    Owned,
+    /// Its application assigned other partitions.
+    Excluded,
+    /// Its application moved it, and nobody knows where.
+    Adrift,
+    /// Nothing has moved it yet.
+    New,
+    /// None of these.
+    Open,
+}
+
+/// A consumer takes a new position at some time from `since` on.
+#[derive(Debug, Clone, Copy, Hash)]
+pub(super) struct Restart {
+    pub(super) since: Row,
+    /// Whether it starts at its group's offset, if there is one.
+    asks_group: bool,
+    /// Whether it may disregard that offset, since it may have no group.
+    may_reset: bool,
+}
+
+impl Restart {
+    fn by_group(since: Row) -> Self {
+        Restart { since, asks_group: true, may_reset: false }
+    }
+
+    fn by_application(since: Row) -> Self {
+        Restart { since, asks_group: true, may_reset: true }
+    }
+}
+
+/// For a consumer that has no position and no committed offset, or one that is outside the log.
+pub static RESET: Move = Move {
+    name: "reset",
+    what: "A consumer without a valid position starts where auto.offset.reset says",
+    ground: Ground::Source("Kafka consumer configuration, auto.offset.reset"),
+};
+
+/// Once after each assignment; at any time for a member that does not record its assignments.
+pub static REBALANCE: Move = Move {
+    name: "rebalance",
+    what: "A consumer that is given a partition starts at its group's committed offset",
+    ground: Ground::Source("Kafka consumer, offsets and consumer position; consumer groups"),
+};
+
+/// Forwards, between polls.
+pub static UNRECORDED_POLL: Move = Move {
+    name: "unrecorded-poll",
+    what: "The consumer may have received records in a poll that the history lacks",
+    ground: Ground::Unless(Claim::AllPolls),
+};
+
+/// Anywhere, between polls.
+pub static UNRECORDED_SEEK: Move = Move {
+    name: "unrecorded-seek",
+    what: "An assignment, a seek or a restart that the history lacks may have moved the consumer",
+    ground: Ground::Unless(Claim::AllSeeks),
+};
+
+/// Anywhere, between polls.
+pub static ANOTHER_CONSUMER: Move = Move {
+    name: "another-consumer",
+    what: "The process may have polled with another consumer",
+    ground: Ground::Unless(Claim::OneConsumer),
+};
+
+/// Where a consumer comes from before its next record.
+#[derive(Debug, Clone, Copy)]
+enum Start<'t> {
+    Own(Offset),
+    Committed(Offset, Source<'t>),
+    /// From this offset, after a reset that the source, if there is one, made necessary.
+    Reset(Offset, Option<(Option<Offset>, Source<'t>)>),
+}
+
+impl Start<'_> {
+    /// Whether taking it changes nothing that a later answer could depend on.
+    fn is_free(&self) -> bool {
+        match self {
+            Start::Own(_) | Start::Reset(_, None) => true,
+            Start::Committed(_, source) | Start::Reset(_, Some((_, source))) => source.is_free(),
+        }
+    }
+}
+
+impl<'a> Model<'a> {
+    fn reader(&mut self, process: u32) -> &mut Reader {
+        self.state.readers.entry(process).or_insert(Reader {
+            at: None,
+            restart: Some(Restart::by_application(0)),
+            hold: Hold::New,
+            assigned: 0,
+            deleted: 0,
+        })
+    }
+
+    /// An application moves its consumer. A request without an answer may have had its effect or not.
+    pub(super) fn place(&mut self, by: &Operation, consumer: &Consumer, to: Destination) {
+        let (since, known) = (by.invoked, self.known);
+        let end = self.least_end(since, IsolationLevel::ReadUncommitted);
+        let reader = self.reader(by.process);
+        let to = match by.outcome {
+            Outcome::Ok => to,
+            Outcome::Unknown => Destination::Anywhere,
+            Outcome::Fail => return,
+        };
+        if reader.at.is_none() && reader.hold != Hold::Adrift {
+            reader.deleted = known.deleted.before(since);
+        }
+        match to {
+            Destination::Partition => {
+                let is_new = matches!(reader.hold, Hold::New | Hold::Excluded);
+                let pending = reader.restart.filter(|_| !is_new);
+                reader.restart = Some(Restart::by_application(pending.map_or(since, |r| r.since)));
+                reader.hold = if is_new { Hold::Open } else { reader.hold };
+            }
+            Destination::Elsewhere => (reader.at, reader.hold) = (None, Hold::Excluded),
+            Destination::Anywhere => reader.hold = Hold::Adrift,
+            Destination::Beginning | Destination::Offset(_) => {
+                let offset = if let Destination::Offset(offset) = to { offset } else { 0 };
+                let beyond = Restart { since, asks_group: false, may_reset: true };
+                let silent = consumer.is_silent.then_some(Restart::by_group(since));
+                reader.restart = (offset > end).then_some(beyond).or(silent);
+                reader.at = Some(offset);
+                reader.hold = if reader.hold == Hold::Owned { Hold::Owned } else { Hold::Open };
+            }
+        }
+        match to {
+            Destination::Elsewhere => {}
+            Destination::Anywhere => self.hold(by.process, consumer, 0, Offset::MAX),
+            Destination::Beginning => self.hold(by.process, consumer, 0, 0),
+            Destination::Offset(offset) => self.hold(by.process, consumer, offset, offset),
+            Destination::Partition if consumer.is_silent => self.hold_start(by, consumer),
+            Destination::Partition => {}
+        }
+    }
+
+    /// A consumer receives records only of the partitions that it was assigned.
+    pub(super) fn admit(&mut self, poll: &Operation, records: &[Record]) -> Step {
+        if records.is_empty() || self.reader(poll.process).hold != Hold::Excluded {
+            return Ok(());
+        }
+        self.make_any(&[&UNRECORDED_SEEK, &ANOTHER_CONSUMER])
+            .ok_or("the consumer was not assigned the partition")
+    }
+
+    /// A poll. Where its group changes the assignment, the records may be from before or from after each change.
+    pub(super) fn poll(
+        &mut self,
+        poll: &Operation,
+        consumer: &Consumer,
+        changes: &[Change],
+        records: &[Record],
+    ) -> Step {
+        let (since, deleted) = (poll.invoked, self.known.deleted.before(poll.invoked));
+        let reader = self.reader(poll.process);
+        let is_gained = reader.hold != Hold::Owned && changes.first() == Some(&Change::Assigned);
+        let is_shaken = changes.len() > usize::from(is_gained);
+        if is_gained && reader.hold != Hold::Adrift {
+            let restart = Some(Restart::by_group(since));
+            *reader = Reader { at: None, restart, hold: Hold::Owned, assigned: since, deleted };
+        } else if is_shaken {
+            reader.restart.get_or_insert(Restart::by_group(since));
+        }
+        self.admit(poll, records)?;
+        for (place, record) in records.iter().enumerate() {
+            self.receive(poll, consumer, record, place == 0 || is_shaken)?;
+            let reader = self.reader(poll.process);
+            reader.restart = is_shaken.then_some(Restart::by_group(since));
+        }
+        let reader = self.reader(poll.process);
+        if consumer.is_silent {
+            reader.restart.get_or_insert(Restart::by_group(since));
+        }
+        let Some(last) = changes.last() else { return Ok(()) };
+        if reader.hold != Hold::Adrift {
+            reader.hold = if *last == Change::Assigned { Hold::Owned } else { Hold::Open };
+        }
+        if *last == Change::Assigned && is_shaken && records.is_empty() {
+            reader.restart = Some(Restart::by_group(since));
+            if changes.contains(&Change::Revoked) {
+                (reader.at, reader.assigned, reader.deleted) = (None, since, deleted);
+            }
+        }
+        if changes.contains(&Change::Assigned) && (is_shaken || records.is_empty()) {
+            self.hold_start(poll, consumer);
+        }
+        Ok(())
+    }
+
+    /// A consumer says that its position is this offset.
+    pub(super) fn stand(&mut self, by: &Operation, consumer: &Consumer, offset: Offset) -> Step {
+        self.reach(offset)?;
+        if self.reader(by.process).at.is_some_and(|at| at >= offset) {
+            return Ok(());
+        }
+        self.arrive(by, consumer, offset, true)
+    }
+
+    /// One record of a poll. It is the first of its response if it `begins` one.
+    fn receive(&mut self, poll: &Operation, by: &Consumer, record: &Record, begins: bool) -> Step {
+        let next = record.offset.saturating_add(1);
+        self.reach(next)?;
+        let there = self.log.between(record.offset, next).first().copied();
+        let entry = there.filter(|entry| entry.value == record.value);
+        let entry = entry.ok_or("the offset holds another record")?;
+        if by.isolation == IsolationLevel::ReadCommitted {
+            if let Some(writer) = self.transaction_of(&entry) {
+                if self.outcome(writer) == Outcome::Fail {
+                    return Err("the record's transaction was aborted");
+                }
+                if writer.transaction == poll.transaction {
+                    return Err("the record's transaction was still open");
+                }
+            }
+            entry.write.map_or(Ok(()), |id| self.end_transaction(id))?;
+            self.log.settle(self.now, next);
+        }
+        if record.offset < self.reader(poll.process).deleted {
+            return Err("the record was deleted before the consumer got the partition");
+        }
+        self.arrive(poll, by, record.offset, begins)?;
+        let reader = self.reader(poll.process);
+        reader.at = Some(next);
+        reader.hold = if reader.hold == Hold::Adrift { Hold::Open } else { reader.hold };
+        self.advance(poll.process, by, next);
+        Ok(())
+    }
+
+    /// Takes a consumer to this offset without its receiving a record on the way.
+    fn arrive(&mut self, by: &Operation, consumer: &Consumer, to: Offset, begins: bool) -> Step {
+        let reader = *self.reader(by.process);
+        if reader.at == Some(to) {
+            return Ok(());
+        }
+        let sure = Passage { isolation: consumer.isolation, may_cut: begins, may_abort: false };
+        let any = Passage { may_abort: true, ..sure };
+        let is_ahead = reader.at.is_none_or(|at| at <= to);
+        let unrecorded = [&UNRECORDED_SEEK, &ANOTHER_CONSUMER, &UNRECORDED_POLL];
+        let unrecorded = &unrecorded[..if !begins {
+            0
+        } else if is_ahead {
+            3
+        } else {
+            2
+        }];
+        let is_adrift = reader.hold == Hold::Adrift;
+        let free = self.starts(&reader, consumer, to, sure).into_iter().find(Start::is_free);
+        let start = match free {
+            Some(start) => start,
+            None if is_adrift || self.make_any(unrecorded).is_some() => Start::Own(to),
+            None => {
+                let all = self.starts(&reader, consumer, to, any);
+                self.choices
+                    .among(&all)
+                    .ok_or("nothing can have moved the consumer to the record")?
+            }
+        };
+        let from = match start {
+            Start::Own(from) => from,
+            Start::Committed(from, source) => {
+                self.make(&REBALANCE);
+                self.look_up(consumer.group, Some(from), source);
+                from
+            }
+            Start::Reset(from, cause) => {
+                self.make(&RESET);
+                cause
+                    .into_iter()
+                    .for_each(|(old, source)| self.look_up(consumer.group, old, source));
+                from
+            }
+        };
+        if reader.at != Some(from) {
+            self.fence(consumer.group, reader.assigned);
+            let lowest = self.lowest_start(0, from, sure);
+            self.hold(by.process, consumer, lowest, to);
+        }
+        self.pass(from, to, any)
+    }
+
+    /// All ways in which a consumer may get to this offset.
+    fn starts(
+        &self,
+        reader: &Reader,
+        by: &Consumer,
+        to: Offset,
+        passage: Passage,
+    ) -> Vec<Start<'a>> {
+        let mut all = Vec::new();
+        if let Some(at) = reader.at.filter(|at| *at <= to) {
+            if self.lowest_start(at, to, passage) == at {
+                all.push(Start::Own(at));
+            } else if passage.may_cut
+                && by.reset != Reset::Earliest
+                && self.cut_beyond(at).is_some()
+            {
+                all.push(Start::Reset(to, None));
+            }
+        }
+        let Some(restart) = reader.restart.filter(|_| passage.may_cut) else { return all };
+        let lowest = self.lowest_start(0, to, passage);
+        let is_end = self.least_end(restart.since, by.isolation) <= to;
+        let reset = match by.reset {
+            Reset::ByDuration => Some(to),
+            Reset::Latest | Reset::Either if is_end => Some(to),
+            Reset::Earliest | Reset::Either if lowest == 0 => Some(0),
+            _ => None,
+        };
+        all.extend(reset.filter(|_| restart.may_reset).map(|from| Start::Reset(from, None)));
+        if !restart.asks_group {
+            return all;
+        }
+        let lookup = Lookup { group: by.group, isolation: by.isolation, since: restart.since };
+        let committed = self.offsets_within(lookup, lowest, to).into_iter();
+        all.extend(committed.map(|(from, source)| Start::Committed(from, source)));
+        if let Some(from) = reset {
+            let invalid = self.invalid_offsets(lookup).into_iter();
+            all.extend(invalid.map(|cause| Start::Reset(from, Some(cause))));
+        }
+        all
+    }
+}
