@@ -12,6 +12,7 @@ use crate::judgement::answer::Allowances;
 use crate::judgement::cases::{CASES_MAX, by_case};
 use crate::judgement::clocks::by_clocks;
 use crate::judgement::confidence;
+use crate::judgement::confirm::Confirmation;
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
@@ -130,7 +131,7 @@ fn check_among(
     report.findings.extend(causes::unexamined(&report));
     report.coverage = gate.coverage.clone();
     if model == Model::Kafka {
-        report.contract.claims = open::claims(history, &gate);
+        report.claims = open::claims(history, &gate);
     }
     report.goals =
         guarded(&mut gate, "goals", || goals::measure(history, &report)).unwrap_or_default();
@@ -306,6 +307,7 @@ fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
             rules,
             ..ContractReport::default()
         },
+        claims: Vec::new(),
         confidence: None,
         calibration: None,
         worst_realtime_lag: None,
@@ -358,6 +360,7 @@ fn analyse(
     let own: Vec<_> = own.collect();
     let shards = guarded(gate, "shards", || ctx.peers.gather(own)).unwrap_or_default();
     let mut shards: Vec<_> = shards.into_iter().map(Vec::into_iter).collect();
+    let mut confirmation = Confirmation::default();
     for (entry, _) in asked_rules(ctx) {
         let all = shards.iter_mut().map(|shard| shard.next().flatten());
         let merge = |one: Option<Found>, other: Option<Found>| {
@@ -374,6 +377,7 @@ fn analyse(
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
                 let found = by_clocks(ctx, &judge, entry, found, gate);
+                let found = confirmation.of(ctx, &judge, entry, found, gate);
                 let found = by_claims(ctx, &judge, entry, found, gate);
                 record(&judge, (ctx.history, report), entry, entry.name, found)
             }

@@ -81,6 +81,7 @@ mod par;
 mod points;
 mod rules;
 mod shrink;
+mod specified;
 mod stream;
 
 use perjury_graph::peers;
@@ -97,6 +98,8 @@ pub use options::{Budgets, Contract, Model, Options};
 pub use peers::{Exchange, ExchangeError};
 pub use perjury_linear::{Budget, Exhausted, Limits};
 pub use perjury_report::{FormerGlossaryFields, finding, ledger, report};
+pub use perjury_spec::Decision;
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
 pub use shrink::{Progress, ShrinkError, Shrunk, shrink};
+pub use specified::decisions;
 pub use stream::{Live, LiveOptions, LiveViolation, Status, Stream};

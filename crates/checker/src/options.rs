@@ -6,6 +6,9 @@ use perjury_general::linearizable::ModelName;
 use perjury_history::{Claim, Configuration, SubVia, UnknownClaim};
 use std::collections::BTreeMap;
 
+/// How the names of assumed claims begin in [`Options::config`]. Programs name every field of [`Options`], so it can get no more.
+const ASSUME: &str = "assume.";
+
 /// Which promises a history is judged by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Contract {
@@ -139,12 +142,10 @@ pub struct Options {
     /// The availability budgets. The plan in the history's header may declare them as well.
     pub budgets: Budgets,
     /// Client, topic and broker settings that were in force, by their Kafka names, for histories that do not record them.
-    /// They override the history's own settings.
+    /// They override the history's own settings. [Assumed claims](Options::assuming) are kept here too, as `assume.NAME`.
     pub config: BTreeMap<String, String>,
     /// Which anomalies to check.
     pub rules: Rules,
-    /// The claims that the user assumes to hold, or not to hold, whatever the history says.
-    pub assume: BTreeMap<Claim, bool>,
 }
 
 impl Options {
@@ -180,10 +181,24 @@ impl Options {
     ///
     /// # Errors
     /// If there is no such claim.
-    pub fn with_assumption(mut self, name: &str) -> Result<Self, UnknownClaim> {
+    pub fn with_assumption(self, name: &str) -> Result<Self, UnknownClaim> {
         let withdrawn = name.strip_prefix("no-");
-        self.assume.insert(withdrawn.unwrap_or(name).parse()?, withdrawn.is_none());
-        Ok(self)
+        Ok(self.assuming(withdrawn.unwrap_or(name).parse()?, withdrawn.is_none()))
+    }
+
+    /// Assumes that a claim holds, or that it does not, whatever the history says.
+    #[must_use]
+    pub fn assuming(mut self, claim: Claim, holds: bool) -> Self {
+        self.config.insert(format!("{ASSUME}{claim}"), holds.to_string());
+        self
+    }
+
+    /// The claims that are assumed to hold, or not to hold.
+    pub fn assumed(&self) -> BTreeMap<Claim, bool> {
+        let assumed = |(name, holds): (&String, &String)| {
+            Some((name.strip_prefix(ASSUME)?.parse().ok()?, holds.parse().ok()?))
+        };
+        self.config.iter().filter_map(assumed).collect()
     }
 
     /// Whether consumers without a position are said to reset by duration (KIP-1106).
@@ -203,11 +218,12 @@ impl Options {
         }
         let via = self.sub_via.iter().map(via).collect::<Vec<_>>().join(",");
         words.extend((!via.is_empty()).then(|| format!("--sub-via={via}")));
-        words.extend(self.config.iter().map(|(name, value)| format!("--config={name}={value}")));
+        let settings = self.config.iter().filter(|(name, _)| !name.starts_with(ASSUME));
+        words.extend(settings.map(|(name, value)| format!("--config={name}={value}")));
         let assumed = |(claim, holds): (&Claim, &bool)| {
             format!("--assume={}{claim}", if *holds { "" } else { "no-" })
         };
-        words.extend(self.assume.iter().map(assumed));
+        words.extend(self.assumed().iter().map(assumed));
         let mut budgets = self.budgets;
         let declared =
             |(name, ms): (&str, &mut Option<u64>)| Some(format!("--budget={name}={}", (*ms)?));
@@ -277,7 +293,6 @@ impl Default for Options {
             budgets: Budgets::default(),
             config: BTreeMap::new(),
             rules: Rules::default(),
-            assume: BTreeMap::new(),
         }
     }
 }

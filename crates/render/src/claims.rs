@@ -4,7 +4,7 @@ use perjury_history::ClaimSource;
 use perjury_report::report::{ClaimReport, Report, Verdict};
 
 fn names(report: &Report, is_meant: impl Fn(&ClaimReport) -> bool) -> Option<String> {
-    let meant = report.contract.claims.iter().filter(|claim| is_meant(claim));
+    let meant = report.claims.iter().filter(|claim| is_meant(claim));
     let names: Vec<&str> = meant.map(|claim| claim.claim.as_str()).collect();
     (!names.is_empty()).then(|| names.join(", "))
 }

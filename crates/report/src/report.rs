@@ -368,9 +368,6 @@ pub struct ContractReport {
     /// The strongest well-known consistency models that it does not refute.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub strongest: Vec<String>,
-    /// What the recorder guarantees and what it does not: the verdict rests on the claims that hold.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub claims: Vec<ClaimReport>,
     /// One rule for each anomaly of the catalogue, by name.
     pub rules: Vec<RuleReport>,
 }
@@ -508,6 +505,9 @@ pub struct Report {
     /// The contract that was applied.
     #[serde(default)]
     pub contract: ContractReport,
+    /// What the recorder guarantees and what it does not: the verdict rests on the claims that hold.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<ClaimReport>,
     /// The statistical confidence that the run's size gives; absent when nothing was acknowledged.
     pub confidence: Option<Confidence>,
     /// What the calibration shows about the plan; absent if there is no calibration.

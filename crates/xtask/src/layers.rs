@@ -33,7 +33,7 @@ const LAYERS: [(&str, &[&str]); 10] = [
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
-    ("the checks", &["check", "explain", "general", "judged", "shrink", "stream"]),
+    ("the checks", &["check", "explain", "general", "judged", "shrink", "specified", "stream"]),
     ("the deprecated aliases", &["deprecated"]),
 ];
 

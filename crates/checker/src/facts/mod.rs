@@ -21,6 +21,7 @@ mod seeks;
 mod sentences;
 mod sightings;
 pub(crate) mod tally;
+pub(crate) mod trace;
 pub(crate) mod walk;
 
 use self::deliveries::Deliveries;

@@ -17,7 +17,7 @@
 use super::Context;
 use super::index::{KeyIndex, Slot};
 use crate::observations::{Effect, Fault, Field, HIGH_WATERMARK, Op, seeks, sought};
-use perjury_history::{Claim, Configuration, F, KeyId, Kind, Process};
+use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -88,6 +88,28 @@ impl Retention {
     /// `retention.bytes` (Kafka, `UnifiedLog.deleteRetentionSizeBreachedSegments`).
     fn may_shorten(self, records: i64) -> bool {
         self.size.is_some_and(|size| size <= records.saturating_mul(RECORD_BYTES_MAX))
+    }
+
+    /// After how many nanoseconds a record may be deleted.
+    pub(crate) fn age(self) -> Option<i64> {
+        self.age
+    }
+
+    /// How many records retention by size leaves at least.
+    pub(crate) fn records_kept(self) -> Option<i64> {
+        self.size.map(|size| size / RECORD_BYTES_MAX)
+    }
+
+    /// The first row by which a record that was sent in this one may be deleted for its age.
+    pub(crate) fn first_row_without(self, history: &History, sent: usize) -> Option<usize> {
+        let is_due = |row| self.may_delete(history.time(sent), history.time(row), CLOCKS_NS);
+        let (mut low, mut high) =
+            (sent, history.len().checked_sub(1).filter(|last| is_due(*last))?);
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if is_due(middle) { (low, middle) } else { (middle + 1, high) };
+        }
+        Some(low)
     }
 
     /// What is allowed, as a sentence with its source.

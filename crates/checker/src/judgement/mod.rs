@@ -4,6 +4,7 @@ pub(crate) mod answer;
 pub(crate) mod cases;
 pub(crate) mod clocks;
 pub(crate) mod confidence;
+pub(crate) mod confirm;
 mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;

@@ -21,7 +21,7 @@ pub(crate) struct Recording<'h> {
 /// Reads a history: its operations and claims, and what nemesis and cluster say.
 pub(crate) fn read<'h>(history: &'h History, options: &Options) -> (Recording<'h>, FaultTimeline) {
     let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
-    let claims = Claims::of(&history.header).assuming(&options.assume);
+    let claims = Claims::of(&history.header).assuming(&options.assumed());
     let (ops, recorder) = (functions.map(Op::of).collect(), Recorder::of(history));
     let mut recording = Recording { history, ops, recorder, claims, amid: claims };
     let around = FaultTimeline::read(&recording);

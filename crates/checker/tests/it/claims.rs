@@ -36,7 +36,7 @@ fn a_workload_changes_no_verdict_and_a_withdrawn_claim_never_accuses() {
             case.name
         );
         let claim = Claim::ALL[at % Claim::ALL.len()];
-        options.assume.insert(claim, false);
+        options = options.assuming(claim, false);
         let is_accused = check(&history, &options).verdict == Verdict::Invalid;
         assert!(!is_accused || case.expected.verdict == "invalid", "{} without {claim}", case.name);
     }
@@ -72,7 +72,7 @@ fn an_unknown_names_the_claim_that_settles_it() {
     let history = history("unknown/record-of-a-client-whose-log-is-missing");
     let report = check(&history, &Options::default());
     assert_eq!(report.anomalies["phantom-read"].judgement, Judgement::Unspecified);
-    let awaited = report.contract.claims.iter().filter(|claim| claim.would_settle);
+    let awaited = report.claims.iter().filter(|claim| claim.would_settle);
     let awaited: Vec<_> = awaited.map(|claim| (&*claim.claim, claim.holds, claim.source)).collect();
     assert_eq!(awaited, [("all-producers", false, ClaimSource::Rows)]);
     assert!(report.reason_details.iter().any(|why| why.message.contains("--assume all-producers")));

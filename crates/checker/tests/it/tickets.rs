@@ -136,12 +136,10 @@ fn a_ticket_names_the_claims_that_hold_and_the_terminal_those_that_are_news() {
         would_settle: name == "all-producers",
     };
     let (_, mut report) = reports().find(|(_, report)| report.verdict == Verdict::Invalid).unwrap();
-    report.contract.claims =
-        vec![claim("all-producers", false, Format), claim("ended", true, Format)];
+    report.claims = vec![claim("all-producers", false, Format), claim("ended", true, Format)];
     assert!(!render::text(&report).contains("Claims"));
     report.verdict = Verdict::Unknown;
     report
-        .contract
         .claims
         .extend([claim("all-seeks", true, Option), claim("one-clock", false, Rows)]);
     let line = "Claims: assumed all-seeks; withdrawn one-clock; --assume all-producers would settle the verdict";

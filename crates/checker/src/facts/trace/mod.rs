@@ -1,0 +1,193 @@
+//! The history in the terms of the specification.
+//!
+//! What the history does not say is filled in strictly, so that no execution is found by a guess: a consumer without a stated
+//! `auto.offset.reset` starts at the beginning, and a topic without a stated `cleanup.policy` is not compacted.
+
+mod consumers;
+mod producers;
+
+use self::consumers::Consumers;
+use self::producers::Producers;
+use super::Context;
+use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
+use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
+use perjury_history::{Claim, KeyId, Kind, Process};
+use perjury_spec::trace::{Leader, Operation, Outcome, Partition, Request, Topic, Trace};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The traces of some topic-partitions, while they are written.
+struct Traces<'c> {
+    ctx: &'c Context<'c>,
+    /// Each with its name. One that turns out to be beyond the specification is taken out.
+    all: BTreeMap<KeyId, (String, Trace)>,
+}
+
+/// The trace of each of these topic-partitions, if the specification has the words for what happened there.
+pub(crate) fn traces(
+    ctx: &Context<'_>,
+    keys: impl Iterator<Item = KeyId>,
+) -> BTreeMap<KeyId, Trace> {
+    let history = ctx.history;
+    // Printed logs have no invocations, and neither members of share groups nor separate aborts are specified.
+    if history.recorder == Recorder::Printed || ctx.promises.shares || ctx.promises.aborts_apart {
+        return BTreeMap::new();
+    }
+    let is_plain = |id: &KeyId| {
+        !ctx.around.is_recreated(&ctx.key(*id)) && unplaced_keys(history, *id).is_empty()
+    };
+    let empty = |id: KeyId| {
+        let name = ctx.key(id);
+        let partition =
+            Partition { topic: topic(ctx, &name), lacks: lacks(ctx), operations: Vec::new() };
+        (id, (name, Trace { partitions: vec![partition], committed: BTreeSet::new() }))
+    };
+    let mut traces = Traces { ctx, all: keys.filter(is_plain).map(empty).collect() };
+    if traces.all.is_empty() {
+        return BTreeMap::new();
+    }
+    let (mut producers, mut consumers) = (Producers::new(&traces), Consumers::new(ctx));
+    for row in history.client_ops(|_| true, |_| true) {
+        if history.kind(row) != Kind::Invoke || history.pair(row).is_none() {
+            consumers.add(&mut traces, row);
+            producers.add(&mut traces, row);
+        }
+    }
+    consumers.add_answers(&mut traces);
+    traces.add_bounds();
+    traces.all.into_iter().map(|(id, (_, trace))| (id, with_older_records(ctx, trace))).collect()
+}
+
+fn topic(ctx: &Context<'_>, name: &str) -> Topic {
+    let (promises, config) = (ctx.promises, &ctx.promises.config);
+    let retention = promises.retention_of(|| (name.to_owned(), (0, usize::MAX)));
+    let has_lasted = |ms: u64| ctx.around.end.is_some_and(|ns| ns / 1_000_000 >= ms.cast_signed());
+    Topic {
+        compacted: config.compacted == Some(true) && promises.is_compacted(name),
+        ages: promises.expires && retention.age().is_some(),
+        keeps: retention.records_kept(),
+        lossy_from: (promises.unclean() || promises.storage_at_risk()).then_some(0),
+        // Members keep their group's offsets.
+        offsets_expire: config.offsets_retention_ms.is_some_and(has_lasted)
+            && !promises.subscribes()
+            && ctx.observed().accepted.len() < 2,
+    }
+}
+
+fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
+    let history = ctx.history;
+    let is_lacking = |claim: &Claim| match claim {
+        Claim::UniqueValues => !history.claims.has(*claim),
+        Claim::AllSeeks | Claim::AllPolls => history.lacks_amid(*claim),
+        _ => history.lacks(*claim),
+    };
+    Claim::ALL.iter().copied().filter(is_lacking).collect()
+}
+
+/// A log that had an end before the first send was not empty, unless the recorder insists.
+fn with_older_records(ctx: &Context<'_>, mut trace: Trace) -> Trace {
+    for partition in &mut trace.partitions {
+        let sends =
+            partition.operations.iter().filter(|one| matches!(one.request, Request::Send(..)));
+        let first = sends.map(|send| send.invoked).min();
+        let shows = |one: &Operation| {
+            matches!(one.request, Request::End(_, _, 1..)) && one.completed < first
+        };
+        if !ctx.history.claims.states(Claim::StartedEmpty) && partition.operations.iter().any(shows)
+        {
+            partition.lacks.insert(Claim::StartedEmpty);
+        }
+    }
+    trace
+}
+
+impl Traces<'_> {
+    /// The operation whose last row this is, with a request. One without an invocation may have begun at any time.
+    fn operation(&self, row: usize, request: Request) -> Operation {
+        let (history, promises) = (self.ctx.history, self.ctx.promises);
+        let is_open = history.kind(row) == Kind::Invoke;
+        let is_atomic = matches!(history.op(row), Op::Send | Op::Poll | Op::Txn)
+            && promises.atomic(history.f(row));
+        let leaves_open =
+            |error| promises.leaves_open(error) || (is_atomic && error.leaves_commit_open());
+        let is_definite = history.claims.has(Claim::DefiniteFailures)
+            || !history.error(row).is_some_and(leaves_open);
+        Operation {
+            process: if let Some(Process::Client(process)) = history.process(row) {
+                process
+            } else {
+                u32::MAX
+            },
+            invoked: if is_open { row } else { history.pair(row).unwrap_or_default() },
+            completed: (!is_open).then_some(row),
+            outcome: match history.kind(row) {
+                Kind::Ok => Outcome::Ok,
+                Kind::Fail if is_definite => Outcome::Fail,
+                _ => Outcome::Unknown,
+            },
+            transaction: is_atomic.then_some(row),
+            request,
+        }
+    }
+
+    fn push(&mut self, id: KeyId, operation: Operation) {
+        if let Some((_, trace)) = self.all.get_mut(&id) {
+            trace.partitions[0].operations.push(operation);
+        }
+    }
+
+    /// Adds an answer that was given at some time from one row to another.
+    fn tell(&mut self, name: &str, (invoked, row): (usize, usize), request: Request) {
+        let Some(id) = self.ctx.key_named(name) else { return };
+        let (process, completed, outcome) = (u32::MAX, Some(row), Outcome::Ok);
+        self.push(
+            id,
+            Operation { process, invoked, completed, outcome, transaction: None, request },
+        );
+    }
+
+    /// Adds what is known of where logs begin and end.
+    fn add_bounds(&mut self) {
+        let ctx = self.ctx;
+        for ends in &ctx.observed().ends {
+            let rows = (ends.invoked, ends.row);
+            // A fault of an unknown name deposes no leader.
+            let may_be_former = ctx.around.first_opaque.is_none()
+                && ctx.around.may_have_moved(ctx.history, ends.invoked, ends.row);
+            let leader = if may_be_former { Leader::Any } else { Leader::Current };
+            let own = ctx.promises.isolation(ctx.history, ends.row).unwrap_or(ReadCommitted);
+            let figures =
+                [(0, own), (HIGH_WATERMARK, ReadUncommitted), (LAST_STABLE, ReadCommitted)];
+            let told = figures.into_iter().filter_map(|(figure, level)| {
+                Some(Request::End(level, leader, ends.figures[figure]?))
+            });
+            told.chain(ends.beginning.map(Request::Beginning))
+                .for_each(|one| self.tell(&ends.key, rows, one));
+        }
+        let last = ctx.around.final_read.iter().map(|read| (read.end, &read.beginnings));
+        for (row, offsets) in ctx.around.beginnings.iter().map(|(row, all)| (*row, all)).chain(last)
+        {
+            offsets
+                .iter()
+                .for_each(|(name, at)| self.tell(name, (row, row), Request::Beginning(*at)));
+        }
+        for deletion in &ctx.observed().deletions {
+            let Some(id) = ctx.key_named(&deletion.key) else { continue };
+            let (invoked, completed, request) =
+                (deletion.invoked, deletion.ended, Request::Delete(deletion.below));
+            // A follower may still serve what its leader has deleted.
+            let is_done = completed.is_some() && !ctx.promises.reads_from_followers();
+            let outcome = if is_done { Outcome::Ok } else { Outcome::Unknown };
+            self.push(
+                id,
+                Operation {
+                    process: u32::MAX,
+                    invoked,
+                    completed,
+                    outcome,
+                    transaction: None,
+                    request,
+                },
+            );
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! Confirms accusations against the specification. A case stays a violation only if no execution of Kafka explains its topic-partition.
+//!
+//! A rule sees one pattern, and the specification all that happened on the partition. So an accusation falls if some combination of legal
+//! moves that no rule thought of gives the same answers. It stands unconfirmed where the specification lacks the words for it, or the search
+//! uses up its budget.
+
+use super::contract::Judge;
+use super::coverage::CoverageCheck;
+use crate::catalogue::Entry;
+use crate::facts::Context;
+use crate::facts::tally::{Excuse, Standing};
+use crate::facts::trace::traces;
+use crate::names;
+use crate::observations::{Field, Op};
+use crate::options::Contract;
+use crate::report::{Example, Judgement};
+use crate::rules::Found;
+use perjury_history::KeyId;
+use perjury_spec::trace::Request;
+use perjury_spec::{Decision, Move, Trace};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The anomalies whose cases rest on nothing but what a trace has.
+const SPECIFIED: [&str; 20] = [
+    names::LOST_WRITE,
+    names::LOST_TAIL,
+    names::LOST_HEAD,
+    names::INCONSISTENT_OFFSETS,
+    names::TRUNCATED_LOG,
+    names::RESURRECTED_WRITE,
+    names::STALE_READ,
+    names::DUPLICATE,
+    names::PHANTOM_READ,
+    names::G1A,
+    names::REALTIME_ORDER,
+    names::INT_NONMONOTONIC_SEND,
+    names::POLL_SKIP,
+    names::INT_POLL_SKIP,
+    names::NONMONOTONIC_POLL,
+    names::INT_NONMONOTONIC_POLL,
+    names::SKIPPED_PAST_COMMIT,
+    names::COMMIT_REGRESSION,
+    names::PHANTOM_COMMIT,
+    names::REDELIVERY_OUTSIDE_WINDOW,
+];
+
+/// Longer histories are not confirmed: a trace takes several times the memory of its rows.
+const EVENTS_MAX: usize = 1_000_000;
+/// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
+const STEPS: u64 = 20_000;
+const STEPS_EACH: u64 = 8;
+
+const UNDECIDED: &str = "Some violations rest on their rules alone: the search for an execution of Kafka that explains them used up its budget.";
+
+/// What the specification says of a topic-partition.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+enum Opinion {
+    Explained(Excuse),
+    Undecided,
+    /// No execution explains it, or it is beyond the specification.
+    None,
+}
+
+/// The opinions so far. Each topic-partition is searched once, and only if it is accused.
+#[derive(Debug, Default)]
+pub(crate) struct Confirmation(BTreeMap<u32, Opinion>);
+
+/// Decides a trace within the budget for its size.
+pub(crate) fn decide(trace: &Trace) -> Decision {
+    let size =
+        trace.partitions.iter().flat_map(|one| &one.operations).map(|one| match &one.request {
+            Request::Send(_, writes) => 1 + writes.len() as u64,
+            Request::Poll(_, _, records) => 1 + records.len() as u64,
+            _ => 1,
+        });
+    perjury_spec::decide(trace, STEPS + STEPS_EACH * size.sum::<u64>())
+}
+
+fn opinion(trace: &Trace) -> Opinion {
+    let rule = |moves: &[&Move]| {
+        let rules = moves.iter().map(|one| one.rule());
+        std::iter::once("An execution of Kafka gives the same answers.".to_owned())
+            .chain(rules)
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    match decide(trace) {
+        Decision::Legal(moves) | Decision::Open(moves) => {
+            Opinion::Explained(match moves.iter().find_map(|one| one.unless()) {
+                Some(claim) => Excuse::unless(claim, rule(&moves)),
+                None => Excuse::allowed(rule(&moves)),
+            })
+        }
+        Decision::Illegal(_) => Opinion::None,
+        Decision::Undecided => Opinion::Undecided,
+    }
+}
+
+impl Confirmation {
+    /// The same cases, but those on topic-partitions that the specification explains no longer count as violations.
+    pub(crate) fn of(
+        &mut self,
+        ctx: &Context<'_>,
+        judge: &Judge<'_>,
+        entry: &Entry,
+        mut found: Found,
+        gate: &mut CoverageCheck,
+    ) -> Found {
+        let history = ctx.history;
+        // A shrunk history is checked only for what the whole one has proved.
+        let applies = found.sound > 0
+            && judge.options.contract == Contract::Kafka
+            && SPECIFIED.contains(&entry.name)
+            && (found.was_read || judge.rule(entry).judgement == Judgement::Violation)
+            && history.len() <= EVENTS_MAX
+            && !history.is_shrunk();
+        if !applies {
+            return found;
+        }
+        let listed = found.sound_examples();
+        let key_of = |example: &Example| {
+            let is_beyond = |op: &u64| {
+                let row = usize::try_from(*op).ok().filter(|row| *row < history.len());
+                row.is_some_and(|row| {
+                    history.op(row) == Op::Peek || history.says_at(row, Field::Producer)
+                })
+            };
+            ctx.key_named(example.key.as_deref().filter(|_| !example.ops.iter().any(is_beyond))?)
+        };
+        let keys: Vec<Option<KeyId>> =
+            found.cases[..listed].iter().map(|case| key_of(&case.example)).collect();
+        // Of cases that are not listed only the topic-partitions are known, so they fall all together or not at all.
+        let is_all_listed = listed as u64 == found.sound;
+        let spots = found.spots.of(true).filter(|_| !is_all_listed);
+        let others: Vec<(KeyId, u64)> = spots.map(|(id, count, _)| (id, count)).collect();
+        self.ask(ctx, keys.iter().flatten().copied().chain(others.iter().map(|(id, _)| *id)), gate);
+        let excuse = |id: Option<KeyId>| match self.0.get(&id?.0) {
+            Some(Opinion::Explained(excuse)) => Some(excuse),
+            _ => None,
+        };
+        let all_fall = others.iter().map(|(_, count)| count).sum::<u64>() >= found.sound
+            && others.iter().all(|(id, _)| excuse(Some(*id)).is_some())
+            && keys.iter().all(|id| excuse(*id).is_some());
+        if !is_all_listed && !all_fall {
+            return found;
+        }
+        for (case, id) in found.cases.iter_mut().zip(&keys) {
+            case.excuse = excuse(*id).cloned();
+            case.rank.standing = Standing::of(case.excuse.as_ref());
+        }
+        let fallen = if is_all_listed {
+            keys.iter().map(|id| (*id, 1)).collect()
+        } else {
+            Vec::from_iter(others.iter().map(|(id, count)| (Some(*id), *count)))
+        };
+        for (excuse, count) in
+            fallen.into_iter().filter_map(|(id, count)| Some((excuse(id)?, count)))
+        {
+            found.sound = found.sound.saturating_sub(count);
+            excuse.need.into_iter().for_each(|need| found.open.add(need, count));
+        }
+        found.cases.sort_by_key(|case| case.rank.standing);
+        found
+    }
+
+    /// Lets the shard that has each of these topic-partitions search it, unless that was done.
+    fn ask(
+        &mut self,
+        ctx: &Context<'_>,
+        keys: impl Iterator<Item = KeyId>,
+        gate: &mut CoverageCheck,
+    ) {
+        let new: BTreeSet<KeyId> = keys.filter(|id| !self.0.contains_key(&id.0)).collect();
+        if new.is_empty() {
+            return;
+        }
+        self.0.extend(new.iter().map(|id| (id.0, Opinion::None)));
+        let own = traces(ctx, new.into_iter().filter(|id| ctx.index.owns(*id)));
+        let own: Vec<(u32, Opinion)> =
+            own.iter().map(|(id, trace)| (id.0, opinion(trace))).collect();
+        self.0.extend(ctx.peers.gather(own).into_iter().flatten());
+        let is_undecided = self.0.values().any(|opinion| matches!(opinion, Opinion::Undecided));
+        if is_undecided && !gate.notes.iter().any(|note| note == UNDECIDED) {
+            gate.notes.push(UNDECIDED.into());
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Asks the specification about a whole history, whatever the rules find in it.
+
+use crate::facts::Context;
+use crate::facts::promises::Promises;
+use crate::facts::trace::traces;
+use crate::judgement::confirm;
+use crate::observations;
+use crate::options::Options;
+use crate::peers::Peers;
+use perjury_history::History;
+use perjury_spec::Decision;
+use std::collections::BTreeMap;
+
+/// What the specification of Kafka decides for each topic-partition, by its name. Those that it has no words for are left out.
+///
+/// [`check`](crate::check) asks only about accused topic-partitions. This holds the specification itself against real runs: it has to
+/// explain everything that a correct cluster does.
+pub fn decisions(history: &History, options: &Options) -> BTreeMap<String, Decision> {
+    let (history, around) = observations::read(history, options);
+    let (promises, peers) = (Promises::new(&history, &around, options), Peers::default());
+    let ctx = Context::new(&history, &around, &promises, options, &peers);
+    let all = traces(&ctx, ctx.index.keys().map(|(id, _)| id));
+    all.iter().map(|(id, trace)| (ctx.key(*id), confirm::decide(trace))).collect()
+}

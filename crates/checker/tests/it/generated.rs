@@ -1,0 +1,97 @@
+//! The checker against the specification, on histories that the specification generates.
+//!
+//! `PERJURY_HISTORIES` sets how many; `cargo xtask specification` runs 100,000. A failure names seeds, and
+//! `cargo run -p perjury-spec --example show SEED` prints the legal history of one.
+
+use perjury_checker::{Options, Report, Verdict, check};
+use perjury_history::{ReadOptions, jsonl};
+use perjury_spec::{Decision, Omission, Plant, decide, generate};
+use std::collections::BTreeMap;
+
+fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
+}
+
+fn judge(text: &str) -> Report {
+    let history = jsonl::read(text.as_bytes(), "generated", &ReadOptions::default());
+    check(&history.expect("a history"), &Options::default())
+}
+
+/// Wrong verdicts by kind. The first history of each kind is saved.
+#[derive(Default)]
+struct Wrong(BTreeMap<String, Vec<u64>>);
+
+impl Wrong {
+    fn add(&mut self, what: &str, seed: u64, text: &str, report: &Report) {
+        let violations: Vec<&str> = report.violations().map(|(name, _)| name).collect();
+        let why =
+            if violations.is_empty() { report.reasons.join(",") } else { violations.join(",") };
+        let seeds = self.0.entry(format!("{what}: {} {why}", report.verdict)).or_default();
+        if seeds.is_empty() {
+            let path = format!("{}/{what}-{seed}.jsonl", env!("CARGO_TARGET_TMPDIR"));
+            std::fs::write(path, text).expect("a temporary file");
+        }
+        seeds.push(seed);
+    }
+
+    fn count(&self) -> usize {
+        self.0.values().map(Vec::len).sum()
+    }
+
+    fn list(&self) -> String {
+        let line = |(kind, seeds): (&String, &Vec<u64>)| {
+            format!("{kind}: {} seeds, {:?}\n", seeds.len(), &seeds[..seeds.len().min(5)])
+        };
+        self.0.iter().map(line).collect::<String>() + "The first of each kind is in target/tmp."
+    }
+}
+
+#[test]
+fn a_complete_legal_history_is_valid() {
+    let mut wrong = Wrong::default();
+    for seed in seeds() {
+        let text = generate(seed).jsonl();
+        let report = judge(&text);
+        if report.verdict != Verdict::Valid {
+            wrong.add("legal", seed, &text, &report);
+        }
+    }
+    assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
+}
+
+#[test]
+fn knowing_less_never_accuses() {
+    let mut wrong = Wrong::default();
+    for (seed, omission) in seeds().zip(Omission::ALL.into_iter().cycle()) {
+        let text = generate(seed).jsonl_without(omission, seed);
+        let report = judge(&text);
+        if report.verdict == Verdict::Invalid {
+            wrong.add(&format!("{omission:?}"), seed, &text, &report);
+        }
+    }
+    assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
+}
+
+#[test]
+fn a_wrong_answer_is_convicted_if_and_only_if_no_execution_gives_it() {
+    let (mut missed, mut accused, mut illegal) = (Wrong::default(), Wrong::default(), 0);
+    for (seed, plant) in seeds().zip(Plant::ALL.into_iter().cycle()) {
+        let Some(broken) = generate(seed).plant(plant, seed) else { continue };
+        let text = broken.jsonl();
+        let (what, report) = (format!("{plant:?}"), judge(&text));
+        match (decide(&broken.trace, 100_000), report.verdict) {
+            (Decision::Illegal(_), Verdict::Invalid) => illegal += 1,
+            (Decision::Illegal(_), _) => missed.add(&what, seed, &text, &report),
+            (Decision::Legal(_), Verdict::Invalid) => accused.add(&what, seed, &text, &report),
+            _ => {}
+        }
+    }
+    let all = illegal + missed.count();
+    println!(
+        "{illegal} of {all} violations convicted; {} legal histories accused",
+        accused.count()
+    );
+    let lists = format!("\nmissed:\n{}\naccused:\n{}", missed.list(), accused.list());
+    assert!(all as u64 * 4 > seeds().end, "only {all} violations");
+    assert!(missed.count() * 200 <= all && accused.count() == 0, "{lists}");
+}
