@@ -128,6 +128,8 @@ fn event() -> Value {
     let (integer, flag) = (json!({"type": "integer"}), json!({"type": "boolean"}));
     let name = json!({"type": ["string", "integer", "null"]});
     let client = json!({"type": "integer", "minimum": 0, "maximum": PROCESS_MAX});
+    // A member may not know its generation.
+    let generation = json!({"type": ["integer", "null"]});
     let mops = list(&defined("micro-operation"));
     // A transaction of another kind of store has other micro-operations.
     let named =
@@ -146,7 +148,7 @@ fn event() -> Value {
                 "properties": {"code": name, "message": {"type": ["string", "null"]}},
             },
             "host": name, "group": name, "member": name, "transactional_id": name, "producer": name,
-            "generation": integer, "commit_at": integer, "record_ts": integer,
+            "generation": generation, "commit_at": integer, "record_ts": integer,
             "idempotence": flag, "seek_to_beginning": flag,
             "acks": {"enum": [0, 1, -1, "0", "1", "-1", "all"]},
             "isolation_level": {"enum": ["read_committed", "read_uncommitted"]},
@@ -154,7 +156,7 @@ fn event() -> Value {
             "derived": list(&tuple(4, &["key", "value", "key", "value"].map(defined))),
             "rebalance_log": list(&json!({
                 "type": "object",
-                "properties": {"type": {"type": "string"}, "keys": list(&defined("key")), "generation": integer},
+                "properties": {"type": {"type": "string"}, "keys": list(&defined("key")), "generation": generation},
             })),
         },
         "allOf": [

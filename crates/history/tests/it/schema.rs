@@ -3,6 +3,7 @@
 use perjury_history::schema::json_schema;
 use perjury_history::{ReadOptions, jsonl};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Returns why the schema rejects a line.
@@ -22,6 +23,17 @@ fn in_repository(path: &str) -> PathBuf {
 
 fn is_read(text: &str) -> bool {
     jsonl::read(text.as_bytes(), "x", &ReadOptions::default()).is_ok_and(|history| !history.torn)
+}
+
+/// Validation is slow, so lines that differ only in their digits are validated once.
+fn assert_accepted(texts: &[String]) {
+    let (rejects, mut shapes) = (validator(), BTreeSet::new());
+    let lines = texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim().is_empty());
+    let shape = |line: &str| line.bytes().filter(|b| !b.is_ascii_digit()).collect::<Vec<u8>>();
+    let lines = lines.filter(|line| shapes.insert(shape(line)));
+    let wrong: Vec<String> =
+        lines.filter_map(|line| Some(format!("{line}\n{}", rejects(line)?))).take(20).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 const HEADER: &str = r#"{"perjury":"history","format":"1.0"}"#;
@@ -47,11 +59,17 @@ fn it_accepts_the_corpus_and_the_example_of_the_manual() {
     let example = manual.split("```json\n").nth(1).unwrap().split("```").next().unwrap();
     assert!(is_read(example));
     texts.push(example.into());
-    let rejects = validator();
-    let lines = texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim().is_empty());
-    let wrong: Vec<String> =
-        lines.filter_map(|line| Some(format!("{line}\n{}", rejects(line)?))).take(20).collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert_accepted(&texts);
+}
+
+#[test]
+fn it_accepts_recorded_runs() {
+    let runs = ["queue", "group", "exactly-once", "list-offsets", "admin"].map(|workload| {
+        let path = format!("crates/campaign/tests/recorded/correct-{workload}.jsonl.zst");
+        let packed = std::fs::File::open(in_repository(&path)).unwrap();
+        std::io::read_to_string(ruzstd::decoding::StreamingDecoder::new(packed).unwrap()).unwrap()
+    });
+    assert_accepted(&runs);
 }
 
 #[test]
