@@ -194,6 +194,8 @@ pub enum Destination {
     Beginning,
     /// To this offset.
     Offset(Offset),
+    /// Back by any distance, or not at all.
+    Earlier,
     /// To a place that was not recorded.
     Anywhere,
 }

@@ -108,11 +108,12 @@ impl Confirmation {
         gate: &mut CoverageCheck,
     ) -> Found {
         let history = ctx.history;
-        // A shrunk history is checked only for what the whole one has proved.
+        // A trace has no deletions of groups, and a shrunk history is checked only for what the whole one has proved.
         let applies = found.sound > 0
             && judge.options.contract == Contract::Kafka
             && SPECIFIED.contains(&entry.name)
             && (found.was_read || judge.rule(entry).judgement == Judgement::Violation)
+            && (entry.name != names::PHANTOM_COMMIT || ctx.observed().removals.is_empty())
             && history.len() <= EVENTS_MAX
             && !history.is_shrunk();
         if !applies {

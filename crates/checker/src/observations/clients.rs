@@ -71,6 +71,11 @@ impl Recording<'_> {
         }
     }
 
+    /// Whether clients use Java's library, and none is built on librdkafka.
+    pub(crate) fn uses_java(&self) -> bool {
+        self.header.versions.contains_key("kafka-clients") && !self.uses_librdkafka()
+    }
+
     /// Whether clients are built on librdkafka.
     pub(crate) fn uses_librdkafka(&self) -> bool {
         self.recorder == Recorder::Perjury

@@ -358,7 +358,7 @@ impl FaultTimeline {
         (kind, error): (Kind, Option<&OpError>),
         value: Option<&Value>,
     ) {
-        let may_be_done = kind != Kind::Fail || error.is_some_and(OpError::leaves_open);
+        let may_be_done = kind != Kind::Fail || error.is_some_and(super::leaves_open);
         if !(kind.is_completion() && may_be_done) {
             return;
         }
@@ -378,7 +378,7 @@ impl FaultTimeline {
         (kind, error): (Kind, Option<&OpError>),
         value: Option<&Value>,
     ) {
-        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !error.leaves_open());
+        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !super::leaves_open(error));
         let (deletes, creates) = (op == Op::DeleteTopics, op == Op::CreateTopics);
         if !(deletes || creates) {
             return;

@@ -139,9 +139,7 @@ fn a_ticket_names_the_claims_that_hold_and_the_terminal_those_that_are_news() {
     report.claims = vec![claim("all-producers", false, Format), claim("ended", true, Format)];
     assert!(!render::text(&report).contains("Claims"));
     report.verdict = Verdict::Unknown;
-    report
-        .claims
-        .extend([claim("all-seeks", true, Option), claim("one-clock", false, Rows)]);
+    report.claims.extend([claim("all-seeks", true, Option), claim("one-clock", false, Rows)]);
     let line = "Claims: assumed all-seeks; withdrawn one-clock; --assume all-producers would settle the verdict";
     assert_eq!(render::text(&report).lines().last(), Some(line));
     assert!(ticket(&report).contains("| claims | ended, all-seeks |"), "{}", ticket(&report));

@@ -14,6 +14,8 @@ pub(super) struct Reader {
     pub(super) at: Option<Offset>,
     /// How it may take a new one instead.
     pub(super) restart: Option<Restart>,
+    /// Whether its application may have moved it back since its last record.
+    may_go_back: bool,
     hold: Hold,
     /// The row from which its group last gave it the partition.
     pub(super) assigned: Row,
@@ -30,6 +32,7 @@ enum Hold {
     Excluded,
     /// Its application moved it, and nobody knows where.
     Adrift,
+
     /// Nothing has moved it yet.
     New,
     /// None of these.
@@ -115,6 +118,7 @@ impl<'a> Model<'a> {
         self.state.readers.entry(process).or_insert(Reader {
             at: None,
             restart: Some(Restart::by_application(0)),
+            may_go_back: false,
             hold: Hold::New,
             assigned: 0,
             deleted: 0,
@@ -142,6 +146,7 @@ impl<'a> Model<'a> {
                 reader.hold = if is_new { Hold::Open } else { reader.hold };
             }
             Destination::Elsewhere => (reader.at, reader.hold) = (None, Hold::Excluded),
+            Destination::Earlier => reader.may_go_back = true,
             Destination::Anywhere => reader.hold = Hold::Adrift,
             Destination::Beginning | Destination::Offset(_) => {
                 let offset = if let Destination::Offset(offset) = to { offset } else { 0 };
@@ -153,7 +158,7 @@ impl<'a> Model<'a> {
             }
         }
         match to {
-            Destination::Elsewhere => {}
+            Destination::Elsewhere | Destination::Earlier => {}
             Destination::Anywhere => self.hold(by.process, consumer, 0, Offset::MAX),
             Destination::Beginning => self.hold(by.process, consumer, 0, 0),
             Destination::Offset(offset) => self.hold(by.process, consumer, offset, offset),
@@ -185,7 +190,14 @@ impl<'a> Model<'a> {
         let is_shaken = changes.len() > usize::from(is_gained);
         if is_gained && reader.hold != Hold::Adrift {
             let restart = Some(Restart::by_group(since));
-            *reader = Reader { at: None, restart, hold: Hold::Owned, assigned: since, deleted };
+            *reader = Reader {
+                at: None,
+                restart,
+                hold: Hold::Owned,
+                assigned: since,
+                deleted,
+                ..*reader
+            };
         } else if is_shaken {
             reader.restart.get_or_insert(Restart::by_group(since));
         }
@@ -248,7 +260,7 @@ impl<'a> Model<'a> {
         }
         self.arrive(poll, by, record.offset, begins)?;
         let reader = self.reader(poll.process);
-        reader.at = Some(next);
+        (reader.at, reader.may_go_back) = (Some(next), false);
         reader.hold = if reader.hold == Hold::Adrift { Hold::Open } else { reader.hold };
         self.advance(poll.process, by, next);
         Ok(())
@@ -271,7 +283,8 @@ impl<'a> Model<'a> {
         } else {
             2
         }];
-        let is_adrift = reader.hold == Hold::Adrift;
+        let is_adrift = reader.hold == Hold::Adrift
+            || (reader.may_go_back && reader.at.is_none_or(|at| to < at));
         let free = self.starts(&reader, consumer, to, sure).into_iter().find(Start::is_free);
         let start = match free {
             Some(start) => start,

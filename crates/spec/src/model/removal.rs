@@ -8,7 +8,7 @@ use super::{Model, Step};
 use crate::known::WriteId;
 use crate::moves::{Ground, Move};
 use crate::trace::{Ack, Offset, Outcome};
-use perjury_history::IsolationLevel::{self, ReadCommitted, ReadUncommitted};
+use perjury_history::IsolationLevel::{self, ReadCommitted};
 
 type Precondition = fn(&Model<'_>, &Entry) -> bool;
 
@@ -191,6 +191,11 @@ impl Model<'_> {
     /// The log begins at this offset.
     pub(super) fn begin_at(&mut self, offset: Offset) -> Step {
         self.reach(offset)?;
-        self.pass(0, offset, Passage { isolation: ReadUncommitted, may_cut: true, may_abort: true })
+        // Compaction leaves the beginning where it is.
+        if let Some(last) = self.log.between(0, offset).last() {
+            let by = self.cut(last).ok_or("the log begins after a record that must be there")?;
+            self.make(by);
+        }
+        Ok(())
     }
 }

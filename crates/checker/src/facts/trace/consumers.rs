@@ -20,6 +20,8 @@ pub(super) struct Consumers {
     groups: BTreeMap<Option<Process>, String>,
     /// Whether a process last subscribed, or assigned.
     subscribes: BTreeMap<Option<Process>, bool>,
+    /// What each process last assigned.
+    assigned: BTreeMap<Option<Process>, Vec<KeyId>>,
     /// The processes that have done something.
     met: BTreeSet<Option<Process>>,
     /// After which offset the final read has received nothing.
@@ -88,8 +90,11 @@ impl Consumers {
                 .collect();
             for (id, to) in all {
                 let mut operation = traces.operation(row, Request::Place(consumer, to));
-                operation.outcome =
-                    if to == Destination::Anywhere { Outcome::Ok } else { operation.outcome };
+                operation.outcome = if matches!(to, Destination::Anywhere | Destination::Earlier) {
+                    Outcome::Ok
+                } else {
+                    operation.outcome
+                };
                 traces.push(id, operation);
             }
         };
@@ -100,15 +105,9 @@ impl Consumers {
         let asked = history.start(row).map(Destination::Offset);
         match op {
             Op::Assign => {
-                let to = asked.unwrap_or(if seeks(history, row) {
-                    Destination::Beginning
-                } else {
-                    Destination::Partition
-                });
                 let named = ctx.index.named(row);
-                place(traces, &|id, _| {
-                    Some(if named.contains(&id) { to } else { Destination::Elsewhere })
-                });
+                let before = self.assigned.insert(process, named.to_vec()).unwrap_or_default();
+                place(traces, &|id, _| assigned(ctx, row, id, &before));
             }
             Op::Subscribe => place(traces, &|_, _| Some(Destination::Partition)),
             Op::Seek | Op::SeekElsewhere if history.kind(row) != Kind::Fail => {
@@ -127,22 +126,15 @@ impl Consumers {
             }
             _ => {}
         }
-        // An application may go back after a transaction that did not commit, or not.
-        let is_undone =
-            history.kind(row) != Kind::Ok && history.polled(row).any(|all| !all.is_empty());
-        if is_undone || matches!(op, Op::Crash | Op::Restart) || unsettles(op, history.error(row)) {
+        // An application may go back after a transaction that did not commit.
+        if history.kind(row) != Kind::Ok {
             let read: Vec<KeyId> = history.polled(row).map(|all| all.key).collect();
-            place(traces, &|id, _| {
-                (!is_undone || read.contains(&id)).then_some(Destination::Anywhere)
-            });
+            place(traces, &|id, _| read.contains(&id).then_some(Destination::Earlier));
         }
-        for (name, offset) in asked_offsets(history, row).into_iter().flat_map(|all| all.iter()) {
-            let mut commit = traces.operation(row, Request::Commit(consumer.group, offset));
-            if commit.outcome == Outcome::Ok && !is_confirmed(history, row) {
-                commit.outcome = Outcome::Unknown;
-            }
-            ctx.key_named(name).into_iter().for_each(|id| traces.push(id, commit.clone()));
+        if matches!(op, Op::Crash | Op::Restart) || unsettles(op, history.error(row)) {
+            place(traces, &|_, _| Some(Destination::Anywhere));
         }
+        commit(traces, row, consumer.group);
     }
 
     fn poll(&mut self, traces: &mut Traces<'_>, row: usize, consumer: Consumer) {
@@ -234,5 +226,38 @@ impl Consumers {
                 );
             }
         }
+    }
+}
+
+/// Where the assign of this row moves a consumer that had these topic-partitions before, if anywhere.
+fn assigned(ctx: &Context<'_>, row: usize, id: KeyId, before: &[KeyId]) -> Option<Destination> {
+    let history = ctx.history;
+    let is_own = history.recorder == Recorder::Perjury;
+    match history.start(row) {
+        _ if !ctx.index.named(row).contains(&id) => Some(Destination::Elsewhere),
+        Some(offset) => Some(Destination::Offset(offset)),
+        None if seeks(history, row) => Some(Destination::Beginning),
+        // Java's consumer keeps its position, and so do Perjury's. These choose where they start, and do not record it.
+        None if before.contains(&id) && (is_own || history.uses_java()) => None,
+        None if is_own => Some(Destination::Anywhere),
+        None => Some(Destination::Partition),
+    }
+}
+
+/// Adds the offsets that the operation of this row commits.
+fn commit(traces: &mut Traces<'_>, row: usize, group: Group) {
+    let (ctx, history) = (traces.ctx, traces.ctx.history);
+    for (name, offset) in asked_offsets(history, row).into_iter().flat_map(|all| all.iter()) {
+        let mut commit = traces.operation(row, Request::Commit(group, offset));
+        let is_open = commit.transaction.is_some()
+            && commit.outcome == Outcome::Unknown
+            && commit.completed.is_some();
+        if let Some(shown) = is_open.then(|| ctx.index.taken_by(row)).flatten() {
+            // A record of the transaction was read, so it had committed by then.
+            (commit.outcome, commit.completed) = (Outcome::Ok, Some(shown.max(row)));
+        } else if commit.outcome == Outcome::Ok && !is_confirmed(history, row) {
+            commit.outcome = Outcome::Unknown;
+        }
+        ctx.key_named(name).into_iter().for_each(|id| traces.push(id, commit.clone()));
     }
 }
