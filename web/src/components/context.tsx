@@ -117,7 +117,7 @@ function Contract() {
 }
 
 function Claims() {
-  const all = useRun().report?.contract.claims ?? [];
+  const all = useRun().report?.claims ?? [];
   if (all.length === 0) return null;
   return (
     <details>

@@ -85,7 +85,7 @@ function missing(summary: RunSummary): string {
 
 /** The claim that an open verdict lacks. */
 function Settlement({ report }: { report: Report }) {
-  const text = report.verdict === "unknown" ? settlement(report.contract.claims ?? []) : null;
+  const text = report.verdict === "unknown" ? settlement(report.claims ?? []) : null;
   if (text === null) return null;
   return (
     <p class="hero-problem">
