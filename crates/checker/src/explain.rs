@@ -26,6 +26,10 @@ fn was_tried(history: &History, observed: &Observed, report: &Report, name: &str
         "skipped-past-commit" | "redelivery-outside-window" => !observed.starts.is_empty(),
         "double-ownership" => observed.assignments.iter().any(|a| a.generation.is_some()),
         "zombie-commit" => observed.accepted.iter().any(|claim| claim.generation.is_some()),
+        "unassigned-read" => {
+            !observed.assignments.is_empty()
+                || history.rows_of(|f| *f == perjury_history::F::Assign).next().is_some()
+        }
         "misplaced-commit" => !observed.accepted.is_empty(),
         "lost-head" => {
             let listed = observed.ends.iter().any(|ends| ends.beginning.is_some());

@@ -14,6 +14,7 @@
 //! - *Groups and transactional ids*: `commit-regression`, `phantom-commit`, `skipped-past-commit`,
 //!   `redelivery-outside-window`, `double-ownership`, `zombie-commit`, `zombie-write`, `exactly-once-violation`; ends of logs: `offset-regression`.
 //! - *Compaction and deletion*: `lost-last-value` (compaction), `deleted-record-read`.
+//! - *Assignment*: `unassigned-read`.
 //! - *Progress*: `unseen`, `availability-gap`, `slow-election`, `never-recovered`, `stuck-client`,
 //!   `hanging-transaction`.
 //!

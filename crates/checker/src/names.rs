@@ -36,6 +36,7 @@ pub(crate) const STARVED_PARTITION: &str = availability::STARVED_PARTITION.name;
 pub(crate) const TORN_TRANSACTION: &str = transactions::TORN_TRANSACTION.name;
 pub(crate) const TRUNCATED_LOG: &str = durability::TRUNCATED_LOG.name;
 pub(crate) const UNSEEN: &str = durability::UNSEEN.name;
+pub(crate) const UNASSIGNED_READ: &str = groups::UNASSIGNED_READ.name;
 pub(crate) const WRONG_ACKNOWLEDGED_OFFSET: &str = log::WRONG_ACKNOWLEDGED_OFFSET.name;
 pub(crate) const WRONG_OFFSET_FOR_TIME: &str = log::WRONG_OFFSET_FOR_TIME.name;
 pub(crate) const ZOMBIE_COMMIT: &str = groups::ZOMBIE_COMMIT.name;

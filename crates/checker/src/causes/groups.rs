@@ -130,8 +130,11 @@ pub(super) fn answered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let answers = &ctx.observed().committed;
     let answer =
         answers.iter().find(|a| a.row == asked && Some(&a.at.1) == example.key.as_ref())?;
-    let committed = ctx.observed().commits.get(&answer.at)?.between(answer.invoked, answer.row)?;
-    moved(ctx, example, committed, answer.offset?)
+    let (commits, told) = (ctx.observed().commits.get(&answer.at)?, answer.offset?);
+    // An earlier commit that came back explains it as well.
+    let committed =
+        commits.between(answer.invoked, answer.row).filter(|_| !commits.has(told, asked))?;
+    moved(ctx, example, committed, told)
 }
 
 /// How the coordinator changed a committed offset, if only one of two mechanisms can explain this one.

@@ -55,12 +55,16 @@ fn lacking(ctx: &Context<'_>, entry: &Entry) -> Option<Claim> {
         clause,
         C::Once | C::NoAbortedReads | C::NoOwnUncommitted | C::NoCircularReads | C::RealTimeOrder
     ) || matches!(entry.name, names::EARLY_READ | names::WRONG_ACKNOWLEDGED_OFFSET);
-    let of_members = matches!(clause, C::GroupOwnership | C::GroupFencing);
+    let of_members = matches!(clause, C::GroupOwnership | C::GroupFencing | C::Assignment);
     let of_time = matches!(clause, C::Budget(_) | C::TransactionTimeout);
     let of_logs = !of_time
         && !matches!(
             clause,
-            C::Integrity | C::NoAbortedReads | C::NoOwnUncommitted | C::NoCircularReads
+            C::Integrity
+                | C::Assignment
+                | C::NoAbortedReads
+                | C::NoOwnUncommitted
+                | C::NoCircularReads
         );
     // Somebody else may have sent the record, the same value, or a later value of its record key.
     let of_sends = entry.name == names::PHANTOM_READ

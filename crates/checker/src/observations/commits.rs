@@ -129,6 +129,20 @@ impl Commits {
         self.range(from, until, self.has(told, until).then_some(told))
     }
 
+    /// The row of the invocation of the last commit that had ended before this row, and that of its end. Commits that ended before the
+    /// first are void.
+    pub(crate) fn last_before(&self, row: usize) -> Option<(usize, usize)> {
+        self.known.all().below(END, row).greatest(INVOKED).map(|last| (last.invoked, last.row))
+    }
+
+    /// The commit of the highest offset up to `limit` that may have taken effect between the rows `since` and `until`.
+    pub(crate) fn highest(&self, since: usize, until: usize, limit: i64) -> Option<&Commit> {
+        let open = self.begun(until).map(|all| all.at_least(END, since).at_most(OFFSET, limit));
+        let counts = |commit: &Commit| commit.ended != Some(until);
+        let highest = open.into_iter().filter_map(|all| all.greatest_that(OFFSET, counts));
+        highest.max_by_key(|commit| commit.offset)
+    }
+
     /// Of the commits of unknown outcome, `only` those with this offset count.
     fn range(&self, from: usize, until: usize, only: Option<i64>) -> Option<Range> {
         let last = self.known.all().below(END, from).greatest(INVOKED)?;

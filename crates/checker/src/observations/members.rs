@@ -206,6 +206,8 @@ impl Members {
         let owned = self.by_process.get(&process).map(|member| &member.owned);
         let owns_some = owned.is_some_and(|owned| !owned.is_empty());
         let before = owned.filter(|_| !rebalances.is_empty()).cloned().unwrap_or_default();
+        let member = self.by_process.get(&process).filter(|_| !rebalances.is_empty());
+        let waited = member.map(|member| member.waiting.clone()).unwrap_or_default();
         let mut moved: BTreeMap<String, u32> = BTreeMap::new();
         for one in rebalances {
             one.keys.iter().for_each(|key| *moved.entry(key.clone()).or_default() += 1);
@@ -236,7 +238,11 @@ impl Members {
             };
             let Some(assigned) = member.waiting.remove(&key) else { continue };
             let is_clear = is_clear(&key);
-            if let Some(offset) = group.offset(0).filter(|_| is_clear || stood.is_some()) {
+            // A member that had read nothing since an earlier assignment has begun where its group was at some time since then.
+            let earlier = waited.get(&key).copied();
+            let is_known = is_clear || stood.is_some() || earlier.is_some();
+            if let Some(offset) = group.offset(0).filter(|_| is_known) {
+                let assigned = earlier.unwrap_or(assigned);
                 let at = (member.group.clone(), key);
                 let stood = stood.filter(|_| !is_clear);
                 self.starts.push(Start { at, assigned, row, offset, stood });

@@ -34,6 +34,11 @@ impl Move {
         Move { assigned, keys, sorted, generation }
     }
 
+    /// Whether it lists its topic-partitions.
+    pub(crate) fn names_keys(&self) -> bool {
+        self.sorted.is_some()
+    }
+
     /// Whether it was about this topic-partition, as far as it says.
     pub(crate) fn is_about(&self, key: &str) -> bool {
         let Some(keys) = &self.sorted else { return true };

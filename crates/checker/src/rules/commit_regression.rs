@@ -51,36 +51,44 @@ fn excuse(ctx: &Context<'_>, seen: &Committed, proof: usize) -> Option<Excuse> {
         .or_else(|| moved(ctx, &seen.at.1, proof, seen.row))
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let observed = ctx.observed();
-    let mut tally = Tally::new(ctx.options.examples_max);
+/// Every answer, after the last one about the same offset that had ended when it was asked for.
+pub(super) fn answers<'c>(
+    ctx: &'c Context<'_>,
+) -> impl Iterator<Item = (Option<&'c Committed>, &'c Committed)> {
     let mut answers: BTreeMap<&(String, String), Vec<&Committed>> = BTreeMap::new();
-    for seen in &observed.committed {
+    ctx.observed().committed.iter().map(move |seen| {
         let earlier = answers.entry(&seen.at).or_default();
         let before = earlier.iter().rfind(|before| before.row < seen.invoked).copied();
         earlier.push(seen);
-        let commits = observed.commits.get(&seen.at);
-        let range = commits.and_then(|c| match seen.offset {
-            Some(told) if ctx.has_all_commits(&seen.at.0) => {
-                c.beside_answer(seen.invoked, seen.row, told)
-            }
-            _ => c.between(seen.invoked, seen.row),
-        });
-        let case = match (range.filter(|range| seen.offset < Some(range.low)), before) {
-            (Some(range), _) => Some((range.low, range.proof, excuse(ctx, seen, range.proof))),
-            (None, Some(before)) => told_before(ctx, before, seen)
-                // Nobody knows since when it had been kept.
-                .filter(|_| !expired(ctx, &seen.at, 0, seen.row))
-                .map(|offset| {
-                    (
-                        offset,
-                        before.row,
-                        unknown_members(ctx, &seen.at.0, (before.invoked, seen.row)),
-                    )
-                }),
-            (None, None) => None,
-        };
-        if let Some((low, proof, excuse)) = case {
+        (before, seen)
+    })
+}
+
+/// The offset that an answer is below, the row that shows it, and what makes that legal.
+pub(super) fn regression(
+    ctx: &Context<'_>,
+    before: Option<&Committed>,
+    seen: &Committed,
+) -> Option<(i64, usize, Option<Excuse>)> {
+    let range = ctx.observed().commits.get(&seen.at).and_then(|c| match seen.offset {
+        Some(told) if ctx.has_all_commits(&seen.at.0) => {
+            c.beside_answer(seen.invoked, seen.row, told)
+        }
+        _ => c.between(seen.invoked, seen.row),
+    });
+    if let Some(range) = range.filter(|range| seen.offset < Some(range.low)) {
+        return Some((range.low, range.proof, excuse(ctx, seen, range.proof)));
+    }
+    let before = before?;
+    // Nobody knows since when it had been kept.
+    let offset = told_before(ctx, before, seen).filter(|_| !expired(ctx, &seen.at, 0, seen.row))?;
+    Some((offset, before.row, unknown_members(ctx, &seen.at.0, (before.invoked, seen.row))))
+}
+
+pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (before, seen) in answers(ctx) {
+        if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             let at = ctx.at_named(seen.row, &seen.at.1);
             tally.add(Standing::of(excuse.as_ref()), 0, at, ((seen, low, proof), excuse));
         }

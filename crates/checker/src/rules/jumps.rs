@@ -106,14 +106,20 @@ fn removal(ctx: &Context<'_>, jump: &Jump) -> String {
     format!("{} {BEHIND}.", retention.rule())
 }
 
-/// Whether everything that the consumer skipped may have been gone when it continued, or the record at its position was, so that it
-/// was reset.
+/// Whether the removal of records explains the skip: the record at the consumer's position may have been gone, so that it was reset, or
+/// each skipped record has a reason of its own to be absent, and for some that is their removal.
 fn is_gone(ctx: &Context<'_>, jump: &Jump) -> bool {
-    let places = passed(ctx, jump);
-    let by = jump.row as usize;
+    let (key, places, by) = (ctx.index.key(jump.key), passed(ctx, jump), jump.row as usize);
+    let is_removed = |place: u32| ctx.may_be_empty(jump.key, place, by);
+    let is_absent = |place: u32| {
+        let slot = key.picked_at(place);
+        (ctx.index.shows_uncommitted && !key.was_always_acknowledged(slot))
+            || (ctx.may_lose && !ctx.was_there(key, slot))
+            || is_removed(place)
+    };
     !places.is_empty()
         && (ctx.may_reset(jump.key, places.start, by)
-            || places.clone().all(|place| ctx.may_be_empty(jump.key, place, by)))
+            || (places.clone().all(is_absent) && places.clone().any(is_removed)))
 }
 
 /// Whether the group moved the topic-partition of this process from one of the two polls to the other.

@@ -47,6 +47,7 @@ mod stale_read;
 mod starved_partition;
 mod torn_transaction;
 mod truncated_log;
+mod unassigned_read;
 mod unseen;
 mod wrong_acknowledged_offset;
 mod wrong_offset_for_time;
@@ -144,7 +145,7 @@ impl Found {
 pub(crate) type Rule = fn(&Context<'_>) -> Found;
 
 /// Every anomaly of Kafka histories with its rule, except cycles, which one search finds together ([`cycles::search`]).
-pub(crate) const RULES: [(&Entry, Rule); 43] = [
+pub(crate) const RULES: [(&Entry, Rule); 44] = [
     (&durability::LOST_WRITE, lost_write::run),
     (&durability::LOST_TAIL, lost_tail::run),
     (&durability::LOST_HEAD, lost_head::run),
@@ -172,6 +173,7 @@ pub(crate) const RULES: [(&Entry, Rule); 43] = [
     (&groups::PHANTOM_COMMIT, phantom_commit::run),
     (&groups::REDELIVERY_OUTSIDE_WINDOW, redelivery_outside_window::run),
     (&groups::MISPLACED_COMMIT, misplaced_commit::run),
+    (&groups::UNASSIGNED_READ, unassigned_read::run),
     (&transactions::PRECOMMITTED_READ, precommitted_read::run),
     (&order::NONMONOTONIC_POLL, nonmonotonic_poll::run),
     (&order::INT_NONMONOTONIC_POLL, int_nonmonotonic_poll::run),

@@ -6,7 +6,9 @@
 //! offset that none of them has. If none of its commits had ended before, the group may have had an older offset, unless the history
 //! covers the topic-partition from its first record.
 //!
-//! An offset that was committed only before the group was deleted is also a case: deleting a group deletes its offsets.
+//! The offset is a register, so it is also a case if all commits of it had ended before something replaced it: a later commit, the
+//! deletion of the group, or whatever an earlier query found, which fixes the order of commits that raced. Where the offset went back by
+//! that, the case is one of `commit-regression`.
 //!
 //! Automatic commits are not recorded. If there may be some, only an offset that none of them can have is a case: one beyond the end
 //! of the log, or, if the group had an offset before or starts at the beginning, one beyond a record that none of its members ever
@@ -14,18 +16,60 @@
 //! members that are not in the history.
 
 use super::Found;
+use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
 use crate::facts::Context;
-use crate::facts::expiry::{deletion, expired, unknown_members};
+use crate::facts::expiry::{deletion, expired, pending, unknown_members};
 use crate::facts::lookups::rows_in;
 use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, asked_offsets};
-use perjury_history::Kind;
+use crate::report::Example;
+use perjury_history::{IsolationLevel, Kind};
+
+/// Why no commit explains an offset.
+#[derive(Debug, Clone, Copy)]
+enum Why {
+    /// Nobody committed it.
+    Never,
+    /// The operation in this row removed the group.
+    Removed(usize),
+    /// The operation in this row committed or found another offset.
+    Replaced(usize),
+}
+
+/// The row that shows that every commit of this offset had been replaced when the query began.
+fn replaced(
+    ctx: &Context<'_>,
+    before: Option<&Committed>,
+    seen: &Committed,
+    offset: i64,
+) -> Option<usize> {
+    let commits = ctx.observed().commits.get(&seen.at)?;
+    let may_be_stored = |offset: i64, since: usize, until: usize| {
+        commits.highest(since, until, offset).is_some_and(|commit| commit.offset == offset)
+    };
+    let last =
+        commits.last_before(seen.invoked).filter(|(_, row)| pending(ctx, *row, seen.row).is_none());
+    // An answer that no commit explains proves nothing, nor does one that may have missed a transaction's offsets.
+    let shows_another = |before: &&Committed| {
+        let since = commits.last_before(before.invoked).map_or(0, |(invoked, _)| invoked);
+        let is_stable = !ctx.observed().transactional.contains(&seen.at.0)
+            || ctx.promises.isolation(ctx.history, before.row)
+                == Some(IsolationLevel::ReadCommitted);
+        is_stable
+            && before
+                .offset
+                .is_some_and(|told| told != offset && may_be_stored(told, since, before.row))
+    };
+    let told = before.filter(shows_another).map(|before| (before.invoked, before.row));
+    let mut proofs = last.into_iter().chain(told);
+    proofs.find(|(since, _)| !may_be_stored(offset, *since, seen.row)).map(|(_, row)| row)
+}
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
-    for seen in &ctx.observed().committed {
+    for (before, seen) in answers(ctx) {
         let Some(offset) = seen.offset else { continue };
         let commits = ctx.observed().commits.get(&seen.at);
         let deletion =
@@ -39,7 +83,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 Standing::of(excuse.as_ref()).max(is_kept.into()),
                 0,
                 ctx.at_named(seen.row, &seen.at.1),
-                ((seen, offset, Some(deletion)), excuse),
+                ((seen, offset, Why::Removed(deletion)), excuse),
             );
             continue;
         }
@@ -53,9 +97,19 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 is_out_of_reach(ctx, seen, offset)
             }
         };
-        if was_committed
-            || !is_known()
-            || expired(ctx, &seen.at, 0, seen.row)
+        // A log of offsets that loses its end goes back to an earlier commit.
+        let is_register = ctx.has_all_commits(&seen.at.0)
+            && !ctx.promises.unclean()
+            && !ctx.promises.storage_at_risk();
+        let why = match was_committed {
+            true if is_register => replaced(ctx, before, seen, offset)
+                .filter(|_| regression(ctx, before, seen).is_none())
+                .map(Why::Replaced),
+            true => None,
+            false => is_known().then_some(Why::Never),
+        };
+        let Some(why) = why else { continue };
+        if expired(ctx, &seen.at, 0, seen.row)
             || ctx.observed().has_unnamed_source(&seen.at, offset, seen.row)
         {
             continue;
@@ -64,34 +118,37 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
         tally.add(
             Standing::of(excuse.as_ref()),
-            0,
+            i64::from(was_committed),
             ctx.at_named(seen.row, &seen.at.1),
-            ((seen, offset, None), excuse),
+            ((seen, offset, why), excuse),
         );
     }
-    Found::excused(tally, |(seen, offset, deletion)| {
-        let Committed { at: (group, key), row, .. } = seen;
-        let (around, fault) = ctx.fault_around(*row);
-        let refused = refused(ctx, seen, offset);
-        let why = match (deletion, refused) {
-            (Some(deletion), _) => {
-                format!("no member had committed since {} removed the group", ctx.op(deletion))
-            }
-            (None, Some(refused)) => {
-                format!("only {} had tried to commit, and that failed", ctx.op(refused))
-            }
-            (None, None) => "no member had committed".into(),
-        };
-        let text = format!(
-            "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.",
-            super::of_group(group),
-            ctx.op(*row),
-        );
-        let rows = deletion.or(refused).into_iter().chain([*row]);
-        let mut example = ctx.note(Some(key), Some(offset), rows, text);
-        example.fault = fault;
-        example
-    })
+    Found::excused(tally, |(seen, offset, why)| example(ctx, seen, offset, why))
+}
+
+fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Example {
+    let Committed { at: (group, key), row, .. } = seen;
+    let (around, fault) = ctx.fault_around(*row);
+    let (proof, why) = match (why, refused(ctx, seen, offset)) {
+        (Why::Removed(by), _) => {
+            (Some(by), format!("no member had committed since {} removed the group", ctx.op(by)))
+        }
+        (Why::Replaced(by), _) => {
+            (Some(by), format!("no member had committed since {} showed another one", ctx.op(by)))
+        }
+        (Why::Never, Some(by)) => {
+            (Some(by), format!("only {} had tried to commit, and that failed", ctx.op(by)))
+        }
+        (Why::Never, None) => (None, "no member had committed".into()),
+    };
+    let text = format!(
+        "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.",
+        super::of_group(group),
+        ctx.op(*row),
+    );
+    let mut example = ctx.note(Some(key), Some(offset), proof.into_iter().chain([*row]), text);
+    example.fault = fault;
+    example
 }
 
 /// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query

@@ -26,7 +26,7 @@ const UNNAMED: &str = "A commit that does not name its offsets or its group may 
                        the member began (Kafka consumer, commitSync).";
 
 /// Why a member may not resume at this offset: as far as anybody knew, the log had not come so far.
-fn out_of_range(ctx: &Context<'_>, start: &Start, offset: i64) -> Option<Excuse> {
+pub(super) fn out_of_range(ctx: &Context<'_>, start: &Start, offset: i64) -> Option<Excuse> {
     let key = ctx.index.key(ctx.key_named(&start.at.1)?);
     let place = key.index_from(offset.saturating_sub(1));
     let was_there = (place as usize) < key.len() && {

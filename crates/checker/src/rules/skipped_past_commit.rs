@@ -5,36 +5,42 @@
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
 //! then (see `observations::commits`), and against the member's own earlier position if it may have resumed from there. A
-//! case is a start above all of them, if a record between must have been there. Where clients may commit automatically
+//! case is a start beyond the nearest of them, if a record between must have been there. Where clients may commit automatically
 //! (`enable.auto.commit`, Kafka's default), which no history records, the group must not have received the record before.
 //! Records that may be gone are left out, and so are consumers that were moved on purpose, and those whose offsets expired or
 //! pointed to a record that was gone (`auto.offset.reset`).
 //!
 //! Without a known commit, a named group resumes at the latest just past what it received, or at the end that the log had then.
 //! So it is also a case if the member's first record had been acknowledged before the assignment, and the group never received
-//! a record in between. If all commits are explicit and there was none, a member starts at the beginning or the end of the log,
-//! whatever the group received.
+//! a record in between. An earlier owner that received nothing may have committed the end to which it was reset, so then its
+//! assignment counts. If all commits are explicit and none is known to have ended, a member starts at one of those that had begun, or at
+//! the beginning or the end of the log, whatever the group received.
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
 use super::Found;
+use super::redelivery_outside_window::out_of_range;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
+use crate::facts::lookups::rows_in;
 use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::Start;
 use perjury_history::KeyId;
+use std::collections::BTreeMap;
 
 /// What shows where a member may have begun.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Shown {
     /// The commit.
     Committed,
+    /// A commit that may have taken effect, or not.
+    Requested,
     /// The last poll of the group that got further than those before.
     Given,
-    /// The assignment: the group had committed nothing.
+    /// The assignment: the group had committed nothing that the member can have begun at.
     Nothing,
 }
 
@@ -62,25 +68,54 @@ fn between(ctx: &Context<'_>, id: KeyId, from: Resumes, start: &Start) -> Option
     Some((key.offset_at(place), key.picked_at(place)))
 }
 
+/// By group and topic-partition the rows of the starts so far, each with the last assignment that had led to a start by then.
+type Shows<'a> = BTreeMap<&'a (String, String), Vec<(usize, usize)>>;
+
+/// The row from which a member may have been reset to the end of the log and have committed that position by itself: the first assignment
+/// after the last one whose member showed where it began.
+fn first_reset(ctx: &Context<'_>, start: &Start, shown: &Shows<'_>) -> usize {
+    let shown = shown.get(&start.at).map_or(&[][..], Vec::as_slice);
+    let last = shown[..shown.partition_point(|(row, _)| *row < start.assigned)].last();
+    let after =
+        last.map_or(0, |(_, assigned)| ctx.history.pair(*assigned).unwrap_or(*assigned) + 1);
+    let silent = rows_in(ctx.given(&start.at.0, Some(&start.at.1)), after..start.row);
+    let first = silent.first().map(|row| ctx.invoked(*row).unwrap_or(*row));
+    first.map_or(start.assigned, |first| first.min(start.assigned))
+}
+
 /// Where the member may have begun given what the group had committed or received.
 ///
 /// Where nobody had committed anything, that is the beginning of the log, or its end.
-fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start) -> Option<Resumes> {
+fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start, shown: &Shows<'_>) -> Option<Resumes> {
     let commits = ctx.observed().commits.get(&start.at);
+    let has_all = ctx.has_all_commits(&start.at.0);
+    let nearest = |since: usize| commits?.highest(since, start.row, start.offset);
     if let Some(range) = commits.and_then(|c| c.between(start.assigned, start.row)) {
-        return Some(Resumes { offset: range.high, row: range.proof, shown: Shown::Committed });
+        // At an offset beyond the end of the log the member is reset.
+        let is_exact = has_all && out_of_range(ctx, start, range.high).is_none();
+        let since = commits?.last_before(start.assigned).filter(|_| is_exact);
+        let nearest = since.and_then(|(since, _)| nearest(since));
+        let offset = nearest.map_or(range.high, |commit| commit.offset);
+        let row = nearest
+            .filter(|commit| commit.offset < range.high && commit.row < start.row)
+            .map_or(range.proof, |commit| commit.row);
+        return Some(Resumes { offset, row, shown: Shown::Committed });
     }
     let key = ctx.index.key(id);
     let slot = key.slot_at_offset(start.offset).filter(|_| !ctx.begins_by_age())?;
-    // Otherwise it may be the end at which the member began.
-    let was_there = ctx.promises.config.from_beginning == Some(true)
-        || ctx.was_visible(key, slot, start.assigned);
-    let is_known = was_there && commits.is_none_or(|c| !c.has_begun(start.row));
+    // Otherwise it may be the end to which a member was reset.
+    let reset = if has_all { start.assigned } else { first_reset(ctx, start, shown) };
+    let was_there =
+        ctx.promises.config.from_beginning == Some(true) || ctx.was_visible(key, slot, reset);
     let nothing = Resumes { offset: 0, row: start.assigned, shown: Shown::Nothing };
     let begins_empty = || ctx.begins_empty(&start.at.1);
-    if is_known && ctx.has_all_commits(&start.at.0) && begins_empty() {
-        return Some(nothing);
+    if was_there && has_all && begins_empty() {
+        return Some(nearest(0).map_or(nothing, |commit| {
+            let row = if commit.row < start.row { commit.row } else { commit.invoked };
+            Resumes { offset: commit.offset, row, shown: Shown::Requested }
+        }));
     }
+    let is_known = was_there && commits.is_none_or(|c| !c.has_begun(start.row));
     if !is_known || start.at.0.is_empty() || ctx.deliveries().is_any_doubtful() {
         return None;
     }
@@ -99,10 +134,20 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start) -> Option<Resumes> {
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
+    let mut shown = Shows::new();
     for start in &ctx.observed().starts {
+        let own = shown.entry(&start.at).or_default();
+        own.push((start.row, own.last().map_or(0, |last| last.1).max(start.assigned)));
         let Some(id) = ctx.key_named(&start.at.1) else { continue };
-        let Some(mut from) = resumes(ctx, id, start) else { continue };
-        from.offset = from.offset.max(start.stood.unwrap_or(i64::MIN));
+        let Some(mut from) = resumes(ctx, id, start, &shown) else { continue };
+        // A client commits its position by itself, also one to which its application moved it.
+        let sought = match ctx.seeks().highest(ctx.history, &start.at.1, start.row) {
+            _ if ctx.has_all_commits(&start.at.0) => None,
+            Some(None) => continue,
+            sought => sought.flatten(),
+        };
+        let stood = start.stood.filter(|stood| *stood <= start.offset);
+        from.offset = [stood, sought].into_iter().flatten().fold(from.offset, i64::max);
         let key = ctx.index.key(id);
         let next = Some(key.index_from(from.offset)).filter(|place| (*place as usize) < key.len());
         let is_reset = next.is_some_and(|place| {
@@ -128,6 +173,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let by = ctx.op(from.row);
         let known = match from.shown {
             Shown::Committed => format!("Offset {} of {key} was committed{of} ({by})", from.offset),
+            Shown::Requested => {
+                format!("A commit of offset {} of {key} had been requested{of} ({by})", from.offset)
+            }
             Shown::Given => {
                 format!("Consumers had read {key}{of} up to offset {} ({by})", from.offset - 1)
             }

@@ -53,6 +53,8 @@ pub enum Clause {
     GroupOwnership,
     /// A member that was replaced does not commit.
     GroupFencing,
+    /// A consumer receives records only of the topic-partitions that it is assigned.
+    Assignment,
     /// An acknowledgement has the correct offset of its record.
     AcknowledgedOffset,
     /// A lookup by time returns the first record at or after that time.
@@ -122,6 +124,7 @@ impl Clause {
             Clause::TimeLookup => "correct offset lookup by time",
             Clause::GroupOwnership => "exclusive ownership of a partition in a group",
             Clause::GroupFencing => "the fencing of replaced members",
+            Clause::Assignment => "delivery from assigned partitions only",
             Clause::LastValue => "the durability of a key's last value",
             Clause::Deletion => "the permanence of deletions",
             Clause::Fencing => "the fencing of replaced producers",

@@ -28,6 +28,29 @@ pub const DOUBLE_OWNERSHIP: Entry = Entry {
     source: "Perjury's own definition, after Kafka's protocol guide (group membership) and KIP-848.",
 };
 
+pub const UNASSIGNED_READ: Entry = Entry {
+    name: "unassigned-read",
+    counted: (
+        "a consumer received records of a partition that it was not assigned",
+        "a consumer received records of a partition that it was not assigned, {n} times",
+    ),
+    title: "records of a partition that was not assigned",
+    origin: Origin::Perjury,
+    clause: Clause::Assignment,
+    meaning: "A poll returned records of a partition that its consumer had never been assigned, or no longer was.",
+    impact: "The application processes records that are not its own, perhaps while their owner does too.",
+    how: "Perjury follows what each consumer has: the partitions of its last assign, or those that its group assigned and has not \
+         revoked. It reports the first poll since then that returns records of another partition.",
+    causes: &[
+        "a client that hands out records which it had fetched before its assignment changed",
+        "a fetch response that is attributed to the wrong partition",
+        "an assignment that the history lacks",
+    ],
+    advice: "Look at what the client does with buffered records when its assignment changes.",
+    legal_if: "",
+    source: "Perjury's own definition, after Kafka's consumer (assign, poll).",
+};
+
 pub const ZOMBIE_COMMIT: Entry = Entry {
     name: "zombie-commit",
     counted: (
@@ -106,7 +129,8 @@ pub const PHANTOM_COMMIT: Entry = Entry {
     title: "a committed offset was found that nobody committed",
     origin: Origin::Perjury,
     clause: Clause::GroupCommits,
-    meaning: "A group's committed offset was committed by none of its members, or only in an aborted transaction.",
+    meaning: "A group's committed offset was committed by none of its members, only in an aborted transaction, or before another \
+              one that replaced it.",
     impact: "The group skips records permanently, or processes them again.",
     how: "Perjury compares each fetched committed offset with all commits of the group. It reports an offset that none of them can have \
           left. With auto-commit, it reports an offset that no consumer can have reached.",

@@ -70,7 +70,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 43] = [
+const RANKED: [&Entry; 44] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -98,6 +98,7 @@ const RANKED: [&Entry; 43] = [
     &groups::PHANTOM_COMMIT,
     &groups::REDELIVERY_OUTSIDE_WINDOW,
     &groups::MISPLACED_COMMIT,
+    &groups::UNASSIGNED_READ,
     &transactions::PRECOMMITTED_READ,
     &order::NONMONOTONIC_POLL,
     &order::INT_NONMONOTONIC_POLL,

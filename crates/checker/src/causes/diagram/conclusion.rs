@@ -257,6 +257,7 @@ fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
         names::DOUBLE_OWNERSHIP => {
             format!(", although {} owns the partition", chain::named(ctx, "consumer", first))
         }
+        names::UNASSIGNED_READ => ", although it is not assigned the partition".into(),
         names::PHANTOM_READ => ", which nobody had sent there".into(),
         names::RESURRECTED_WRITE => ", which an earlier consumer had found missing".into(),
         names::REALTIME_ORDER => ", ahead of a record that was written earlier".into(),

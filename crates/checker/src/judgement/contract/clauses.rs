@@ -139,6 +139,7 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         Clause::AcknowledgedOffset => acknowledged_offset(p),
         Clause::TimeLookup => ruling(Violation, TIME_LOOKUP),
         Clause::GroupOwnership | Clause::GroupFencing => ruling(Violation, membership(clause)),
+        Clause::Assignment => ruling(Violation, ASSIGNMENT),
         Clause::LastValue => last_value(p),
         Clause::Deletion => deletion(),
         Clause::Fencing => ruling(
@@ -277,6 +278,9 @@ fn cut(p: &Promises) -> Option<Rule> {
     }
     p.storage_at_risk().then(|| ruling(Unspecified, STORAGE))
 }
+
+const ASSIGNMENT: &str = "A poll returns records only of the partitions that its consumer is assigned, and an assign replaces the previous \
+                          assignment (Kafka consumer, assign, poll).";
 
 const STORAGE: &str = "A fault can destroy unsynced data, and no remaining replica is guaranteed to have the record: min.insync.replicas \
                        does not promise a second copy, or all replicas were hit at once (KIP-966; Kafka design, replication).";
