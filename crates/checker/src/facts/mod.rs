@@ -315,7 +315,8 @@ impl<'a> Context<'a> {
     /// history did and is elsewhere as well. That takes an unrecorded producer.
     pub(crate) fn was_written_again(&self, key: &KeyIndex, slot: Slot) -> bool {
         let claims = &self.history.claims;
-        let is_known = claims.states(Claim::StartedEmpty) && claims.states(Claim::AllProducers);
+        let is_known = (claims.states(Claim::StartedEmpty) && claims.states(Claim::AllProducers))
+            || (key.lowest_told == Some(0) && claims.has(Claim::AllProducers));
         let stands_twice = || key.first_and_last(slot).is_some_and(|(first, last)| first < last);
         let was_there = || {
             let read = key.first_read(slot);

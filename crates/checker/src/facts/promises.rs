@@ -59,6 +59,8 @@ pub(crate) struct Promises {
     pub(crate) elects_unclean: bool,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
+    /// Whether there are sends beside the transactions.
+    pub(crate) has_plain_sends: bool,
     /// Whether clients abort transactions in operations of their own, so that nobody knows which sends were undone.
     pub(crate) aborts_apart: bool,
     /// Whether there are transactions, and consumers are not shown what may be aborted.
@@ -172,6 +174,7 @@ impl Promises {
         }
         let has_transactions =
             config.transactional.unwrap_or_else(|| history.has(|f| *f == F::Txn));
+        let aborts_apart = history.has_op(|op| op == Op::AbortTransaction);
         let is_weak = matches!(config.acks, Some(Acks::None | Acks::Leader));
         let asks_for_all = |row: usize| is_weak && history.acks(row) == Some(Acks::All);
         let asks_for_less = |row: usize| !is_weak && is_plain(history, row);
@@ -189,7 +192,10 @@ impl Promises {
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
             elects_unclean: around.elects_unclean,
             has_transactions,
-            aborts_apart: history.has_op(|op| op == Op::AbortTransaction),
+            has_plain_sends: is_transactional_by_ids
+                && !aborts_apart
+                && history.has(|f| *f == F::Send),
+            aborts_apart,
             hides_uncommitted: has_transactions
                 && config.isolation_level != Some(IsolationLevel::ReadUncommitted),
             records_rebalances: subscribes

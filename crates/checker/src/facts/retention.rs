@@ -211,8 +211,8 @@ impl Beginnings {
         }
         // Responses during the run do not record when they were requested: they prove what was gone, not what was still there.
         let during = ctx.around.beginnings.iter().map(|(row, answer)| (answer, *row, 0));
-        let last =
-            ctx.around.final_read.iter().map(|read| (&read.beginnings, read.end, read.begin));
+        // Those of the final reads are requested after the last poll.
+        let last = ctx.around.final_read.iter().map(|read| (&read.beginnings, read.end, read.end));
         for (answer, row, since) in during.chain(last) {
             for (key, offset) in answer {
                 let Some(id) = ctx.key_named(key) else { continue };

@@ -9,6 +9,8 @@
 //! changes. What they saw (`peek`) is checked against that log and against what they saw before, with one case for each key
 //! and offset.
 //!
+//! A transaction that aborts, or whose outcome is unknown, keeps the offsets that its records were told: no other value may be there.
+//!
 //! If acknowledgements are not durable (by each operation's own acks, if recorded), a lost record's offset is reused. So a
 //! case is sound only if two of the values must stay there: because their acknowledgements are durable, or because they were
 //! *polled* at the offset, since consumers see only what every in-sync replica has.
@@ -18,10 +20,11 @@ use super::observe::Observations;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::tally::Tally;
-use crate::observations;
+use crate::observations::{self, writes_count};
+use crate::options::Contract;
 use crate::report::Example;
 use crate::words;
-use perjury_history::{KeyId, Scalar};
+use perjury_history::{KeyId, Kind, Scalar};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -63,7 +66,41 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         seen = Observations::collect(ctx, tally.cases().map(|c| (c.key, offset(c.key, c.index))));
     }
     let found = Found::of(tally, |case| example(ctx, &seen, &case));
-    found.and(peeked(ctx), ctx.options.examples_max)
+    let max = ctx.options.examples_max;
+    found.and(peeked(ctx), max).and(uncommitted(ctx), max)
+}
+
+/// The offsets that transactions without a commit were told, and at which the log has another value.
+fn uncommitted(ctx: &Context<'_>) -> Found {
+    if ctx.options.contract != Contract::Kafka || !ctx.promises.has_transactions {
+        return Found::default();
+    }
+    let mut tally = Tally::new(ctx.options.examples_max);
+    let rows =
+        ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
+    for row in rows.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
+        ctx.index.for_each_write(row, |id, slot, offset| {
+            let key = ctx.index.key(id);
+            let Some((offset, other)) = offset.and_then(|at| Some((at, key.slot_at_offset(at)?)))
+            else {
+                return;
+            };
+            // An offset with several values has its case already, and a weak acknowledgement may have named it first.
+            let is_taken = other != slot
+                && key.rivals_at(key.index_from(offset)).is_empty()
+                && key.first_read(other).is_some()
+                && key.writer_at(other, offset).is_none_or(|w| ctx.promises.durable(ctx.acks(w)))
+                && (!key.was_sent_again(other) || !ctx.may_lose);
+            if is_taken && ctx.promises.durable(ctx.acks(row)) {
+                tally.add_at(true, 0, (ctx.at(row, id), Some(offset)), (id, offset, [slot, other]));
+            }
+        });
+    }
+    let seen = Observations::collect(ctx, tally.cases().map(|(id, offset, ..)| (*id, *offset)));
+    Found::of(tally, |(id, offset, slots)| {
+        let index = ctx.index.key(id).index_from(offset);
+        example(ctx, &seen, &Case { key: id, index, slots: slots.map(|slot| slot.0).to_vec() })
+    })
 }
 
 /// The peek that returned an unexpected value, and the source of the expected one.

@@ -49,7 +49,8 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
         let first = LazyCell::new(|| sent().filter_map(place).min());
         for slot in key.slots_with(Sign::Unsent) {
             let is_before = place(slot).is_some_and(|place| {
-                key.offset_at(place) >= 0 && first.is_none_or(|first| place < first)
+                (0..key.lowest_told.unwrap_or(i64::MAX)).contains(&key.offset_at(place))
+                    && first.is_none_or(|first| place < first)
             });
             all.push(Phantom { key: id, slot, is_before });
         }

@@ -85,6 +85,8 @@ pub(crate) struct KeyIndex {
     /// Whether any value [was sent again](Self::was_sent_again).
     has_repeats: bool,
     pub(super) senders: Senders,
+    /// The lowest offset that any send was told, whatever became of its transaction. Nothing from there on is older than the history.
+    pub(crate) lowest_told: Option<i64>,
     /// The slot that all tombstones share.
     tombstone: Option<Slot>,
     /// The values that have each [`Sign`], ascending.
@@ -393,6 +395,9 @@ impl KeyIndex {
         };
         self.writers[slot as usize] = row;
         self.invocations[slot as usize] = invoked.unwrap_or(NONE);
+        if offset >= Some(0) && self.lowest_told.is_none_or(|lowest| offset < Some(lowest)) {
+            self.lowest_told = offset;
+        }
         match (kind, offset) {
             (Kind::Ok, Some(offset)) => self.put(offset, slot),
             (Kind::Info, Some(offset)) => self.pending.push((row, offset, slot)),

@@ -8,7 +8,7 @@ use super::{Index, KeyIndex};
 use crate::observations::{Ends, HIGH_WATERMARK, Observed, writes_count};
 use crate::options::Contract;
 use perjury_history::Claim;
-use perjury_history::{KeyId, Kind, MopRef, Scalar};
+use perjury_history::{KeyId, MopRef, Scalar};
 use std::collections::BTreeMap;
 
 /// The history's first writes to one topic-partition.
@@ -55,7 +55,7 @@ impl Index<'_> {
                 let MopRef::Send { key, offset, .. } = mop else { continue };
                 let Some(first) = all.get_mut(&key) else { continue };
                 first.sent.get_or_insert(row);
-                let own = offset.filter(|at| *at >= 0 && history.kind(row) == Kind::Ok);
+                let own = offset.filter(|at| *at >= 0 && history.kind(row).is_completion());
                 let own = own.map(|offset| (offset, row));
                 first.acknowledged = first.acknowledged.into_iter().chain(own).min();
             }

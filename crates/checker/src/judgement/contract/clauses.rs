@@ -308,7 +308,10 @@ fn isolation_unknown(what: &str) -> Rule {
 }
 
 fn aborted_reads(p: &Promises) -> Rule {
-    match (p.config.transactional, p.config.isolation_level) {
+    // No isolation level shows what a plain producer failed to write, and each read of an aborted record is judged by its own level.
+    let hides = p.config.isolation_level == Some(IsolationLevel::ReadCommitted);
+    match (p.config.transactional.filter(|_| hides || !p.has_plain_sends), p.config.isolation_level)
+    {
         (Some(true), Some(IsolationLevel::ReadUncommitted)) => ruling(
             Allowed,
             "isolation.level=read_uncommitted shows records of aborted transactions (Kafka consumer configuration, \
