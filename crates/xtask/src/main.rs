@@ -23,6 +23,7 @@ mod python;
 mod record;
 mod release;
 mod soak;
+mod specification;
 mod test;
 mod tidy;
 mod typed;
@@ -65,6 +66,8 @@ enum Command {
     ComparePorcupine,
     /// Judge damaged copies of the corpus; with --deep, mutate the rules' source and expect tests to fail.
     Mutants(mutants::Args),
+    /// Hold the checker against the specification on generated histories: legal ones, incomplete ones, and ones with a violation.
+    Specification(specification::Args),
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -94,6 +97,7 @@ fn run(command: Command) -> Result<()> {
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
+        Command::Specification(args) => specification::run(&args),
         Command::Record(args) => record::run(&args),
         Command::Release(args) => release::run(&args),
     }

@@ -153,3 +153,21 @@ fn a_history_names_only_the_recorders_scratch_folder_and_loopback() {
         assert_eq!(hosts.collect::<BTreeSet<_>>(), ["127.0.0.1".to_owned()].into(), "{}", run.name);
     }
 }
+
+#[test]
+fn the_specification_explains_every_topic_partition_of_every_valid_run() {
+    let valid = RECORDED.iter().filter(|run| run.report.verdict == Verdict::Valid);
+    let mut explained = 0;
+    for Recorded { name, history, .. } in valid {
+        let decisions = perjury_checker::decisions(history, &perjury_checker::Options::default());
+        assert_eq!(decisions.len(), history.keys_len(), "{name}");
+        for (key, decision) in decisions {
+            assert!(
+                matches!(decision, perjury_checker::Decision::Legal(_)),
+                "{name}, {key}: {decision:?}"
+            );
+            explained += 1;
+        }
+    }
+    assert!(explained > 30, "{explained}");
+}

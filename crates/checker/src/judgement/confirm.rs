@@ -11,7 +11,7 @@ use crate::facts::Context;
 use crate::facts::tally::{Excuse, Standing};
 use crate::facts::trace::traces;
 use crate::names;
-use crate::observations::{Field, Op};
+use crate::observations::{Field, Op, Recording};
 use crate::options::Contract;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies whose cases rest on nothing but what a trace has.
-const SPECIFIED: [&str; 20] = [
+const SPECIFIED: [&str; 21] = [
     names::LOST_WRITE,
     names::LOST_TAIL,
     names::LOST_HEAD,
@@ -34,6 +34,7 @@ const SPECIFIED: [&str; 20] = [
     names::PHANTOM_READ,
     names::G1A,
     names::REALTIME_ORDER,
+    names::NONMONOTONIC_SEND,
     names::INT_NONMONOTONIC_SEND,
     names::POLL_SKIP,
     names::INT_POLL_SKIP,
@@ -48,7 +49,7 @@ const SPECIFIED: [&str; 20] = [
 /// Longer histories are not confirmed: a trace takes several times the memory of its rows.
 const EVENTS_MAX: usize = 1_000_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
-const STEPS: u64 = 20_000;
+const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
 
 const UNDECIDED: &str = "Some violations rest on their rules alone: the search for an execution of Kafka that explains them used up its budget.";
@@ -97,6 +98,17 @@ fn opinion(trace: &Trace) -> Opinion {
     }
 }
 
+/// Whether a case that cites this row rests on something that no trace has: what a `peek` saw, or an order of sends that their
+/// invocations and completions do not give.
+fn is_beyond(history: &Recording<'_>, entry: &Entry, row: usize) -> bool {
+    let is_of_sends = matches!(entry.name, names::NONMONOTONIC_SEND | names::REALTIME_ORDER);
+    let is_unordered = || {
+        history.says_at(row, Field::Producer)
+            || (history.pair(row).is_none() && history.first() == 0)
+    };
+    history.op(row) == Op::Peek || (is_of_sends && is_unordered())
+}
+
 impl Confirmation {
     /// The same cases, but those on topic-partitions that the specification explains no longer count as violations.
     pub(crate) fn of(
@@ -123,9 +135,7 @@ impl Confirmation {
         let key_of = |example: &Example| {
             let is_beyond = |op: &u64| {
                 let row = usize::try_from(*op).ok().filter(|row| *row < history.len());
-                row.is_some_and(|row| {
-                    history.op(row) == Op::Peek || history.says_at(row, Field::Producer)
-                })
+                row.is_some_and(|row| is_beyond(history, entry, row))
             };
             ctx.key_named(example.key.as_deref().filter(|_| !example.ops.iter().any(is_beyond))?)
         };
