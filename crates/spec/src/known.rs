@@ -2,8 +2,8 @@
 //! consumer will read has to be filled with the value that it will find there.
 
 use crate::trace::{
-    Ack, Destination, Group, Offset, Operation, Outcome, Partition, Producer, Request, Row, Topic,
-    Transaction, Value, Write,
+    Ack, Datum, Destination, Group, Offset, Operation, Outcome, Partition, Producer, Request, Row,
+    Topic, Transaction, Write,
 };
 use perjury_history::{Acks, Claim, IsolationLevel};
 use rustc_hash::FxHashMap;
@@ -43,7 +43,7 @@ impl Sent<'_> {
 /// What an offset must hold.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Shown {
-    pub(crate) value: Value,
+    pub(crate) value: Datum,
     /// The write that was acknowledged there.
     pub(crate) write: Option<WriteId>,
 }
@@ -89,13 +89,13 @@ pub(crate) struct Known<'t> {
     pub(crate) open_since: Vec<Row>,
     /// All writes, in the order of their invocations; the lists below keep that order.
     pub(crate) writes: Vec<Sent<'t>>,
-    pub(crate) by_value: FxHashMap<Value, Vec<WriteId>>,
-    pub(crate) by_key: FxHashMap<Option<Value>, Vec<WriteId>>,
+    pub(crate) by_value: FxHashMap<Datum, Vec<WriteId>>,
+    pub(crate) by_key: FxHashMap<Option<Datum>, Vec<WriteId>>,
     /// The writes that must be in the log, at an offset that nobody may have seen.
     pub(crate) floating: Vec<WriteId>,
     pub(crate) shown: BTreeMap<Offset, Shown>,
     /// The highest offset at which each value is shown.
-    pub(crate) last_shown: FxHashMap<Value, Offset>,
+    pub(crate) last_shown: FxHashMap<Datum, Offset>,
     /// Every offset that the trace names. Between two of them all offsets are alike.
     pub(crate) landmarks: BTreeSet<Offset>,
     /// The offsets between two records of one response, as ranges by their starts.

@@ -8,7 +8,7 @@ pub type Row = usize;
 /// An offset in a partition.
 pub type Offset = i64;
 /// A record's value or key. Only equality matters, and several records may have the same one.
-pub type Value = i64;
+pub type Datum = i64;
 /// A consumer group.
 pub type Group = u32;
 /// A transaction. Its outcome is all that partitions have in common.
@@ -115,9 +115,9 @@ pub struct Producer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Write {
     /// Its value.
-    pub value: Value,
+    pub value: Datum,
     /// Its key, if that is known.
-    pub key: Option<Value>,
+    pub key: Option<Datum>,
     /// Whether it deletes its key.
     pub is_tombstone: bool,
     /// The row from which it is older than `retention.ms`.
@@ -143,7 +143,7 @@ pub struct Record {
     /// Its offset.
     pub offset: Offset,
     /// Its value.
-    pub value: Value,
+    pub value: Datum,
 }
 
 /// The settings of a consumer.

@@ -1,4 +1,5 @@
 //! A program in the style of 0.2.0.
+#![expect(deprecated, reason = "these are the paths of 0.2.0")]
 
 use crate::{BOTH, OVERWRITTEN, kafka, register};
 use perjury_checker::{Options, Verdict, check, linearizable, shrink};

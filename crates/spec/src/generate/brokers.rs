@@ -1,7 +1,7 @@
 //! The brokers: replication, elections, markers, retention and compaction.
 
 use super::World;
-use crate::trace::{Offset, Outcome, Record, Row, Transaction, Value};
+use crate::trace::{Datum, Offset, Outcome, Record, Row, Transaction};
 use perjury_history::IsolationLevel;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 pub(super) struct Stored {
     /// Its send, by the row of the invocation and its place there.
     pub(super) send: (Row, usize),
-    pub(super) value: Value,
-    pub(super) key: Value,
+    pub(super) value: Datum,
+    pub(super) key: Datum,
     pub(super) transaction: Option<Transaction>,
     pub(super) is_compacted: bool,
 }

@@ -3,12 +3,12 @@
 use super::brokers::{Stored, offset};
 use super::features::CLOCK_ROWS;
 use super::{Call, World};
-use crate::trace::{Ack, Outcome, Producer, Request, Row, Value, Write};
+use crate::trace::{Ack, Datum, Outcome, Producer, Request, Row, Write};
 use perjury_history::Acks;
 use serde_json::json;
 
 /// The value of tombstones.
-pub(super) const TOMBSTONE: Value = 0;
+pub(super) const TOMBSTONE: Datum = 0;
 
 /// A send or a transaction.
 #[derive(Debug, Clone)]
@@ -61,7 +61,7 @@ impl World {
     }
 
     fn writes(&mut self, invoked: Row, count: usize) -> Vec<(usize, Write)> {
-        let key = Value::try_from(self.below(3)).ok().filter(|_| self.features.compacted);
+        let key = Datum::try_from(self.below(3)).ok().filter(|_| self.features.compacted);
         let is_tombstone = key.is_some() && self.one_in(8);
         let expires = self.features.retention.map(|rows| invoked + rows - CLOCK_ROWS);
         let write = |_| {

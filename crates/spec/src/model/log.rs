@@ -3,7 +3,7 @@
 use super::{Impossible, Model, Step};
 use crate::known::{Known, Rising, Shown, WriteId};
 use crate::moves::{Ground, Move};
-use crate::trace::{Ack, Offset, Operation, Outcome, Row, Value};
+use crate::trace::{Ack, Datum, Offset, Operation, Outcome, Row};
 use perjury_history::{Claim, IsolationLevel};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
@@ -12,7 +12,7 @@ use std::ops::Range;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
     pub(crate) offset: Offset,
-    pub(crate) value: Value,
+    pub(crate) value: Datum,
     /// The send that wrote it; none if that was not recorded.
     pub(crate) write: Option<WriteId>,
 }
@@ -295,7 +295,7 @@ impl Model<'_> {
             && !(is_first && is_overtaken && sent.producer.ordered)
     }
 
-    fn append(&mut self, offset: Offset, value: Value, origin: Origin) {
+    fn append(&mut self, offset: Offset, value: Datum, origin: Origin) {
         let write = match origin {
             Origin::Unrecorded(by) => {
                 self.make(by);

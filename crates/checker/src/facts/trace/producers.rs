@@ -3,16 +3,16 @@
 use super::Traces;
 use crate::observations::{RecordKey, writes_count};
 use perjury_history::{Acks, KeyId, MopRef, ValueId};
-use perjury_spec::trace::{Ack, Outcome, Producer, Request, Value, Write};
+use perjury_spec::trace::{Ack, Datum, Outcome, Producer, Request, Write};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// The record keys, by numbers.
 #[derive(Debug, Default)]
 pub(super) struct Producers {
-    numbers: FxHashMap<String, Value>,
+    numbers: FxHashMap<String, Datum>,
     /// The key with which consumers received a value; none if they received it with several.
-    shown: FxHashMap<(KeyId, ValueId), Option<Value>>,
+    shown: FxHashMap<(KeyId, ValueId), Option<Datum>>,
 }
 
 impl Producers {
@@ -32,8 +32,8 @@ impl Producers {
         producers
     }
 
-    fn number(&mut self, key: &str) -> Value {
-        let next = Value::try_from(self.numbers.len()).unwrap_or(Value::MAX);
+    fn number(&mut self, key: &str) -> Datum {
+        let next = Datum::try_from(self.numbers.len()).unwrap_or(Datum::MAX);
         self.numbers
             .get(key)
             .copied()
