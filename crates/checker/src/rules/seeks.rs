@@ -1,7 +1,7 @@
 //! Consumers that do not resume at the offset of their seek.
 //!
-//! A seek is checked if a record at its offset was visible to all by then, so that it was not out of range, and if nothing else may
-//! have moved the consumer before it received its next record there.
+//! A seek is checked if a record at its offset or just before was visible to all by then, so that it was not out of range, and if nothing
+//! else may have moved the consumer before it received its next record there.
 
 use super::Found;
 use super::misplaced_commit::left_out;
@@ -69,8 +69,11 @@ fn landings(ctx: &Context<'_>) -> Vec<Landing> {
 fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
     let Landing { key: id, seek: (seek, named), poll: (poll, offset) } = *landing;
     let key = ctx.index.key(id);
-    let Some(slot) = key.slot_at_offset(named) else { return false };
-    ctx.was_visible(key, slot, ctx.invoked(seek).unwrap_or(seek))
+    let by = ctx.invoked(seek).unwrap_or(seek);
+    let was_visible =
+        |at: i64| key.slot_at_offset(at).is_some_and(|slot| ctx.was_visible(key, slot, by));
+    key.slot_at_offset(named).is_some()
+        && (was_visible(named) || was_visible(named.saturating_sub(1)))
         && !ctx.may_be_empty(id, key.index_from(named), poll)
         && (offset < named || left_out(ctx, id, (named, offset, poll), None).is_some())
 }
