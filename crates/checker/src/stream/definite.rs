@@ -10,7 +10,8 @@ use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
 use crate::report::{Example, Judgement, Report};
 use perjury_history::{
-    Acks, Claim, Claims, Configuration, Header, History, HistoryBuilder, Process, Scalar, SubVia,
+    Acks, Claim, ClaimSource, Claims, Configuration, Header, History, HistoryBuilder, Process,
+    Scalar, SubVia,
 };
 use perjury_linear::Limits;
 use std::collections::BTreeMap;
@@ -18,7 +19,9 @@ use std::collections::BTreeMap;
 /// What must hold for a violation on a window to be one of the whole history.
 #[derive(Debug, Clone, Copy)]
 enum Needs {
-    /// The history has this claim, and the window has not lost it.
+    /// Nobody denies this claim, and the window has not lost it.
+    Keeps(Claim),
+    /// The same, and the history has it.
     Has(Claim),
     /// The same, and it is stated: one that only follows from the format gives way to a later row.
     States(Claim),
@@ -36,10 +39,12 @@ enum Needs {
     NoGroups,
 }
 
-use Needs::{AllSends, Has, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States};
+use Needs::{
+    AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
+};
 
-const PROMISES: Needs = Has(Claim::AllFaults);
-const CONSUMERS: Needs = Has(Claim::AllSeeks);
+const PROMISES: Needs = Keeps(Claim::AllFaults);
+const CONSUMERS: Needs = Keeps(Claim::AllSeeks);
 const CLOCK: Needs = States(Claim::OneClock);
 
 /// The anomalies that can be definite.
@@ -139,6 +144,9 @@ impl Grounds<'_> {
     fn meet(&self, need: Needs) -> bool {
         let (history, config) = (self.window.history(), self.config);
         match need {
+            Keeps(claim) => {
+                self.claims.has(claim) || self.claims.source(claim) == ClaimSource::Format
+            }
             Has(claim) => self.claims.has(claim),
             States(claim) => self.claims.states(claim),
             AllSends => self.window.is_whole() && history.has_invocations(),

@@ -12,8 +12,9 @@
 //! record only under the claim `unique-values`.
 //!
 //! It is checked before it forgets, and when somebody asks: if half of it is new, or if an event did more than continue the logs. Checks of
-//! the last kind are rationed, so that an event costs a constant on average however often one asks. Only a caller that asks often, while
-//! such events keep coming, learns of a violation late: after at most as many events again as the window holds.
+//! the last kind are rationed, so that an event costs a constant on average however often one asks. A caller that asks often learns of a
+//! violation late if such events keep coming, or if offsets and values do not show it: after at most as many events again as the window
+//! holds.
 //!
 //! # What is definite when
 //! | at once | only at the end |

@@ -198,7 +198,13 @@ impl Log {
             return false;
         }
         let was_passed = self.forgotten < Some(offset) && Some(offset) < self.reached;
-        self.offsets.insert(offset, value.clone()).is_some() || was_at.is_some() || was_passed
+        let before = self.offsets.insert(offset, value.clone());
+        // Whichever of two values at one offset is seen next, that is news.
+        for rival in before.iter().filter(|other| *other != value).flat_map(|other| [other, value])
+        {
+            self.values.get_mut(rival).into_iter().for_each(|known| known.offset = None);
+        }
+        before.is_some() || was_at.is_some() || was_passed
     }
 
     /// Counts the acknowledged values below an offset that nobody has read.

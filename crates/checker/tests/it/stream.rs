@@ -282,3 +282,13 @@ fn a_window_that_has_forgotten_finds_a_duplicate_of_a_unique_value() {
     let live = followed(&written(json!({"claims": {"unique-values": true}}), rows), 16);
     assert_eq!(live.counts()["duplicate"], 1);
 }
+
+#[test]
+fn what_one_format_or_a_weak_acknowledgement_leaves_open_hides_no_other_violation() {
+    let names = ["too-large-for-a-verifiable-producer", "two-readers-disagree-with-acks-1"];
+    let cases = support::corpus();
+    for name in names {
+        let case = cases.iter().find(|case| case.name.ends_with(name)).unwrap();
+        assert_eq!(followed(&support::read(&case.path), 1_000).status().violations, 1, "{name}");
+    }
+}
