@@ -153,14 +153,15 @@ fn is_left_out(ctx: &Context<'_>, id: KeyId, slot: Slot, writer: usize) -> bool 
     behind.is_some_and(is_whole) && ctx.promises.of_case(ctx.history, None, &[writer]).keeps_order()
 }
 
-/// By place the row of the first poll that went past it, or found it taken by something else, as far as the history shows from
+/// By place the rows of the first and the last poll that went past it, or found it taken by something else, as far as the history shows from
 /// where consumers read.
-fn went_past(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<u32> {
+fn went_past(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> [Vec<u32>; 2] {
     let passages = ctx.walk.passages.get(id.index()).map(Vec::as_slice).unwrap_or_default();
     // A consumer that was reset past records because the log had been cut did not skip them.
     let is_moved = |gap: &&Gap| gap.first > 0 && ctx.may_reset(id, gap.first, gap.row as usize);
     let mut passages: Vec<Gap> = passages.iter().filter(|gap| !is_moved(gap)).copied().collect();
     passages.sort_unstable_by_key(|passage| passage.row);
+    let last = cover(key.len(), passages.iter().rev().copied());
     let mut rows = cover(key.len(), passages.into_iter());
     for (place, slots) in key.conflicts() {
         let reads = slots.iter().filter_map(|slot| key.first_read(Slot(*slot)));
@@ -168,7 +169,7 @@ fn went_past(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Vec<u32> {
         let row = &mut rows[place as usize];
         *row = first.unwrap_or(NONE).min(*row);
     }
-    rows
+    [rows, last]
 }
 
 /// Whether every record of an operation was written for certain. That one of them was read says so of the others only if they
@@ -196,9 +197,10 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
                 last <= bound && !ctx.may_be_gone(id, slot, None)
             }
             Some((first, last)) => {
-                let rows = rows.get_or_init(|| went_past(ctx, id, key));
-                let by = rows[first as usize].max(rows[last as usize]);
-                by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
+                rows.get_or_init(|| went_past(ctx, id, key)).iter().any(|rows| {
+                    let by = rows[first as usize].max(rows[last as usize]);
+                    by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
+                })
             }
             None if contract == Contract::Jepsen => false,
             None if ctx.history.recorder == Recorder::Printed => {

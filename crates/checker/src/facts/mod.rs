@@ -105,6 +105,7 @@ fn tables(
 ) -> (Vec<KeyIndex>, Vec<Misnamed>) {
     let mut tables = Index::tables(history, options.threads);
     index::mark_tombstones(history, &mut tables, options.contract);
+    tables.iter_mut().for_each(|table| table.is_by_place = options.contract == Contract::Kafka);
     index::mark_unplaced(history, &mut tables, options.contract, peers);
     // The reference checker treats every reported offset as a position in the log.
     let mut misnamed = match options.contract {

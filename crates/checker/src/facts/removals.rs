@@ -9,7 +9,7 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::observations::{Deletion, Field, RecordKey, Recording, writes_count};
 use crate::points::{Points, by_name, figure};
-use perjury_history::{KeyId, Kind, MopRef};
+use perjury_history::{KeyId, Kind, MopRef, OpError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
@@ -79,12 +79,18 @@ impl Removals {
         }
         for ((id, _), register) in &mut all.registers {
             register.sends.sort_by_key(|send| send.offset);
-            let highest = register.sends.last().and_then(|send| send.offset);
-            let anywhere = register.sends.iter().filter(|send| send.offset.is_none()).count();
+            // The cleaner drops aborted records, so they supersede nothing.
+            let lasting = || register.sends.iter().filter(|send| !is_aborted(ctx, send.row));
+            let highest = lasting().filter_map(|send| send.offset).max();
+            let anywhere = lasting().filter(|send| send.offset.is_none()).count();
             for send in &register.sends {
-                let others = anywhere - usize::from(send.offset.is_none());
+                let is_aborted = is_aborted(ctx, send.row);
+                let others = anywhere - usize::from(send.offset.is_none() && !is_aborted);
                 let unkeyed = all.unkeyed.get(id).copied();
-                let gone = send.tombstone || others > 0 || send.offset < highest.max(unkeyed);
+                let gone = send.tombstone
+                    || (is_aborted && !ctx.index.key(*id).was_sent_again(send.slot))
+                    || others > 0
+                    || send.offset < highest.max(unkeyed);
                 *all.superseded.entry((*id, send.slot)).or_default() |= gone;
             }
         }
@@ -186,6 +192,14 @@ impl Removals {
                 && place.zip(deletion.below).is_none_or(|(place, below)| place < below)
         })
     }
+}
+
+/// Whether the operation that ends in this row is a transaction that certainly did not commit.
+fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
+    let is_open = |error: &OpError| ctx.promises.leaves_open(error) || error.leaves_commit_open();
+    ctx.history.kind(row) == Kind::Fail
+        && ctx.promises.atomic(ctx.history.f(row))
+        && !ctx.history.error(row).is_some_and(is_open)
 }
 
 /// Whether the history says anything of the keys of records.

@@ -358,7 +358,8 @@ impl Beginnings {
                     seen.shown == Shown::Reported || !ctx.promises.reads_from_followers();
                 is_leaders
                     && !is_below(seen.offset)
-                    && !ctx.around.may_have_moved(ctx.history, by, seen.row)
+                    && (is_settled(ctx, by)
+                        || !ctx.around.may_have_moved(ctx.history, by, seen.row))
             })
         };
         may_be_cut && !by.is_some_and(was_there)
@@ -389,6 +390,17 @@ impl Beginnings {
             all.seen.into_iter().map(ordered).collect()
         })
     }
+}
+
+/// Whether this row belongs to final reads that began after the last fault had ended and during which no leader changed.
+fn is_settled(ctx: &Context<'_>, row: usize) -> bool {
+    let around = ctx.around;
+    let read = around.final_read.as_ref().filter(|read| (read.begin..=read.end).contains(&row));
+    read.and_then(|read| ctx.history.time(read.begin)).is_some_and(|begin| {
+        around.foreign.is_empty()
+            && around.last_during(begin, i64::MAX, |_| true).is_none()
+            && around.next_leader(None, begin).is_none()
+    })
 }
 
 /// The places of records whose timestamps are older than retention allows, checked against the newest one of all.

@@ -1,8 +1,8 @@
 //! Consumers with `read_uncommitted` that skip a record of an aborted transaction.
 //!
 //! An abort leaves its records in the log, and only `read_committed` consumers filter them out. So it is a skip if one `read_uncommitted`
-//! poll returns records on both sides of an offset that was acknowledged to a failed transaction, in a log that cannot lose or remove
-//! records. The walk misses this, since the sends of failed operations are not in the version order.
+//! poll returns records on both sides of an offset that was acknowledged to a transaction that failed or has no outcome, unless the
+//! log may have lost or removed that record. The walk misses this, since the sends of failed operations are not in the version order.
 
 use super::Found;
 use crate::facts::Context;
@@ -19,13 +19,19 @@ fn aborted(ctx: &Context<'_>) -> BTreeMap<(KeyId, i64), (Slot, usize)> {
     let mut all = BTreeMap::new();
     let applies = ctx.options.contract == Contract::Kafka
         && ctx.promises.reads_uncommitted()
-        && !ctx.is_removing
-        && !ctx.may_lose;
+        && ctx.promises.config.compacted != Some(true)
+        && !ctx.may_be_compacted;
     if !applies {
         return all;
     }
-    let failed = ctx.history.client_rows(writes_count, |kind| kind == Kind::Fail);
-    for row in failed.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
+    let failed =
+        ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
+    let stays = |row: &usize| {
+        ctx.promises.atomic(ctx.history.f(*row))
+            && ctx.promises.durable(ctx.acks(*row))
+            && !ctx.index.must_have_committed(*row)
+    };
+    for row in failed.filter(stays) {
         ctx.index.for_each_write(row, |id, slot, offset| {
             all.extend(offset.map(|offset| ((id, offset), (slot, row))));
         });
@@ -55,8 +61,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 let Some((from, to)) = pair.filter(|(from, to)| from < to) else { continue };
                 // A skip over a committed record is already reported.
                 let is_counted = (key.index_from(from + 1)..key.index_from(to))
-                    .any(|place| key.was_sent(key.picked_at(place), Kind::Ok));
+                    .any(|place| key.is_committed_at(place));
                 let passed = aborted.range((id, from + 1)..(id, to)).next();
+                let passed = passed.filter(|(_, (slot, _))| {
+                    !ctx.is_removing
+                        || !(ctx.may_be_moved() || ctx.may_be_gone(id, *slot, Some(row)))
+                });
                 if let Some((at, sent)) = passed.filter(|_| !is_counted) {
                     tally.add(true, 0, ctx.at(row, id), (row, *at, *sent));
                 }
@@ -66,10 +76,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     Found::of(tally, |(row, (id, offset), (slot, writer))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
-            "{} uses read_uncommitted but skipped {}{around}, which {} wrote before it was aborted.",
+            "{} uses read_uncommitted but skipped {}{around}, which {} wrote {}.",
             capital(&ctx.op(row)),
             ctx.placed(id, slot, Some(offset)),
             ctx.op(writer),
+            if history.kind(writer) == Kind::Fail { "before it was aborted" } else { "there" },
         );
         let mut example = ctx.example(id, slot, Some(offset), [writer, row], text);
         example.fault = fault;

@@ -4,8 +4,8 @@
 //! # How it is found
 //! Applies only if the topics are compacted and a final read reached the target of the topic-partition. The last value of a
 //! record key is its acknowledged send with the highest offset, if that was acknowledged before the final read began and lies
-//! below the offset that the read reached. Sends with an unknown offset do not matter unless they are tombstones: if one had
-//! superseded the last value, the final read would have seen it or its own successor. So, if none of them is a tombstone, a case
+//! below the offset that the read reached. Sends with an unknown offset do not matter unless their values repeat, as tombstones do: if one had
+//! superseded the last value, the final read would have seen it or its own successor. So, if there is none such, a case
 //! is a last value that no ok operation of the final read returned. If the last value is a tombstone, a case is an older value
 //! that the final read returned without the tombstone, since compaction keeps a tombstone at least as long as what it deletes.
 //!
@@ -46,7 +46,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let (Some(target), Some(reached)) = (read.targets.get(&key), read.reached.get(&key)) else {
             continue;
         };
-        let open = |send: &Keyed| send.offset.is_none() && send.tombstone;
+        // A record of such a send may come last without being known as its record.
+        let open = |send: &Keyed| {
+            let is_shared = ctx.index.key(*id).was_sent_again(send.slot);
+            let may_be_copied = || is_shared && !ctx.promises.writes_once(ctx.history, send.row);
+            send.offset.map_or(send.tombstone || is_shared, |_| may_be_copied())
+        };
         let Some(last) = register.sends.last() else { continue };
         let before = last.row < read.begin && last.offset.is_some_and(|o| o < *reached);
         if reached < target || !last.acknowledged || !before || register.sends.iter().any(open) {

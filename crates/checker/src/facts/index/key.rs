@@ -85,6 +85,8 @@ pub(crate) struct KeyIndex {
     /// Whether any value [was sent again](Self::was_sent_again).
     has_repeats: bool,
     pub(super) senders: Senders,
+    /// Whether records with a repeated value are told apart by their offsets. The reference checker knows only values.
+    pub(crate) is_by_place: bool,
     /// The lowest offset that any send was told, whatever became of its transaction. Nothing from there on is older than the history.
     pub(crate) lowest_told: Option<i64>,
     /// The slot that all tombstones share.
@@ -179,11 +181,13 @@ impl KeyIndex {
         self.tombstone == Some(slot)
     }
 
-    /// The index of a record in the version order: that of its value, or for a tombstone that of its offset.
+    /// The index of a record in the version order: that of its value, or that of its offset if the value does not identify it.
     #[inline]
     pub(crate) fn index_of(&self, (slot, offset): (Slot, Option<i64>)) -> Option<u32> {
         if self.is_tombstone(slot) {
             offset.map(|at| self.index_from(at))
+        } else if self.has_repeats && self.is_by_place && self.was_sent_again(slot) {
+            offset.filter(|at| self.slot_at_offset(*at) == Some(slot)).map(|at| self.index_from(at))
         } else {
             self.index(slot)
         }
