@@ -25,7 +25,7 @@ use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, asked_offsets};
 use crate::report::Example;
-use perjury_history::{IsolationLevel, Kind};
+use perjury_history::{Claim, IsolationLevel, Kind};
 
 /// Why no commit explains an offset.
 #[derive(Debug, Clone, Copy)]
@@ -89,7 +89,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         }
         let was_committed = commits.is_some_and(|c| c.has(offset, seen.row));
         let last = commits.and_then(|c| c.between(seen.invoked, seen.row));
-        let is_new = || offset > 0 && ctx.begins_empty(&seen.at.1);
+        let is_new = || offset > 0 && begins_here(ctx, &seen.at.1);
         let is_known = || {
             if ctx.has_all_commits(&seen.at.0) {
                 last.is_some() || is_new()
@@ -149,6 +149,17 @@ fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Exampl
     let mut example = ctx.note(Some(key), Some(offset), proof.into_iter().chain([*row]), text);
     example.fault = fault;
     example
+}
+
+/// Whether the first record of the topic-partition was written in the history, whatever its producer was told.
+fn begins_here(ctx: &Context<'_>, name: &str) -> bool {
+    let was_sent = |id| {
+        let key = ctx.index.key(id);
+        key.slot_at_offset(0).is_some_and(|slot| key.sent_at(slot).is_some())
+    };
+    ctx.begins_empty(name)
+        || (ctx.history.claims.has(Claim::StartedEmpty)
+            && ctx.key_named(name).is_some_and(was_sent))
 }
 
 /// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query
