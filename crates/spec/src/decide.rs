@@ -78,8 +78,8 @@ fn joined(trace: &Trace, denied: &BTreeSet<Permit>, budget: &mut u64) -> Decisio
     };
     let certain = trace.partitions.iter().filter(|one| topic(one).lossy_from.is_none());
     let shown = certain.flat_map(|one| read_committed(one, &lacks(one)));
-    let given = trace.committed.iter().map(|id| (*id, Outcome::Ok));
-    let mut open = vec![shown.chain(given).collect::<Fates>()];
+
+    let mut open = vec![shown.collect::<Fates>()];
     let mut furthest: Option<Refutation> = None;
     'fates: while let Some(fates) = open.pop() {
         let (mut moves, mut tried) = (BTreeSet::new(), None);

@@ -8,7 +8,7 @@ use crate::trace::{
 use perjury_history::{Acks, Claim, IsolationLevel};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 /// A write, by its place in [`Known::writes`].
 pub(crate) type WriteId = usize;
@@ -104,6 +104,8 @@ pub(crate) struct Known<'t> {
     /// Below which offset a deletion was requested, and was confirmed.
     pub(crate) deleting: Rising,
     pub(crate) deleted: Rising,
+    /// Rows during which the log began at an offset or earlier.
+    pub(crate) uncut: Vec<(RangeInclusive<Row>, Offset)>,
     /// How far the log may extend, by the records that were sent.
     pub(crate) extent: Rising,
     /// From when a transaction may have a record at an offset that nobody saw.
@@ -216,9 +218,14 @@ impl<'t> Known<'t> {
                 self.deleted.0.extend(confirmed.zip(*below));
                 self.landmarks.extend(*below);
             }
+            Request::Beginning(since, offset) => {
+                self.uncut.extend(
+                    (*since < operation.invoked).then_some((*since..=operation.invoked, *offset)),
+                );
+                self.landmarks.insert(*offset);
+            }
             Request::Place(_, Destination::Offset(offset))
             | Request::Position(_, offset)
-            | Request::Beginning(offset)
             | Request::End(_, _, offset) => drop(self.landmarks.insert(*offset)),
             Request::Place(..) | Request::Commit(..) | Request::Delete(_) => {}
         }

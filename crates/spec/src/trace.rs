@@ -19,8 +19,6 @@ pub type Transaction = usize;
 pub struct Trace {
     /// The partitions. One of a topic that was recreated is a new one.
     pub partitions: Vec<Partition>,
-    /// The transactions of unknown outcome that other partitions than these show to have committed.
-    pub committed: BTreeSet<Transaction>,
 }
 
 /// One partition, and all that was observed of it.
@@ -92,8 +90,8 @@ pub enum Request {
     Commit(Group, Offset),
     /// A client is told a group's committed offset.
     Committed(Group, IsolationLevel, Option<Offset>),
-    /// A client is told where the log begins.
-    Beginning(Offset),
+    /// A client is told where the log begins, by the replica that has served all consumers from this row on.
+    Beginning(Row, Offset),
     /// A client is told where the log ends for consumers of this isolation level.
     End(IsolationLevel, Leader, Offset),
     /// The records below this offset are deleted; all of them, if there is none.

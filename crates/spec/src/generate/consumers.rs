@@ -129,7 +129,8 @@ impl World {
                 let (isolation, replicas) = (client.consumer.isolation, &self.partitions[at]);
                 let leader = if self.faults == 0 { Leader::Current } else { Leader::Any };
                 let end = Request::End(isolation, leader, offset(replicas.end(isolation)));
-                let shares = vec![(at, Request::Beginning(offset(replicas.start))), (at, end)];
+                let shares =
+                    vec![(at, Request::Beginning(self.row, offset(replicas.start))), (at, end)];
                 (Outcome::Ok, Call::new("list-offsets", json!({})), shares)
             }
             9 if self.features.deletions => {
@@ -308,19 +309,21 @@ impl World {
             ends.insert(format!("t-{at}"), json!(end));
         }
         let end = json!({"phase": "end", "completed": true, "targets": ends, "reached": ends, "beginnings": starts});
-        let completed = Some(self.note("final-reads", end));
+        // The recorder asks for the bounds of the logs when the reads have ended.
+        let invoked = self.note("final-reads", end);
+        let completed = Some(invoked);
         for at in all {
             let (start, end) =
                 (offset(self.partitions[at].start), offset(self.partitions[at].high_watermark));
             let told = [
-                Request::Beginning(start),
+                Request::Beginning(begin, start),
                 Request::End(ReadUncommitted, Leader::Current, end),
                 Request::Position(consumer, end),
             ];
             let outcome = Outcome::Ok;
             let told = told.map(|request| Operation {
                 process,
-                invoked: begin,
+                invoked,
                 completed,
                 outcome,
                 transaction: None,

@@ -88,7 +88,7 @@ struct World {
 impl World {
     fn new(features: Features, random: ChaCha8Rng) -> Self {
         let partition = Partition { topic: features.topic(), ..Partition::default() };
-        let trace = Trace { partitions: vec![partition; features.partitions], ..Trace::default() };
+        let trace = Trace { partitions: vec![partition; features.partitions] };
         let (calls, notes) = (BTreeMap::new(), BTreeMap::new());
         let mut world = World {
             random,

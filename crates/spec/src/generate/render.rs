@@ -137,7 +137,7 @@ fn answer(shares: &Shares<'_>) -> Value {
                 all.insert(key.clone(), records.collect());
             }
             Request::Committed(_, _, offset) => drop(all.insert(key.clone(), json!(offset))),
-            Request::Beginning(offset) => put("beginning", *offset),
+            Request::Beginning(_, offset) => put("beginning", *offset),
             Request::End(_, _, offset) => put("end", *offset),
             _ => return question(shares),
         }

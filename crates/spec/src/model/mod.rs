@@ -96,7 +96,7 @@ impl Model<'_> {
             Request::Committed(group, isolation, offset) => {
                 self.committed(operation, *group, *isolation, *offset)?;
             }
-            Request::Beginning(offset) => self.begin_at(*offset)?,
+            Request::Beginning(_, offset) => self.begin_at(*offset)?,
             Request::End(isolation, leader, offset) => {
                 self.end_at(operation, (*isolation, *leader), *offset)?;
             }

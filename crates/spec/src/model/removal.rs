@@ -136,6 +136,10 @@ impl Model<'_> {
     }
 
     fn cut(&self, entry: &Entry) -> Option<&'static Move> {
+        let mut uncut = self.known.uncut.iter();
+        if uncut.any(|(rows, beginning)| rows.contains(&self.now) && *beginning <= entry.offset) {
+            return None;
+        }
         CUTS.iter().find(|(_, allows)| allows(self, entry)).map(|(by, _)| *by)
     }
 

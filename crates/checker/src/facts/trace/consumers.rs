@@ -248,14 +248,8 @@ fn assigned(ctx: &Context<'_>, row: usize, id: KeyId, before: &[KeyId]) -> Optio
 fn commit(traces: &mut Traces<'_>, row: usize, group: Group) {
     let (ctx, history) = (traces.ctx, traces.ctx.history);
     for (name, offset) in asked_offsets(history, row).into_iter().flat_map(|all| all.iter()) {
-        let mut commit = traces.operation(row, Request::Commit(group, offset));
-        let is_open = commit.transaction.is_some()
-            && commit.outcome == Outcome::Unknown
-            && commit.completed.is_some();
-        if let Some(shown) = is_open.then(|| ctx.index.taken_by(row)).flatten() {
-            // A record of the transaction was read, so it had committed by then.
-            (commit.outcome, commit.completed) = (Outcome::Ok, Some(shown.max(row)));
-        } else if commit.outcome == Outcome::Ok && !is_confirmed(history, row) {
+        let mut commit = traces.effect(row, Request::Commit(group, offset));
+        if history.kind(row) == Kind::Ok && !is_confirmed(history, row) {
             commit.outcome = Outcome::Unknown;
         }
         ctx.key_named(name).into_iter().for_each(|id| traces.push(id, commit.clone()));

@@ -9,7 +9,7 @@ mod producers;
 use self::consumers::Consumers;
 use self::producers::Producers;
 use super::Context;
-use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
+use crate::observations::{FinalRead, HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::{Claim, KeyId, Kind, Process};
 use perjury_spec::trace::{Leader, Operation, Outcome, Partition, Request, Topic, Trace};
@@ -39,7 +39,7 @@ pub(crate) fn traces(
         let name = ctx.key(id);
         let partition =
             Partition { topic: topic(ctx, &name), lacks: lacks(ctx), operations: Vec::new() };
-        (id, (name, Trace { partitions: vec![partition], committed: BTreeSet::new() }))
+        (id, (name, Trace { partitions: vec![partition] }))
     };
     let mut traces = Traces { ctx, all: keys.filter(is_plain).map(empty).collect() };
     if traces.all.is_empty() {
@@ -129,6 +129,20 @@ impl Traces<'_> {
         }
     }
 
+    /// The same, but a transaction without an answer has committed by the time at which a record of it was read, in whichever partition.
+    fn effect(&self, row: usize, request: Request) -> Operation {
+        let operation = self.operation(row, request);
+        let is_open = operation.transaction.is_some()
+            && operation.outcome == Outcome::Unknown
+            && operation.completed.is_some();
+        match is_open.then(|| self.ctx.index.taken_by(row)).flatten() {
+            Some(shown) => {
+                Operation { outcome: Outcome::Ok, completed: Some(shown.max(row)), ..operation }
+            }
+            None => operation,
+        }
+    }
+
     fn push(&mut self, id: KeyId, operation: Operation) {
         if let Some((_, trace)) = self.all.get_mut(&id) {
             trace.partitions[0].operations.push(operation);
@@ -160,15 +174,20 @@ impl Traces<'_> {
             let told = figures.into_iter().filter_map(|(figure, level)| {
                 Some(Request::End(level, leader, ends.figures[figure]?))
             });
-            told.chain(ends.beginning.map(Request::Beginning))
+            told.chain(ends.beginning.map(|at| Request::Beginning(ends.row, at)))
                 .for_each(|one| self.tell(&ends.key, rows, one));
         }
-        let last = ctx.around.final_read.iter().map(|read| (read.end, &read.beginnings));
-        for (row, offsets) in ctx.around.beginnings.iter().map(|(row, all)| (*row, all)).chain(last)
-        {
-            offsets
-                .iter()
-                .for_each(|(name, at)| self.tell(name, (row, row), Request::Beginning(*at)));
+        // Leaders stay during the final read, but a follower deletes on its own.
+        let since = |read: &FinalRead| {
+            if ctx.promises.reads_from_followers() { read.end } else { read.begin }
+        };
+        let last =
+            ctx.around.final_read.iter().map(|read| (since(read), read.end, &read.beginnings));
+        let told = ctx.around.beginnings.iter().map(|(row, all)| (*row, *row, all));
+        for (since, row, offsets) in told.chain(last) {
+            for (name, at) in offsets {
+                self.tell(name, (row, row), Request::Beginning(since, *at));
+            }
         }
         for deletion in &ctx.observed().deletions {
             let Some(id) = ctx.key_named(&deletion.key) else { continue };

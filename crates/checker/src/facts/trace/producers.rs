@@ -91,14 +91,9 @@ impl Producers {
                 ack,
             });
         }
-        let has_committed = model.outcome == Outcome::Unknown
-            && model.completed.is_some()
-            && ctx.index.must_have_committed(row);
         for (id, writes) in shares {
             let request = Request::Send(producer(traces, row, model.transaction.is_some()), writes);
-            traces.push(id, traces.operation(row, request));
-            let trace = traces.all.get_mut(&id).filter(|_| has_committed);
-            trace.into_iter().for_each(|(_, trace)| trace.committed.extend(model.transaction));
+            traces.push(id, traces.effect(row, request));
         }
     }
 }
