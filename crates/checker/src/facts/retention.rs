@@ -397,9 +397,9 @@ fn is_settled(ctx: &Context<'_>, row: usize) -> bool {
     let around = ctx.around;
     let read = around.final_read.as_ref().filter(|read| (read.begin..=read.end).contains(&row));
     read.and_then(|read| ctx.history.time(read.begin)).is_some_and(|begin| {
-        around.foreign.is_empty()
-            && around.last_during(begin, i64::MAX, |_| true).is_none()
+        around.last_during(begin, i64::MAX, |_| true).is_none()
             && around.next_leader(None, begin).is_none()
+            && !around.may_have_foreign_faults()
     })
 }
 

@@ -46,8 +46,9 @@ const SPECIFIED: [&str; 21] = [
     names::REDELIVERY_OUTSIDE_WINDOW,
 ];
 
-/// Longer histories are not confirmed: a trace takes several times the memory of its rows.
+/// Larger histories are not confirmed: a trace takes several times the memory of its rows, and holds a record once for each poll of it.
 const EVENTS_MAX: usize = 1_000_000;
+const POLLED_MAX: usize = 5_000_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
 const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
@@ -187,6 +188,9 @@ impl Confirmation {
             return;
         }
         self.0.extend(new.iter().map(|id| (id.0, Opinion::None)));
+        if ctx.peers.gather(ctx.history.records_len()).into_iter().sum::<usize>() > POLLED_MAX {
+            return;
+        }
         let own = traces(ctx, new.into_iter().filter(|id| ctx.index.owns(*id)));
         let own: Vec<(u32, Opinion)> =
             own.iter().map(|(id, trace)| (id.0, opinion(trace))).collect();

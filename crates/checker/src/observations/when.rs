@@ -90,6 +90,11 @@ impl FaultTimeline {
             || (self.opaque.is_some_and(overlaps) && self.rest_on_opaque())
     }
 
+    /// Whether another tool's nemesis, whose rows need not say when a fault ends, may have disturbed the cluster.
+    pub(crate) fn may_have_foreign_faults(&self) -> bool {
+        self.others.is_some() || (self.opaque.is_some() && self.rest_on_opaque())
+    }
+
     /// Whether a fault with this effect may have stopped its nodes.
     pub(crate) fn may_take_down(&self, effect: Effect) -> bool {
         matches!(effect, Effect::TakesDown | Effect::TakesData)

@@ -201,9 +201,12 @@ fn what_the_final_read_did_not_reach_is_undetermined() {
     let report = Run::new().send(&all).finally_to(&all[..2], (2, 4)).report();
     assert_eq!(states(&report), [2, 0, 0, 2]);
     assert_eq!(report.confidence.unwrap().per_kill, None);
-    // Its position counts where it admits that it stopped short, and not where it may only have run out of records.
+    // Its position counts, except where Perjury's recorder may only have run out of records.
     assert_eq!(states(&Run::new().send(&all).finally_to(&all[..2], (3, 4)).report()), [2, 1, 0, 1]);
-    assert_eq!(states(&Run::new().send(&all).finally_to(&all[..2], (4, 4)).report()), [2, 0, 0, 2]);
+    let mut history = Run::new().send(&all).finally_to(&all[..2], (4, 4)).history();
+    assert_eq!(states(&support::judge(&history)), [2, 2, 0, 0]);
+    history.header.versions.insert("perjury".into(), json!("0.3.0"));
+    assert_eq!(states(&support::judge(&history)), [2, 0, 0, 2]);
 }
 
 #[test]
