@@ -1,7 +1,7 @@
 //! Reads the claims out of a text. Each rule checks one kind and takes it out of the text, until no number is left unexplained.
 
 use super::counts::{self, Counted, Where};
-use super::facts::{Facts, integers};
+use super::facts::{Facts, integers, items, text};
 use perjury_checker::Report;
 use regex::{Captures, Regex};
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ pub(super) enum Scope<'a> {
 type Rule = fn(&Reader<'_>, &Captures<'_>, Scope<'_>) -> Option<bool>;
 
 static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
-    let rules: [(&str, Rule); 18] = [
+    let rules: [(&str, Rule); 19] = [
         (r"(RF|min\.ISR) (#)", setting),
         // Settings, sources and the names of anomalies.
         (r"[\w.]+=-?\w+|\b(?:KIP|KAFKA|PL)-\d+|\bG\d\w*|at least 3 replicas", |_, _, _| Some(true)),
@@ -62,6 +62,7 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
             let time = numbers(&found[1])[0];
             Some(reader.facts.rows.iter().any(|row| integers(row).contains(&time)))
         }),
+        (r"\bsent (#) records to (@)", batch),
         (r"\b(#) sends were tried", |reader, found, _| {
             let sends = reader.report.counts.sends;
             Some(numbers(&found[1])[0].unsigned_abs() <= sends.fail + sends.info)
@@ -98,6 +99,13 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
     ];
     rules.into_iter().map(|(source, rule)| (pattern(source), rule)).collect()
 });
+
+/// One operation sent this many records to the topic-partition.
+fn batch(reader: &Reader<'_>, found: &Captures<'_>, _: Scope<'_>) -> Option<bool> {
+    let is_meant = |mop: &&serde_json::Value| mop[0] == "send" && text(&mop[1]) == found[2];
+    let sent = |row: &serde_json::Value| items(&row["value"]).filter(is_meant).count() as i64;
+    reader.facts.rows.iter().any(|row| sent(row) == numbers(&found[1])[0]).then_some(true)
+}
 
 pub(super) struct Reader<'a> {
     pub(super) facts: &'a Facts,
