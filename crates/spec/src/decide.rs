@@ -137,7 +137,7 @@ fn read_committed(partition: &Partition, lacks: &BTreeSet<Claim>) -> Fates {
 mod tests {
     use super::*;
     use crate::moves::{self, Ground};
-    use crate::{Features, Plant, generate};
+    use crate::{Plant, generate};
 
     const BUDGET: u64 = 2_000_000;
 
@@ -155,8 +155,8 @@ mod tests {
         let is_unused =
             |one: &&&Move| matches!(one.ground, Ground::Source(_)) && !used.contains(**one);
         let unused: Vec<&str> = moves::ALL.iter().filter(is_unused).map(|one| one.name).collect();
-        // The cluster has no deposed leaders that answer, no offsets in transactions, and no time for offsets to expire.
-        assert_eq!(unused, ["former-leader", "pending-offsets", "offsets-expire"]);
+        // The cluster has no offsets in transactions, and no time for offsets to expire.
+        assert_eq!(unused, ["pending-offsets", "offsets-expire"]);
     }
 
     #[test]
@@ -165,12 +165,12 @@ mod tests {
             let planted =
                 (0..300).filter_map(|seed| Some((seed, generate(seed).plant(plant, seed)?)));
             let mut refuted = 0;
-            // With equal values and no offsets, there are exponentially many ways to match sends to records.
-            let is_hard = |features: &Features| features.repeated_values && features.blind;
-            for (seed, broken) in planted.filter(|(_, one)| !is_hard(&one.features)) {
-                match decide(&broken.trace, BUDGET) {
+            for (seed, broken) in planted {
+                match decide(&broken.trace, BUDGET / 20) {
                     Decision::Illegal(_) => refuted += 1,
                     Decision::Legal(_) if plant != Plant::Phantom => {}
+                    // There are exponentially many ways to match sends to equal records.
+                    Decision::Undecided if broken.features.repeated_values => {}
                     other => panic!("{plant:?}, seed {seed}: {other:?}"),
                 }
             }
