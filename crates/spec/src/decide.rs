@@ -169,8 +169,9 @@ mod tests {
                 match decide(&broken.trace, BUDGET / 20) {
                     Decision::Illegal(_) => refuted += 1,
                     Decision::Legal(_) if plant != Plant::Phantom => {}
-                    // There are exponentially many ways to match sends to equal records.
-                    Decision::Undecided if broken.features.repeated_values => {}
+                    // There are exponentially many ways to match sends to equal records, or to offsets that nobody saw.
+                    Decision::Undecided
+                        if broken.features.repeated_values || broken.features.blind => {}
                     other => panic!("{plant:?}, seed {seed}: {other:?}"),
                 }
             }
