@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies whose cases rest on nothing but what a trace has.
-const SPECIFIED: [&str; 21] = [
+const SPECIFIED: [&str; 22] = [
     names::LOST_WRITE,
     names::LOST_TAIL,
     names::LOST_HEAD,
@@ -31,6 +31,7 @@ const SPECIFIED: [&str; 21] = [
     names::RESURRECTED_WRITE,
     names::STALE_READ,
     names::DUPLICATE,
+    names::WRONG_ACKNOWLEDGED_OFFSET,
     names::PHANTOM_READ,
     names::G1A,
     names::REALTIME_ORDER,

@@ -12,6 +12,9 @@ fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
 }
 
+/// Seeds beyond those of CI whose histories have a copy that compaction removed, or a value that an earlier part sent too.
+const RARE: [u64; 4] = [1_107, 4_647, 4_833, 7_947];
+
 fn judge(text: &str) -> Report {
     let history = jsonl::read(text.as_bytes(), "generated", &ReadOptions::default());
     check(&history.expect("a history"), &Options::default())
@@ -49,7 +52,7 @@ impl Wrong {
 #[test]
 fn a_complete_legal_history_is_valid() {
     let mut wrong = Wrong::default();
-    for seed in seeds() {
+    for seed in seeds().chain(RARE) {
         let text = generate(seed).jsonl();
         let report = judge(&text);
         if report.verdict != Verdict::Valid {
@@ -62,7 +65,8 @@ fn a_complete_legal_history_is_valid() {
 #[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();
-    for (seed, omission) in seeds().zip(Omission::ALL.into_iter().cycle()) {
+    for seed in seeds().chain(RARE) {
+        let omission = Omission::ALL[usize::try_from(seed).unwrap() % Omission::ALL.len()];
         let text = generate(seed).jsonl_without(omission, seed);
         let report = judge(&text);
         if report.verdict == Verdict::Invalid {

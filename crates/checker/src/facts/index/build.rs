@@ -6,7 +6,7 @@ use crate::facts::promises::Promises;
 use crate::observations::{Recording, has_data, reads_count, writes_count};
 use crate::par;
 use crate::peers::Peers;
-use perjury_history::{F, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
+use perjury_history::{Claim, F, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -123,6 +123,9 @@ fn prove(
     peers: &Peers<'_>,
 ) -> BTreeMap<usize, usize> {
     let shows_uncommitted = promises.shows_uncommitted();
+    // A send that the history lacks may have had the same value.
+    let has_others = history.lacks(Claim::AllProducers) && !history.claims.has(Claim::UniqueValues);
+    let is_shared = |key: &KeyIndex, slot| has_others || key.was_sent_again(slot);
     let mut proofs = Vec::new();
     let mut wanted: Vec<FxHashMap<_, usize>> = vec![FxHashMap::default(); keys.len()];
     for row in history.client_rows(writes_count, |kind| kind == Kind::Info) {
@@ -135,9 +138,9 @@ fn prove(
             // Where logs may be truncated, another send may have taken the offset.
             let is_own = |offset: &i64| {
                 promises.durable(promises.acks(history, row))
-                    && key.senders_at(slot, *offset).len() == 1
+                    && (!key.was_sent_again(slot) || key.senders_at(slot, *offset).len() == 1)
             };
-            if key.was_sent_again(slot) {
+            if is_shared(key, slot) {
                 wanted[id.index()].extend(offset.filter(is_own).map(|at| ((slot, Some(at)), row)));
             } else if shows_uncommitted && may_abort {
                 wanted[id.index()].insert((slot, None), row);
@@ -160,7 +163,7 @@ fn prove(
             }
             for (offset, value) in group.iter() {
                 let Some(slot) = key.slot_of_record(offset, value) else { continue };
-                let record = (slot, offset.filter(|_| key.was_sent_again(slot)));
+                let record = (slot, offset.filter(|_| is_shared(key, slot)));
                 proofs.extend(wanted.remove(&record).map(|row| (row, read)));
             }
         }
