@@ -17,6 +17,7 @@ use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::goals;
 use crate::judgement::open::{self, by_claims};
+use crate::judgement::refute::refuted;
 use crate::judgement::{Judge, conclude, record};
 use crate::names;
 use crate::observations;
@@ -46,7 +47,19 @@ pub fn check(history: &History, options: &Options) -> Report {
 /// Checks a history within a budget. Searches that can grow without bound call `budget` at every step, so the caller can limit
 /// their time. Everything else is near-linear in the history and ignores the budget.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
-    check_among(history, options, budget, &Peers::default())
+    check_among(history, (options, Extent::Report), budget, &Peers::default())
+}
+
+/// Finds and judges the anomalies that have rules. The report has no cycles, causes or ledger.
+pub(crate) fn check_rules(history: &History, options: &Options) -> Report {
+    check_among(history, (options, Extent::Rules), &mut Limits::new(0, 0), &Peers::default())
+}
+
+/// How much of a report is wanted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    Rules,
+    Report,
 }
 
 /// Checks one of the [shards](History::shards) of a history while the others are checked elsewhere, with the same options. Each
@@ -68,13 +81,13 @@ pub fn check_shard(
         return Err(ExchangeError(format!("they are {}", all.join(", "))));
     }
     let peers = Peers::new(exchange);
-    let report = check_among(shard, options, budget, &peers);
+    let report = check_among(shard, (options, Extent::Report), budget, &peers);
     peers.failure().map_or(Ok(report), Err)
 }
 
 fn check_among(
     history: &History,
-    options: &Options,
+    (options, extent): (&Options, Extent),
     budget: &mut dyn Budget,
     peers: &Peers<'_>,
 ) -> Report {
@@ -112,7 +125,7 @@ fn check_among(
         }
         Model::Kafka => {
             let context = context.and_then(|context| noted(&mut gate, "index", context));
-            allowances = kafka(context, options, budget, &mut report, &mut gate);
+            allowances = kafka(context, (options, extent), budget, &mut report, &mut gate);
         }
         Model::Transactions(workload) => {
             let open = guarded(&mut gate, workload.as_str(), || {
@@ -198,7 +211,7 @@ fn fitted(options: &Options, history: &Recording<'_>) -> Options {
 /// Runs all analyses of Kafka histories, and returns which of the damage is allowed. There is no context if building it panicked.
 fn kafka(
     context: Option<Context<'_>>,
-    options: &Options,
+    (options, extent): (&Options, Extent),
     budget: &mut dyn Budget,
     report: &mut Report,
     gate: &mut CoverageCheck,
@@ -211,12 +224,15 @@ fn kafka(
             let rules: Vec<_> = asked_rules(&context).collect();
             let (cycles, found) = par::join(
                 threads,
-                || attempt(|| cycles::search(&context, budget)),
+                || (extent == Extent::Report).then(|| attempt(|| cycles::search(&context, budget))),
                 || par::map(rules.len(), threads, |at| attempt(|| rules[at].1(&context))),
             );
             analyse(&context, found, options, report, gate);
+            let Some(cycles) = cycles else { return Allowances::default() };
+            measure(&context, report, gate);
             let cycles = noted(gate, "cycles", cycles);
             judge_cycles(&context, cycles, options, report, gate);
+            ask_specification(&context, options, budget, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
             causes::put(&context, report, found.unwrap_or_default());
             guarded(gate, "ledger", || Allowances::find(&context)).unwrap_or_default()
@@ -271,6 +287,39 @@ fn judge_cycles(
         gate.reason("cycle-search-timeout", why);
     }
     report.analyses.insert("cycles".into(), verdict);
+}
+
+/// Lets the specification judge a history that the rules have found valid.
+fn ask_specification(
+    ctx: &Context<'_>,
+    options: &Options,
+    budget: &mut dyn Budget,
+    report: &mut Report,
+    gate: &mut CoverageCheck,
+) {
+    let entry = &catalogue::log::IMPOSSIBLE_ANSWER;
+    let is_valid =
+        gate.reasons.is_empty() && report.analyses.values().all(|v| *v == Verdict::Valid);
+    if !is_valid || options.contract != Contract::Kafka || !options.rules.looks_for(entry.name) {
+        return;
+    }
+    let Some(found) = guarded(gate, entry.name, || refuted(ctx)).filter(|found| found.count > 0)
+    else {
+        return;
+    };
+    // An anomaly that was left out must not come back under this name.
+    if options.rules != Rules::default() && !ctx.history.is_shrunk() {
+        let all = Options { rules: Rules::default(), ..options.clone() };
+        if !check_among(ctx.history, (&all, Extent::Report), budget, ctx.peers)
+            .anomalies
+            .contains_key(entry.name)
+        {
+            return;
+        }
+    }
+    let judge = Judge { promises: ctx.promises, options };
+    let verdict = record(&judge, (ctx.history, report), entry, entry.name, found);
+    report.analyses.insert(entry.name.into(), verdict);
 }
 
 /// An empty report.
@@ -343,7 +392,7 @@ fn asked_rules(ctx: &Context<'_>) -> impl Iterator<Item = (&'static Entry, Rule)
     RULES.into_iter().filter(|(entry, _)| ctx.options.rules.looks_for(entry.name))
 }
 
-/// Judges what the [`asked_rules`] found in all shards, and completes the figures of the report.
+/// Judges what the [`asked_rules`] found in all shards.
 fn analyse(
     ctx: &Context<'_>,
     found: Vec<Result<Found, String>>,
@@ -394,6 +443,10 @@ fn analyse(
     }
     let opaque = guarded(gate, "faults", || open::opaque_fault(ctx)).flatten();
     opaque.into_iter().for_each(|why| gate.reason("unknown-function", why));
+}
+
+/// Completes the figures of the report.
+fn measure(ctx: &Context<'_>, report: &mut Report, gate: &mut CoverageCheck) {
     report.worst_realtime_lag = ctx.walk.lag.filter(|_| !gate.time_reversed).map(|lag| {
         RealtimeLag { time: lag.time, process: lag.process, key: ctx.key(lag.key), lag_ns: lag.ns }
     });

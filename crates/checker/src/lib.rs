@@ -15,6 +15,7 @@
 //!   `redelivery-outside-window`, `double-ownership`, `zombie-commit`, `zombie-write`, `exactly-once-violation`; ends of logs: `offset-regression`.
 //! - *Compaction and deletion*: `lost-last-value` (compaction), `deleted-record-read`.
 //! - *Assignment*: `unassigned-read`.
+//! - *All answers about a topic-partition together*: `impossible-answer`, by a search in `perjury_spec`.
 //! - *Progress*: `unseen`, `availability-gap`, `slow-election`, `never-recovered`, `stuck-client`,
 //!   `hanging-transaction`.
 //!

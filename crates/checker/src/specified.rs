@@ -2,7 +2,7 @@
 
 use crate::facts::Context;
 use crate::facts::promises::Promises;
-use crate::facts::trace::traces;
+use crate::facts::trace::{Reading, traces};
 use crate::judgement::confirm;
 use crate::observations;
 use crate::options::Options;
@@ -19,6 +19,6 @@ pub fn decisions(history: &History, options: &Options) -> BTreeMap<String, Decis
     let (history, around) = observations::read(history, options);
     let (promises, peers) = (Promises::new(&history, &around, options), Peers::default());
     let ctx = Context::new(&history, &around, &promises, options, &peers);
-    let all = traces(&ctx, ctx.index.keys().map(|(id, _)| id));
+    let all = traces(&ctx, Reading::Strict, ctx.index.keys().map(|(id, _)| id));
     all.iter().map(|(id, trace)| (ctx.key(*id), confirm::decide(trace))).collect()
 }

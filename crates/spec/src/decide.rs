@@ -1,9 +1,10 @@
 //! Decides a trace: each partition alone, with one outcome for each transaction in all of them.
 
 use crate::known::{Fates, Known};
+use crate::model::Impossible;
 use crate::moves::{Move, UNCLEAN_ELECTION};
 use crate::search::{Searched, search};
-use crate::trace::{Outcome, Partition, Request, Row, Topic, Trace};
+use crate::trace::{Offset, Outcome, Partition, Request, Row, Topic, Trace};
 use perjury_history::{Claim, IsolationLevel};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
@@ -13,8 +14,8 @@ use std::collections::BTreeSet;
 pub enum Decision {
     /// It can, with these moves.
     Legal(Vec<&'static Move>),
-    /// It can only if the history is incomplete. Some of these moves stand for what was left out.
-    Open(Vec<&'static Move>),
+    /// It can only if the history is incomplete: some of these moves stand for what was left out, the first for the lack of this claim.
+    Open(Claim, Vec<&'static Move>),
     /// No execution gives them.
     Illegal(Refutation),
     /// The budget ran out.
@@ -30,6 +31,8 @@ pub struct Refutation {
     pub row: Row,
     /// What stops the last one that gets there.
     pub why: &'static str,
+    /// The offset that this is about.
+    pub offset: Option<Offset>,
 }
 
 /// Something that a trace permits, and that an explanation should not use without need.
@@ -51,8 +54,8 @@ pub fn decide(trace: &Trace, mut budget: u64) -> Decision {
         };
         let Some(next) = moves.iter().filter_map(permit).filter(|p| !needed.contains(p)).min()
         else {
-            let is_open = moves.iter().any(|one| one.unless().is_some());
-            return if is_open { Decision::Open(moves.clone()) } else { best };
+            let lacking = moves.iter().find_map(|one| one.unless());
+            return lacking.map(|claim| Decision::Open(claim, moves.clone())).unwrap_or(best);
         };
         denied.insert(next);
         match joined(trace, &denied, &mut budget) {
@@ -64,6 +67,28 @@ pub fn decide(trace: &Trace, mut budget: u64) -> Decision {
         }
     }
     best
+}
+
+/// Refutes a trace, if that takes at most `budget` steps. The row is that of the answer which the earlier ones rule out: [`decide`] looks
+/// ahead, and so may fail sooner. Finding it takes the budget once more for each halving of the trace.
+pub fn refute(trace: &Trace, budget: u64) -> Option<Refutation> {
+    let refuted = |trace: &Trace| match joined(trace, &BTreeSet::new(), &mut { budget }) {
+        Decision::Illegal(refutation) => Some(refutation),
+        _ => None,
+    };
+    let mut first = refuted(trace)?;
+    let operations = trace.partitions.iter().flat_map(|partition| &partition.operations);
+    let rows: Vec<Row> =
+        Vec::from_iter(BTreeSet::from_iter(operations.filter_map(|one| one.completed)));
+    let (mut low, mut high) = (0, rows.len());
+    while low < high {
+        let middle = low.midpoint(high);
+        match refuted(&trace.until(rows[middle])) {
+            Some(sooner) => (first, high) = (Refutation { row: rows[middle], ..sooner }, middle),
+            None => low = middle + 1,
+        }
+    }
+    Some(first)
 }
 
 /// Searches each partition. Where one needs a transaction to commit, all are searched again with either outcome as a fact.
@@ -90,8 +115,8 @@ fn joined(trace: &Trace, denied: &BTreeSet<Permit>, budget: &mut u64) -> Decisio
                 budget,
             ) {
                 Searched::OverBudget => return Decision::Undecided,
-                Searched::Exhausted(row, why) => {
-                    let here = Refutation { partition: place, row, why };
+                Searched::Exhausted(row, Impossible { why, offset }) => {
+                    let here = Refutation { partition: place, row, why, offset };
                     furthest = furthest.filter(|other| other.row >= row).or(Some(here));
                     continue 'fates;
                 }
@@ -124,7 +149,8 @@ fn read_committed(partition: &Partition, lacks: &BTreeSet<Claim>) -> Fates {
             writers.entry(write.value).and_modify(|only| *only = None).or_insert(open);
         }
     }
-    let received = partition.operations.iter().flat_map(|operation| match &operation.request {
+    let answered = partition.operations.iter().filter(|operation| operation.completed.is_some());
+    let received = answered.flat_map(|operation| match &operation.request {
         Request::Poll(by, _, records) if by.isolation == IsolationLevel::ReadCommitted => {
             &records[..]
         }
@@ -185,9 +211,26 @@ mod tests {
         for partition in &mut broken.partitions {
             partition.lacks = Claim::ALL.iter().copied().collect();
         }
-        let Decision::Open(moves) = decide(&broken, BUDGET) else { panic!("not open") };
+        let Decision::Open(_, moves) = decide(&broken, BUDGET) else { panic!("not open") };
         let claims: Vec<Claim> = moves.iter().filter_map(|one| one.unless()).collect();
         assert_eq!(claims, [Claim::AllProducers]);
+    }
+
+    #[test]
+    fn a_refutation_names_the_poll_that_is_wrong() {
+        let mut tried = 0;
+        for seed in 0..100 {
+            let legal = generate(seed);
+            assert_eq!(refute(&legal.trace, BUDGET), None, "seed {seed}");
+            let Some(broken) = legal.plant(Plant::Phantom, seed) else { continue };
+            let Some(refutation) = refute(&broken.trace, BUDGET / 20) else { continue };
+            let [was, is] =
+                [&legal, &broken].map(|one| &one.trace.partitions[refutation.partition].operations);
+            let changed = was.iter().zip(is).find(|(was, is)| was != is);
+            assert_eq!(changed.unwrap().1.completed, Some(refutation.row), "seed {seed}");
+            tried += 1;
+        }
+        assert!(tried > 50, "{tried}");
     }
 
     #[test]

@@ -2,13 +2,13 @@
 //! consumer will read has to be filled with the value that it will find there.
 
 use crate::trace::{
-    Ack, Datum, Destination, Group, Offset, Operation, Outcome, Partition, Producer, Request, Row,
-    Topic, Transaction, Write,
+    Ack, Change, Consumer, Datum, Destination, Group, Offset, Operation, Outcome, Partition,
+    Producer, Request, Reset, Row, Topic, Transaction, Write,
 };
 use perjury_history::{Acks, Claim, IsolationLevel};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 
 /// A write, by its place in [`Known::writes`].
 pub(crate) type WriteId = usize;
@@ -46,6 +46,19 @@ pub(crate) struct Shown {
     pub(crate) value: Datum,
     /// The write that was acknowledged there.
     pub(crate) write: Option<WriteId>,
+}
+
+/// An operation that moves a consumer which commits by itself.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Moving<'t> {
+    pub(crate) by: &'t Consumer,
+    since: Row,
+    pub(crate) until: Row,
+    /// The latest `until` of this one and those invoked before it.
+    latest: Row,
+    /// The positions through which it may go.
+    pub(crate) from: Offset,
+    pub(crate) to: Offset,
 }
 
 /// An offset that only grows, by the row from which it holds.
@@ -98,22 +111,29 @@ pub(crate) struct Known<'t> {
     pub(crate) last_shown: FxHashMap<Datum, Offset>,
     /// Every offset that the trace names. Between two of them all offsets are alike.
     pub(crate) landmarks: BTreeSet<Offset>,
-    /// The offsets between two records of one response, as ranges by their starts.
+    /// The offsets between two records of one poll, as ranges by their starts.
     spanned: BTreeMap<Offset, Offset>,
     pub(crate) commits: BTreeMap<(Group, Offset), Vec<&'t Operation>>,
     /// Below which offset a deletion was requested, and was confirmed.
     pub(crate) deleting: Rising,
     pub(crate) deleted: Rising,
-    /// Rows during which the log began at an offset or earlier.
-    pub(crate) uncut: Vec<(RangeInclusive<Row>, Offset)>,
+    /// Rows until which the log of the steady replica began at an offset or earlier. Both rise.
+    uncut: Vec<(Row, Offset)>,
+    /// The invocation of the operation that moved each consumer to the beginning, until it receives a record.
+    rewound: FxHashMap<u32, Row>,
     /// How far the log may extend, by the records that were sent.
     pub(crate) extent: Rising,
     /// From when a transaction may have a record at an offset that nobody saw.
     pub(crate) unplaced_transaction: Option<Row>,
-    /// The last completion of each process.
+    /// The first invocation and the last completion of each process.
+    first_use: FxHashMap<u32, Row>,
     pub(crate) last_use: FxHashMap<u32, Row>,
     /// The groups whose members commit by themselves.
     pub(crate) automatic: BTreeSet<Group>,
+    /// What moves these members, in the order of its invocations.
+    moving: Vec<Moving<'t>>,
+    /// Whether the log may have records of aborted transactions.
+    pub(crate) may_abort: bool,
     /// Whether somebody looks up committed offsets without waiting for transactions.
     pub(crate) reads_unstable: bool,
 }
@@ -133,6 +153,7 @@ impl<'t> Known<'t> {
         for (place, operation) in operations {
             let batch = known.add_writes(operation);
             known.add(operation);
+            known.add_moving(operation);
             completions.extend(operation.completed.map(|row| (place, (row, operation, batch))));
         }
         completions.sort_by_key(|(place, (row, ..))| (*row, *place));
@@ -146,6 +167,10 @@ impl<'t> Known<'t> {
         known.open_since.reverse();
         known.deleting = Rising::of(std::mem::take(&mut known.deleting.0));
         known.deleted = Rising::of(std::mem::take(&mut known.deleted.0));
+        known.uncut.sort_unstable();
+        for at in (1..known.uncut.len()).rev() {
+            known.uncut[at - 1].1 = known.uncut[at - 1].1.min(known.uncut[at].1);
+        }
         known.place_writes();
         known
     }
@@ -155,7 +180,26 @@ impl<'t> Known<'t> {
         self.topic.lossy_from.is_some_and(|from| from <= row)
     }
 
-    /// Whether one response has records on both sides of this offset, and none there.
+    /// Whether the log in which this process reads is known to begin at this offset or earlier in this row.
+    pub(crate) fn is_uncut(&self, process: u32, row: Row, offset: Offset) -> bool {
+        let next = self.uncut.get(self.uncut.partition_point(|(until, _)| *until < row));
+        next.is_some_and(|(_, beginning)| *beginning <= offset)
+            && self.topic.steady_from.is_some_and(|from| from <= self.first_use[&process])
+    }
+
+    /// Whether anything but an abort may keep a record from consumers.
+    pub(crate) fn removes_records(&self) -> bool {
+        let Topic { compacted, ages, keeps, .. } = self.topic;
+        compacted || ages || keeps.is_some() || !self.deleting.0.is_empty()
+    }
+
+    /// Operations among which are all that are moving consumers in this row.
+    pub(crate) fn moving(&self, row: Row) -> impl Iterator<Item = &Moving<'t>> {
+        let begun = &self.moving[..self.moving.partition_point(|one| one.since <= row)];
+        begun.iter().rev().take_while(move |one| one.latest > row)
+    }
+
+    /// Whether one poll has records on both sides of this offset, and none there.
     pub(crate) fn is_spanned(&self, offset: Offset) -> bool {
         self.spanned.range(..=offset).next_back().is_some_and(|(_, to)| offset < *to)
     }
@@ -191,8 +235,20 @@ impl<'t> Known<'t> {
 
     fn add(&mut self, operation: &'t Operation) {
         let may_happen = operation.outcome != Outcome::Fail;
+        let is_new = !self.first_use.contains_key(&operation.process);
+        self.first_use.entry(operation.process).or_insert(operation.invoked);
+        if let Request::Place(_, to) = operation.request
+            && operation.outcome == Outcome::Ok
+            && (to == Destination::Beginning
+                || (matches!(to, Destination::Partition | Destination::Group) && is_new))
+        {
+            self.rewound.insert(operation.process, operation.invoked);
+        }
         match &operation.request {
-            Request::Send(..) => {}
+            Request::Send(..) => {
+                self.may_abort |=
+                    operation.transaction.is_some() && operation.outcome != Outcome::Ok
+            }
             Request::Poll(consumer, changes, records) => {
                 let is_whole = operation.completed.is_some_and(|row| !self.is_lossy(row));
                 let pairs = records.windows(2).filter(|_| changes.is_empty() && is_whole);
@@ -200,6 +256,11 @@ impl<'t> Known<'t> {
                 self.spanned.extend(gaps.filter(|(from, to)| from < to));
                 for record in records {
                     self.show(operation, record.offset, Shown { value: record.value, write: None });
+                }
+                if let Some(first) = records.first().filter(|_| is_whole)
+                    && let Some(since) = self.rewound.remove(&operation.process)
+                {
+                    self.uncut.push((since, first.offset));
                 }
                 self.automatic.extend(consumer.commits_itself.then_some(consumer.group));
                 self.reads_unstable |= consumer.isolation == IsolationLevel::ReadUncommitted;
@@ -218,16 +279,39 @@ impl<'t> Known<'t> {
                 self.deleted.0.extend(confirmed.zip(*below));
                 self.landmarks.extend(*below);
             }
-            Request::Beginning(since, offset) => {
-                self.uncut.extend(
-                    (*since < operation.invoked).then_some((*since..=operation.invoked, *offset)),
-                );
+            Request::Beginning(offset) => {
+                self.uncut.extend(operation.completed.map(|_| (operation.invoked, *offset)));
                 self.landmarks.insert(*offset);
             }
             Request::Place(_, Destination::Offset(offset))
             | Request::Position(_, offset)
             | Request::End(_, _, offset) => drop(self.landmarks.insert(*offset)),
             Request::Place(..) | Request::Commit(..) | Request::Delete(_) => {}
+        }
+    }
+
+    fn add_moving(&mut self, operation: &'t Operation) {
+        let start = |by: &Consumer| if by.reset == Reset::Earliest { 0 } else { Offset::MAX };
+        let (by, from, to) = match &operation.request {
+            Request::Poll(by, changes, records) => {
+                let offsets = || records.iter().map(|record| record.offset);
+                let to = offsets().max().map(|last| last.saturating_add(1));
+                match offsets().min().zip(to) {
+                    _ if changes.contains(&Change::Assigned) => (by, 0, to.unwrap_or(start(by))),
+                    Some((from, to)) => (by, from, to),
+                    None => return,
+                }
+            }
+            Request::Place(by, Destination::Partition) => (by, 0, start(by)),
+            Request::Place(by, Destination::Beginning) => (by, 0, 0),
+            Request::Place(by, Destination::Offset(offset)) => (by, *offset, *offset),
+            Request::Place(by, Destination::Anywhere) => (by, 0, Offset::MAX),
+            _ => return,
+        };
+        if by.commits_itself {
+            let (since, until) = (operation.invoked, operation.completed.unwrap_or(Row::MAX));
+            let latest = self.moving.last().map_or(until, |last| last.latest.max(until));
+            self.moving.push(Moving { by, since, until, latest, from, to });
         }
     }
 

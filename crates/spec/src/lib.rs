@@ -5,9 +5,10 @@
 //! the recorder makes no [`Claim`](perjury_history::Claim) about something, a further move stands for what it may have left out.
 //!
 //! - [`decide`] finds such an execution, or shows that there is none.
+//! - [`refute`] finds the answer with which a trace becomes impossible.
 //! - [`generate()`] runs a small cluster with random features and writes down its history, and can plant a violation in it.
 //!
-//! The two share only the vocabulary, and a test holds each against the other. Neither knows the checker.
+//! Deciding and generating share only the vocabulary, and a test holds each against the other. Neither knows the checker.
 //!
 //! ```
 //! use perjury_spec::{Decision, Plant, decide, generate};
@@ -27,7 +28,7 @@ pub mod moves;
 mod search;
 pub mod trace;
 
-pub use decide::{Decision, Refutation, decide};
+pub use decide::{Decision, Refutation, decide, refute};
 pub use generate::{Features, Generated, Omission, Plant, generate};
 pub use moves::Move;
 pub use trace::Trace;

@@ -72,7 +72,7 @@ pub(crate) fn search(known: &Known<'_>, budget: &mut u64) -> Searched {
     let (state, made, choices) = (State::default(), Vec::new(), Choices::default());
     let mut forks = vec![Fork { at: 0, state, made, mark: log.mark(), choices }];
     let mut visited = FxHashSet::default();
-    let mut furthest = (0, "");
+    let mut furthest = (0, Impossible::at(None, ""));
     while let Some(Fork { mut at, mut state, mut made, mark, mut choices }) = forks.pop() {
         log.restore(known, mark);
         loop {

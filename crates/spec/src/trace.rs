@@ -21,6 +21,18 @@ pub struct Trace {
     pub partitions: Vec<Partition>,
 }
 
+impl Trace {
+    /// What was known when this row had been written.
+    pub(crate) fn until(&self, row: Row) -> Trace {
+        let cut = |partition: &Partition| Partition {
+            topic: partition.topic,
+            lacks: partition.lacks.clone(),
+            operations: partition.operations.iter().filter_map(|one| one.until(row)).collect(),
+        };
+        Trace { partitions: self.partitions.iter().map(cut).collect() }
+    }
+}
+
 /// One partition, and all that was observed of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Partition {
@@ -30,6 +42,25 @@ pub struct Partition {
     pub lacks: BTreeSet<Claim>,
     /// Its share of each operation. Shares that complete in the same row take effect in this order.
     pub operations: Vec<Operation>,
+}
+
+impl Partition {
+    /// The records that were sent, each with its operation.
+    pub fn writes(&self) -> impl Iterator<Item = (&Operation, &Write)> {
+        self.operations.iter().flat_map(|operation| {
+            let writes =
+                if let Request::Send(_, all) = &operation.request { &all[..] } else { &[] };
+            writes.iter().map(move |write| (operation, write))
+        })
+    }
+
+    /// The records that were received.
+    pub fn records(&self) -> impl Iterator<Item = &Record> {
+        self.operations.iter().flat_map(|operation| match &operation.request {
+            Request::Poll(_, _, records) => &records[..],
+            _ => &[],
+        })
+    }
 }
 
 /// The settings of a topic and of its cluster.
@@ -43,6 +74,8 @@ pub struct Topic {
     pub keeps: Option<i64>,
     /// The row from which a replica that lacks committed records may become leader, or all replicas may have lost data.
     pub lossy_from: Option<Row>,
+    /// The row from which one replica serves all new clients. Each replica has a beginning of its own, and that only rises.
+    pub steady_from: Option<Row>,
     /// Whether the offsets of groups may expire or be deleted.
     pub offsets_expire: bool,
 }
@@ -75,6 +108,20 @@ pub struct Operation {
     pub request: Request,
 }
 
+impl Operation {
+    /// What was known of it when this row had been written.
+    fn until(&self, row: Row) -> Option<Operation> {
+        let mut known = (self.invoked <= row).then(|| self.clone())?;
+        if self.completed.is_none_or(|completed| completed > row) {
+            (known.completed, known.outcome) = (None, Outcome::Unknown);
+            if let Request::Send(_, writes) = &mut known.request {
+                writes.iter_mut().for_each(|write| write.ack = Ack::None);
+            }
+        }
+        Some(known)
+    }
+}
+
 /// A request and its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
@@ -90,8 +137,8 @@ pub enum Request {
     Commit(Group, Offset),
     /// A client is told a group's committed offset.
     Committed(Group, IsolationLevel, Option<Offset>),
-    /// A client is told where the log begins, by the replica that has served all consumers from this row on.
-    Beginning(Row, Offset),
+    /// A client is told where the log begins.
+    Beginning(Offset),
     /// A client is told where the log ends for consumers of this isolation level.
     End(IsolationLevel, Leader, Offset),
     /// The records below this offset are deleted; all of them, if there is none.
@@ -157,6 +204,23 @@ pub struct Consumer {
     pub commits_itself: bool,
     /// Whether it is a member whose rebalances are not recorded.
     pub is_silent: bool,
+    /// Whether it may use `read_committed` after all.
+    pub may_hide: bool,
+    /// Whether it may keep its position when its group gives it the partition, as one does that seeks in its rebalance listener.
+    pub may_stay: bool,
+}
+
+impl Consumer {
+    /// One that records its rebalances and commits, and whose settings are certain.
+    pub fn new(group: Group, isolation: IsolationLevel, reset: Reset) -> Self {
+        let (commits_itself, is_silent, may_hide, may_stay) = (false, false, false, false);
+        Consumer { group, isolation, reset, commits_itself, is_silent, may_hide, may_stay }
+    }
+
+    /// The level with which it may pass most.
+    pub(crate) fn passes(&self) -> IsolationLevel {
+        if self.may_hide { IsolationLevel::ReadCommitted } else { self.isolation }
+    }
 }
 
 /// Where a consumer without a valid position starts.
@@ -168,8 +232,8 @@ pub enum Reset {
     Latest,
     /// At either.
     Either,
-    /// At the first record of some age.
-    ByDuration,
+    /// At any record, such as the first of some age.
+    Anywhere,
 }
 
 /// What a group does to a member.
@@ -184,8 +248,10 @@ pub enum Change {
 /// Where an application moves its consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Destination {
-    /// The partition is among those that it assigns or subscribes to. The consumer may keep a position that it has.
+    /// The partition is among those that it assigns. The consumer may keep a position that it has.
     Partition,
+    /// It subscribes to the partition's topic. The consumer may keep a position too.
+    Group,
     /// The partition is not among those that it assigns.
     Elsewhere,
     /// To the beginning of the log.

@@ -36,7 +36,10 @@ export function Anomalies({ report }: { report: Report }) {
           ))}
         </div>
       )}
-      <Aside title="Not prohibited by this configuration" anomalies={others} />
+      <Aside
+        title={report.verdict === "unknown" ? "Not prohibited, or not decided" : "Not prohibited by this configuration"}
+        anomalies={others}
+      />
     </>
   );
 }

@@ -167,6 +167,16 @@ pub(crate) fn expired(ctx: &Context<'_>, at: &(String, String), from: usize, unt
     (!removals.is_empty() && by_hand()) || is_silent(ctx, at, (from, until), kept)
 }
 
+/// Whether the offsets of any group may be forgotten at any time of the history.
+pub(super) fn may_expire(ctx: &Context<'_>) -> bool {
+    let kept = ctx.promises.config.offsets_retention_ms.unwrap_or(KEPT_MS);
+    let lasted =
+        ctx.around.end.zip(ctx.history.time(0)).map(|(end, start)| end.saturating_sub(start));
+    !ctx.observed().removals.is_empty()
+        || !ctx.observed().topic_deletions.is_empty()
+        || lasted.is_none_or(|ns| ns.unsigned_abs() / 1_000_000 >= kept)
+}
+
 /// Whether the group may have been removed between two rows, so that the next group with its name restarts its generations. One
 /// that has neither members nor offsets is removed at any time.
 pub(crate) fn was_removed(

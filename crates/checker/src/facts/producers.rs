@@ -60,7 +60,7 @@ impl Promises {
     }
 
     /// Whether the producer of an operation is idempotent.
-    fn is_idempotent_at(&self, history: &Recording<'_>, row: usize) -> bool {
+    pub(super) fn is_idempotent_at(&self, history: &Recording<'_>, row: usize) -> bool {
         let own = self.producers.differ.then(|| history.settings(row).idempotence).flatten();
         self.is_transaction(history, row) || own.unwrap_or(self.producers.is_idempotent_by_default)
     }

@@ -228,6 +228,13 @@ impl Beginnings {
         all
     }
 
+    /// Whether brokers take every record to be as old as its send: no fault moves clocks, and no timestamp is known that may differ.
+    pub(super) fn go_by_the_clock(&self, ctx: &Context<'_>) -> bool {
+        self.clocks_moved.is_none()
+            && ctx.overall.newest.is_none()
+            && !ctx.history.says(Field::RecordTs)
+    }
+
     /// The cluster said where a log begins.
     fn note_reported(
         &mut self,
@@ -395,12 +402,9 @@ impl Beginnings {
 /// Whether this row belongs to final reads that began after the last fault had ended and during which no leader changed.
 fn is_settled(ctx: &Context<'_>, row: usize) -> bool {
     let around = ctx.around;
-    let read = around.final_read.as_ref().filter(|read| (read.begin..=read.end).contains(&row));
-    read.and_then(|read| ctx.history.time(read.begin)).is_some_and(|begin| {
-        around.last_during(begin, i64::MAX, |_| true).is_none()
-            && around.next_leader(None, begin).is_none()
-            && !around.may_have_foreign_faults()
-    })
+    around.final_read.as_ref().is_some_and(|read| (read.begin..=read.end).contains(&row))
+        && around.is_final_read_calm(ctx.history)
+        && !around.may_have_foreign_faults()
 }
 
 /// The places of records whose timestamps are older than retention allows, checked against the newest one of all.

@@ -4,7 +4,7 @@
 //! strongest of these promises prohibits; this module judges each case by the promise that applied to it.
 
 use super::contract::{Judge, Rule};
-use crate::catalogue::{Clause, Entry};
+use crate::catalogue::Entry;
 use crate::facts::tally::Excuse;
 use crate::facts::tally::Standing;
 use crate::observations::Recording;
@@ -70,10 +70,5 @@ fn of_case(
 ) -> Rule {
     let rows: Vec<usize> = example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect();
     let promises = judge.promises.of_case(history, example.key.as_deref(), &rows);
-    let judge = Judge { promises: &promises, options: judge.options };
-    let rule = judge.rule(entry);
-    if was_read && rule.judgement != Judgement::Violation {
-        return judge.rule(&Entry { clause: Clause::StableLog, ..*entry });
-    }
-    rule
+    Judge { promises: &promises, options: judge.options }.rule_for(entry, was_read)
 }

@@ -8,21 +8,22 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Standing};
-use crate::facts::trace::traces;
+use crate::facts::tally::{Excuse, Need, Standing};
+use crate::facts::trace::{Reading, traces};
 use crate::names;
-use crate::observations::{Field, Op, Recording};
+use crate::observations::{Field, Op, Recorder, Recording};
 use crate::options::Contract;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
-use perjury_history::KeyId;
+use perjury_history::{Claim, KeyId};
+use perjury_spec::moves::OLDER_RECORD;
 use perjury_spec::trace::Request;
 use perjury_spec::{Decision, Move, Trace};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies whose cases rest on nothing but what a trace has.
-const SPECIFIED: [&str; 22] = [
+const SPECIFIED: [&str; 23] = [
     names::LOST_WRITE,
     names::LOST_TAIL,
     names::LOST_HEAD,
@@ -34,6 +35,7 @@ const SPECIFIED: [&str; 22] = [
     names::WRONG_ACKNOWLEDGED_OFFSET,
     names::PHANTOM_READ,
     names::G1A,
+    names::TORN_TRANSACTION,
     names::REALTIME_ORDER,
     names::NONMONOTONIC_SEND,
     names::INT_NONMONOTONIC_SEND,
@@ -51,7 +53,7 @@ const SPECIFIED: [&str; 22] = [
 const EVENTS_MAX: usize = 1_000_000;
 const POLLED_MAX: usize = 5_000_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
-const STEPS: u64 = 300_000;
+pub(super) const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
 
 const UNDECIDED: &str = "Some violations rest on their rules alone: the search for an execution of Kafka that explains them used up its budget.";
@@ -71,33 +73,64 @@ pub(crate) struct Confirmation(BTreeMap<u32, Opinion>);
 
 /// Decides a trace within the budget for its size.
 pub(crate) fn decide(trace: &Trace) -> Decision {
+    perjury_spec::decide(trace, STEPS + steps(trace))
+}
+
+/// The steps that a search of this trace takes if it has little to choose.
+pub(super) fn steps(trace: &Trace) -> u64 {
     let size =
         trace.partitions.iter().flat_map(|one| &one.operations).map(|one| match &one.request {
             Request::Send(_, writes) => 1 + writes.len() as u64,
             Request::Poll(_, _, records) => 1 + records.len() as u64,
             _ => 1,
         });
-    perjury_spec::decide(trace, STEPS + STEPS_EACH * size.sum::<u64>())
+    STEPS_EACH * size.sum::<u64>()
 }
 
-fn opinion(trace: &Trace) -> Opinion {
-    let rule = |moves: &[&Move]| {
-        let rules = moves.iter().map(|one| one.rule());
-        std::iter::once("An execution of Kafka gives the same answers.".to_owned())
-            .chain(rules)
-            .collect::<Vec<_>>()
-            .join(" ")
+/// `unstated` is the setting that the trace leaves open, if there is one.
+fn opinion(ctx: &Context<'_>, trace: &Trace, unstated: Option<Need>) -> Opinion {
+    let (claim, moves) = match decide(trace) {
+        Decision::Legal(moves) => (None, moves),
+        Decision::Open(claim, moves) => (Some(claim), moves),
+        Decision::Illegal(_) => return Opinion::None,
+        Decision::Undecided => return Opinion::Undecided,
     };
-    match decide(trace) {
-        Decision::Legal(moves) | Decision::Open(moves) => {
-            Opinion::Explained(match moves.iter().find_map(|one| one.unless()) {
-                Some(claim) => Excuse::unless(claim, rule(&moves)),
-                None => Excuse::allowed(rule(&moves)),
-            })
-        }
-        Decision::Illegal(_) => Opinion::None,
-        Decision::Undecided => Opinion::Undecided,
+    // Where the rows show older records, these are a fact.
+    let is_shown = |one: &&Move| {
+        one.unless().is_none() || (**one == OLDER_RECORD && !ctx.history.lacks(Claim::StartedEmpty))
+    };
+    let rules = moves.iter().map(|one| one.rule());
+    let first = "An execution of Kafka gives the same answers.".to_owned();
+    let rule = std::iter::once(first).chain(rules).collect::<Vec<_>>().join(" ");
+    let claim = claim.filter(|_| !moves.iter().all(is_shown));
+    Opinion::Explained(match unstated.or(claim.map(Need::Claim)) {
+        Some(need) => Excuse::unless(need, rule),
+        None => Excuse::allowed(rule),
+    })
+}
+
+/// The opinions on these topic-partitions. What no execution explains may still have one with another value of a setting that is not stated.
+fn opinions(ctx: &Context<'_>, keys: impl Iterator<Item = KeyId>) -> Vec<(u32, Opinion)> {
+    let asked = |reading: Reading, keys: Vec<KeyId>, unstated: Option<Need>| {
+        let all = traces(ctx, reading, keys.into_iter()).into_iter();
+        all.map(move |(id, trace)| (id.0, opinion(ctx, &trace, unstated)))
+    };
+    let mut all: Vec<(u32, Opinion)> = asked(Reading::Strict, keys.collect(), None).collect();
+    let config = &ctx.promises.config;
+    let unstated = [
+        (Need::Start, config.from_beginning.is_none()),
+        (Need::Isolation, config.isolation_level.is_none() && ctx.promises.has_transactions),
+    ];
+    // Perjury's consumers are never reset behind its back.
+    let need =
+        unstated.into_iter().find(|(_, is)| *is && ctx.history.recorder != Recorder::Perjury);
+    if let Some((need, _)) = need {
+        let refuted = all.iter().filter(|(_, opinion)| matches!(opinion, Opinion::None));
+        let again =
+            asked(Reading::Unstated, refuted.map(|(id, _)| KeyId(*id)).collect(), Some(need));
+        all.extend(again.filter(|(_, opinion)| matches!(opinion, Opinion::Explained(_))));
     }
+    all
 }
 
 /// Whether a case that cites this row rests on something that no trace has: what a `peek` saw, or an order of sends that their
@@ -126,7 +159,7 @@ impl Confirmation {
         let applies = found.sound > 0
             && judge.options.contract == Contract::Kafka
             && SPECIFIED.contains(&entry.name)
-            && (found.was_read || judge.rule(entry).judgement == Judgement::Violation)
+            && judge.rule_for(entry, found.was_read).judgement == Judgement::Violation
             && (entry.name != names::PHANTOM_COMMIT || ctx.observed().removals.is_empty())
             && history.len() <= EVENTS_MAX
             && !history.is_shrunk();
@@ -192,9 +225,7 @@ impl Confirmation {
         if ctx.peers.gather(ctx.history.records_len()).into_iter().sum::<usize>() > POLLED_MAX {
             return;
         }
-        let own = traces(ctx, new.into_iter().filter(|id| ctx.index.owns(*id)));
-        let own: Vec<(u32, Opinion)> =
-            own.iter().map(|(id, trace)| (id.0, opinion(trace))).collect();
+        let own = opinions(ctx, new.into_iter().filter(|id| ctx.index.owns(*id)));
         self.0.extend(ctx.peers.gather(own).into_iter().flatten());
         let is_undecided = self.0.values().any(|opinion| matches!(opinion, Opinion::Undecided));
         if is_undecided && !gate.notes.iter().any(|note| note == UNDECIDED) {

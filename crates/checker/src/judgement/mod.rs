@@ -11,6 +11,7 @@ pub(crate) mod explain;
 pub(crate) mod goals;
 pub(crate) mod open;
 mod places;
+pub(crate) mod refute;
 mod story;
 mod verdict;
 

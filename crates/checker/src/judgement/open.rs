@@ -104,10 +104,7 @@ pub(crate) fn by_claims(
     if found.count == 0 || !is_asked {
         return found;
     }
-    let mut rule = judge.rule(entry);
-    if found.was_read && rule.judgement != Judgement::Violation {
-        rule = judge.rule(&Entry { clause: Clause::StableLog, ..*entry });
-    }
+    let rule = judge.rule_for(entry, found.was_read);
     let mut open = found.open.clone();
     match (rule.judgement, rule.need, lacking(ctx, entry)) {
         (_, Some(need), _) => open.add(need, found.sound),

@@ -4,7 +4,7 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use super::explain::SummaryWriter;
 use super::{answer, places};
-use crate::catalogue::{self, Clause, Entry, Origin};
+use crate::catalogue::{self, Entry, Origin};
 use crate::facts::tally::Excuse;
 use crate::names;
 use crate::options::Contract;
@@ -24,10 +24,7 @@ pub(crate) fn record(
     if found.count == 0 || !judge.options.rules.looks_for(entry.name) {
         return Verdict::Valid;
     }
-    let mut rule = judge.rule(entry);
-    if found.was_read && rule.judgement != Judgement::Violation {
-        rule = judge.rule(&Entry { clause: Clause::StableLog, ..*entry });
-    }
+    let rule = judge.rule_for(entry, found.was_read);
     let prohibited = match judge.options.contract {
         Contract::Kafka => found.sound,
         Contract::Jepsen if entry.origin == Origin::Jepsen => found.count,

@@ -218,7 +218,9 @@ pub(crate) struct FaultTimeline {
     pub(crate) nodes: Nodes,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     deleted: BTreeMap<String, Option<usize>>,
-    /// The topics that were deleted and recreated.
+    /// Before this row clients only prepared topics and groups.
+    set_up: usize,
+    /// The topics that were deleted and recreated since.
     pub(crate) recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.
     pub(crate) new_ids: BTreeMap<String, String>,
@@ -232,6 +234,15 @@ impl FaultTimeline {
         let mut all = FaultTimeline { end: history.latest(), ..FaultTimeline::default() };
         let mut leading: BTreeMap<String, i32> = BTreeMap::new();
         let mut epochs: BTreeMap<&str, i64> = BTreeMap::new();
+        let is_work = |op: Op| {
+            !matches!(
+                op,
+                Op::DeleteTopics | Op::CreateTopics | Op::DeleteGroups | Op::Query | Op::Inert
+            )
+        };
+        let deletes = history.has_op(|op| op == Op::DeleteTopics);
+        all.set_up =
+            deletes.then(|| history.client_ops(is_work, |_| true).next()).flatten().unwrap_or(0);
         for i in history.other_rows() {
             let time = history.time(i);
             let outcome = (history.kind(i), history.error(i));
@@ -390,7 +401,12 @@ impl FaultTimeline {
         });
         for name in names.into_iter().flatten() {
             if creates {
-                if self.deleted.contains_key(name) && !has_failed {
+                let is_gone = self.deleted.get(name).is_some_and(Option::is_some);
+                if is_gone && kind == Kind::Ok && row < self.set_up {
+                    // Nobody has used the old topic, so there is only the new one.
+                    self.deleted.remove(name);
+                    self.recreated.remove(name);
+                } else if self.deleted.contains_key(name) && !has_failed {
                     self.recreated.insert(name.to_owned());
                 }
             } else if !kind.is_completion() {

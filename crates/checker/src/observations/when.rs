@@ -95,6 +95,21 @@ impl FaultTimeline {
         self.others.is_some() || (self.opaque.is_some() && self.rest_on_opaque())
     }
 
+    /// Whether that nemesis has rows whose names are known.
+    pub(crate) fn has_known_foreign_faults(&self) -> bool {
+        self.others.is_some()
+    }
+
+    /// Whether the final read began after the last known fault had ended, and no leader changed since.
+    pub(crate) fn is_final_read_calm(&self, history: &History) -> bool {
+        let begin = self.final_read.as_ref().and_then(|read| history.time(read.begin));
+        begin.is_some_and(|begin| {
+            self.last_during(begin, i64::MAX, |_| true).is_none()
+                && self.next_leader(None, begin).is_none()
+                && !self.has_known_foreign_faults()
+        })
+    }
+
     /// Whether a fault with this effect may have stopped its nodes.
     pub(crate) fn may_take_down(&self, effect: Effect) -> bool {
         matches!(effect, Effect::TakesDown | Effect::TakesData)

@@ -162,7 +162,8 @@ fn example(
         None => String::new(),
     };
     let shown = places.iter().filter_map(|o| seen.get(id, *o, slot).row()).take(NAMED_MAX);
-    let rows: Vec<usize> = key.writer(slot).into_iter().chain(shown).collect();
+    let rows: Vec<usize> =
+        key.writer(slot).or(key.open_writer(slot)).into_iter().chain(shown).collect();
     let (around, fault) = ctx.fault_over(&rows);
     let text = format!(
         "Value {} of {}{sender}{around}, appears {}{}.",

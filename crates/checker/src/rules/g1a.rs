@@ -82,7 +82,11 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
         let is_divided = is_failed && is_divided(ctx, row);
         ctx.index.for_each_write(row, |id, slot, offset| {
             let Some(sends) = all.get_mut(&(id, slot)) else { return };
-            sends.may_be_copied |= !is_failed && !ctx.promises.writes_once(ctx.history, row);
+            let is_open =
+                is_failed && ctx.index.key(id).was_sent_again(slot) && leaves_open(ctx, row);
+            sends.anywhere += usize::from(is_open && offset.is_none());
+            sends.may_be_copied |=
+                (!is_failed || is_open) && !ctx.promises.writes_once(ctx.history, row);
             match offset {
                 _ if is_failed => {
                     sends.failed.get_or_insert(row);
@@ -125,7 +129,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             }
             let failed = own.or(of.failed);
             let is_others = || {
-                (of.anywhere > 0 && key.places(slot).len() <= of.anywhere + of.others.len())
+                // Consumers with read_uncommitted show the records of aborted transactions too.
+                let aborted = if own.is_none() { of.failed_at.len() } else { 0 };
+                (of.anywhere > 0
+                    && key.places(slot).len() <= of.anywhere + of.others.len() + aborted)
                     || (of.may_be_copied && (own.is_none() || ctx.may_lose))
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))

@@ -99,7 +99,7 @@ pub(crate) struct Found {
 
 impl Found {
     /// Converts a tally, with `example` describing each case.
-    fn of<T>(tally: Tally<T>, example: impl FnMut(T) -> Example) -> Self {
+    pub(crate) fn of<T>(tally: Tally<T>, example: impl FnMut(T) -> Example) -> Self {
         Found::excused(tally.explained(|_| None), example)
     }
 

@@ -1,6 +1,7 @@
 //! The case that shrinking preserves, and how it is recognised in a smaller history.
 
 use super::ShrinkError;
+use crate::catalogue::log::IMPOSSIBLE_ANSWER;
 use crate::options::Options;
 use crate::report::{Anomaly, Example, Judgement, Report};
 use perjury_history::Scalar;
@@ -30,6 +31,8 @@ pub(super) struct Case {
     pub(super) name: String,
     /// Whether answers are wrong unless other operations explain them, so that removing these makes the anomaly.
     pub(super) needs_all: bool,
+    /// Whether that goes for every earlier operation, so that only later ones can be removed.
+    pub(super) needs_earlier: bool,
     judgement: Judgement,
     pub(super) key: Option<String>,
     pub(super) value: Option<Scalar>,
@@ -66,6 +69,7 @@ impl Case {
         rows.dedup();
         Ok(Case {
             needs_all: anomaly.analysis == "linearizability",
+            needs_earlier: name == IMPOSSIBLE_ANSWER.name,
             judgement: anomaly.judgement,
             key: example.key.clone(),
             value: example.value.clone(),
@@ -77,9 +81,12 @@ impl Case {
     }
 
     /// The options for checks of smaller histories.
-    pub(super) fn options(options: &Options) -> Options {
+    pub(super) fn options(&self, options: &Options) -> Options {
+        // Nearly every one of them has an impossible answer, and looking for it takes longer than all rules.
+        let rules =
+            options.rules.among(|name| self.needs_earlier || name != IMPOSSIBLE_ANSWER.name);
         let search_steps = options.search_steps.min(SEARCH_STEPS_MAX);
-        Options { threads: 1, examples_max: EXAMPLES_MAX, search_steps, ..options.clone() }
+        Options { threads: 1, examples_max: EXAMPLES_MAX, search_steps, rules, ..options.clone() }
     }
 
     /// Whether a report on the rows `rows` of the whole history shows the case.

@@ -34,7 +34,7 @@ impl<'a> Search<'a> {
         let units = parts::units(history);
         Search {
             history,
-            options: Case::options(options),
+            options: case.options(options),
             case,
             go_on,
             left: units.len(),
@@ -48,6 +48,10 @@ impl<'a> Search<'a> {
 
     /// The rows of the smallest history that was found, ascending.
     pub(super) fn run(&mut self) -> Vec<usize> {
+        if self.case.needs_earlier {
+            let kept = self.beginning();
+            return self.rows(&kept);
+        }
         let mut kept = self.neighbourhood();
         let steps = match self.case.needs_all {
             true => &[Likeness::Same][..],
@@ -102,6 +106,18 @@ impl<'a> Search<'a> {
         let history = build(self.history.header.clone(), &events);
         let report = check(&history, &self.options);
         self.case.is_in(&report, self.likeness, &rows)
+    }
+
+    /// The operations that began before the case and all that overlap with these, if they show it; otherwise all.
+    fn beginning(&mut self) -> Vec<usize> {
+        let mut end = self.case.rows.last().copied().unwrap_or_default();
+        let is_before = |unit: &&Unit| {
+            let is_before = unit.rows[0] <= end;
+            end = unit.rows.iter().copied().fold(end, usize::max);
+            is_before
+        };
+        let before: Vec<usize> = (0..self.units.iter().take_while(is_before).count()).collect();
+        if self.shows(&before) { before } else { (0..self.units.len()).collect() }
     }
 
     /// The narrowest neighbourhood of the case that shows it.

@@ -5,7 +5,8 @@
 //! the poll that read a record, the record looks lost. So the search first preserves exactly this case (its topic-partition,
 //! value, operations and observations), then the same value of the same topic-partition, and only then any case of the anomaly in
 //! what is left. For linearizability violations it stops after the first stage, because every read of an unwritten value would be
-//! a case; the result is minimal for exactly this case.
+//! a case; the result is minimal for exactly this case. For `impossible-answer` it only cuts off what came later: nearly every answer is
+//! impossible without the operations before it.
 //!
 //! # How it is done
 //! 1. The neighbourhood of the case's operations is tried, from the narrowest to the widest: the operations themselves, all that
@@ -56,7 +57,7 @@ pub struct Shrunk {
     pub operations: u64,
     /// Histories that were checked on the way.
     pub checks: u64,
-    /// Whether no single operation, fault or cluster event can be removed. False when the search was stopped.
+    /// Whether no single operation, fault or cluster event can be removed. False when the search was stopped, or only cut the history.
     pub minimal: bool,
 }
 
@@ -117,7 +118,7 @@ pub fn shrink(
     let case = Case::of(report, anomaly)?;
     let mut search = Search::new(history, options, &case, go_on);
     let rows = search.run();
-    let (checks, minimal) = (search.checks, !search.is_stopped);
+    let (checks, minimal) = (search.checks, !search.is_stopped && !case.needs_earlier);
     let events = search.into_events(&rows);
     let mut small = build(header(history, report, &case.name, &rows, minimal), &events);
     small.torn = false;

@@ -4,16 +4,15 @@ use super::carried::is_routine;
 use super::live::LiveViolation;
 use super::tally::Tally;
 use super::window::Window;
-use crate::check::check_within;
+use crate::check::check_rules;
 use crate::names;
 use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
-use crate::report::{Example, Judgement, Report};
+use crate::report::{Example, Judgement};
 use perjury_history::{
-    Acks, Claim, ClaimSource, Claims, Configuration, Header, History, HistoryBuilder, Process,
-    Scalar, SubVia,
+    Acks, Claim, ClaimSource, Claims, Configuration, Header, HistoryBuilder, Process, Scalar,
+    SubVia,
 };
-use perjury_linear::Limits;
 use std::collections::BTreeMap;
 
 /// What must hold for a violation on a window to be one of the whole history.
@@ -75,17 +74,13 @@ pub(super) fn options(header: &Header, asked: &Options) -> Options {
         Options { model, rules, examples_max: CASES_MAX, threads: 1, ..asked.clone() };
     // Jepsen counts steps in a version order that later events change. What offsets prove is among its cases in the end.
     if asked.contract == Contract::Jepsen {
-        let rules = check(&HistoryBuilder::new(header.clone()).finish(), &options).contract.rules;
+        let rules =
+            check_rules(&HistoryBuilder::new(header.clone()).finish(), &options).contract.rules;
         let prohibited = || rules.iter().filter(|rule| rule.judgement == Judgement::Violation);
         options.rules = options.rules.among(|name| prohibited().any(|rule| rule.anomaly == name));
         options.contract = Contract::Kafka;
     }
     options
-}
-
-/// No cycle is definite, so there is no budget to search for one.
-fn check(history: &History, options: &Options) -> Report {
-    check_within(history, options, &mut Limits::new(0, 0))
 }
 
 /// The definite violations in a window, in order.
@@ -99,7 +94,7 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
     options = lost.fold(options, |options, (claim, holds)| options.assuming(claim, holds));
     // Each record of a forgotten send would be a case.
     options.rules = options.rules.among(|name| name != names::PHANTOM_READ || window.is_whole());
-    let report = check(history, &options);
+    let report = check_rules(history, &options);
     let grounds = Grounds { window, options: &options, claims, config: &report.contract.config };
     let mut all = Vec::new();
     for (anomaly, needs) in DEFINITE {

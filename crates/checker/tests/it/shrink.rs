@@ -36,7 +36,8 @@ fn shrunk(history: &History, anomaly: &str, name: &str) -> u64 {
         let report = check(history, &options);
         report.violations().any(|(found, _)| found == anomaly)
     };
-    assert!(small.minimal, "{name}: {anomaly}");
+    let is_only_cut = anomaly == "impossible-answer";
+    assert_eq!(small.minimal, !is_only_cut, "{name}: {anomaly}");
     assert!(shows(&small.history), "{name}: {anomaly} is gone");
     let of_whole = check(history, &options).anomalies;
     for found in violations(&small.history) {
@@ -48,7 +49,7 @@ fn shrunk(history: &History, anomaly: &str, name: &str) -> u64 {
         assert!(problems.is_empty(), "{name}: {anomaly}: {problems:?}");
     }
     // A read looks wrong without the write that explains it, so there the search keeps exactly one case.
-    let exact = anomaly == "nonlinearizable";
+    let exact = anomaly == "nonlinearizable" || is_only_cut;
     for rows in units(&small.history).into_iter().filter(|_| !exact) {
         let less = without(&small.history, &rows);
         assert!(!shows(&less), "{name}: {anomaly} does not need rows {rows:?}");
@@ -71,6 +72,19 @@ fn every_invalid_history_of_the_corpus_shrinks() {
             assert!(left <= 12, "{}: {left} operations", case.name);
         }
     }
+}
+
+#[test]
+fn an_impossible_answer_keeps_all_that_came_before_it_and_nothing_else() {
+    let is_it = |case: &support::Case| case.name.ends_with("out-of-order-within-a-rebalance");
+    let history = support::read(&support::corpus().into_iter().find(is_it).expect("a case").path);
+    let events: Vec<Event> = history.events().collect();
+    let time = history.latest();
+    let later = events[2..6].iter().map(|event| Event { time, ..event.clone() });
+    let longer = support::rebuild(&history, &[events.clone(), later.collect()].concat());
+    let small = cut(&longer, &Options::default(), None, &mut |_| true).expect("a violation");
+    assert_eq!(small.anomaly, "impossible-answer");
+    assert_eq!(small.rows, (0..events.len() as u64).collect::<Vec<_>>());
 }
 
 #[test]

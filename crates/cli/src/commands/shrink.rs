@@ -95,6 +95,7 @@ fn save(history: &History, out: &Path) -> Result<()> {
 fn summary(small: &Shrunk, whole: &History) -> String {
     let how = match small.minimal {
         true => "none of them can be left out",
+        false if small.anomaly == "impossible-answer" => "only those after it can be left out",
         false => "the time limit was reached before proving that none of them can be left out",
     };
     format!(

@@ -55,6 +55,8 @@ pub enum Clause {
     GroupFencing,
     /// A consumer receives records only of the topic-partitions that it is assigned.
     Assignment,
+    /// Some execution of Kafka gives all the answers.
+    Specification,
     /// An acknowledgement has the correct offset of its record.
     AcknowledgedOffset,
     /// A lookup by time returns the first record at or after that time.
@@ -125,6 +127,7 @@ impl Clause {
             Clause::GroupOwnership => "exclusive ownership of a partition in a group",
             Clause::GroupFencing => "the fencing of replaced members",
             Clause::Assignment => "delivery from assigned partitions only",
+            Clause::Specification => "the consistency of all answers about a partition",
             Clause::LastValue => "the durability of a key's last value",
             Clause::Deletion => "the permanence of deletions",
             Clause::Fencing => "the fencing of replaced producers",

@@ -225,3 +225,27 @@ pub const WRONG_OFFSET_FOR_TIME: Entry = Entry {
     legal_if: "",
     source: "Perjury's own definition, after KIP-79.",
 };
+
+pub const IMPOSSIBLE_ANSWER: Entry = Entry {
+    name: "impossible-answer",
+    counted: (
+        "a partition gave an answer that its earlier answers rule out",
+        "{n} partitions gave an answer that their earlier answers rule out",
+    ),
+    title: "an answer that no execution of Kafka gives",
+    origin: Origin::Perjury,
+    clause: Clause::Specification,
+    meaning: "Each answer about a partition may look legal by itself, but no execution of Kafka gives them all.",
+    impact: "A record was lost, skipped or repeated, or a committed offset is wrong, in a way that several legal behaviours disguise.",
+    how: "If no other rule finds a violation in a small history, Perjury searches its specification of Kafka for an execution of each \
+          partition, with all that the settings permit or leave open. It reports the first answer after which there is none.",
+    causes: &[
+        "a consumer or a broker that passes over a record next to a rebalance, a seek or an aborted transaction",
+        "a lost record whose acknowledgement was recorded without its offset",
+        "an operation that the history lacks",
+    ],
+    advice: "Read the partition's operations up to the one that is named. Record offsets and unique values, so that another rule can say \
+             more.",
+    legal_if: "",
+    source: "Perjury's own definition, after its executable specification of Kafka.",
+};

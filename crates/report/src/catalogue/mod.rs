@@ -70,7 +70,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 44] = [
+const RANKED: [&Entry; 45] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -107,6 +107,7 @@ const RANKED: [&Entry; 44] = [
     &order::NONMONOTONIC_SEND,
     &order::INT_NONMONOTONIC_SEND,
     &log::WRONG_OFFSET_FOR_TIME,
+    &log::IMPOSSIBLE_ANSWER,
     &durability::UNSEEN,
     &transactions::HANGING_TRANSACTION,
     &availability::NEVER_RECOVERED,

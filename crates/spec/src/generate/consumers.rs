@@ -5,7 +5,6 @@ use super::{Call, World};
 use crate::trace::{
     Change, Consumer, Destination, Leader, Operation, Outcome, Request, Reset, Row,
 };
-use perjury_history::IsolationLevel::ReadUncommitted;
 use serde_json::{Map, Value, json};
 
 /// The one group.
@@ -129,8 +128,7 @@ impl World {
                 let (isolation, replicas) = (client.consumer.isolation, &self.partitions[at]);
                 let leader = if self.faults == 0 { Leader::Current } else { Leader::Any };
                 let end = Request::End(isolation, leader, offset(replicas.end(isolation)));
-                let shares =
-                    vec![(at, Request::Beginning(self.row, offset(replicas.start))), (at, end)];
+                let shares = vec![(at, Request::Beginning(offset(replicas.start))), (at, end)];
                 (Outcome::Ok, Call::new("list-offsets", json!({})), shares)
             }
             9 if self.features.deletions => {
@@ -149,8 +147,7 @@ impl World {
         self.clients[who].has_begun = true;
         if self.clients[who].subscribes {
             self.rebalance();
-            let shares =
-                (0..count).map(|at| (at, Request::Place(consumer, Destination::Partition)));
+            let shares = (0..count).map(|at| (at, Request::Place(consumer, Destination::Group)));
             return (Outcome::Ok, Call::new("subscribe", json!({})), shares.collect());
         }
         let (left_out, rewinds) = (self.below(count * 2), self.one_in(2));
@@ -283,8 +280,7 @@ impl World {
     pub(super) fn final_read(&mut self, begin: Row) {
         let (isolation, reset, process) =
             (self.features.isolation, self.features.reset, self.process());
-        let consumer =
-            Consumer { group: 0, isolation, reset, commits_itself: false, is_silent: false };
+        let consumer = Consumer::new(0, isolation, reset);
         let all = 0..self.partitions.len();
         let shares = all.clone().map(|at| (at, Request::Place(consumer, Destination::Beginning)));
         let (invoked, call) =
@@ -316,8 +312,8 @@ impl World {
             let (start, end) =
                 (offset(self.partitions[at].start), offset(self.partitions[at].high_watermark));
             let told = [
-                Request::Beginning(begin, start),
-                Request::End(ReadUncommitted, Leader::Current, end),
+                Request::Beginning(start),
+                Request::End(isolation, Leader::Current, end),
                 Request::Position(consumer, end),
             ];
             let outcome = Outcome::Ok;
@@ -330,6 +326,7 @@ impl World {
                 request,
             });
             self.out.trace.partitions[at].operations.extend(told);
+            self.out.trace.partitions[at].topic.steady_from = Some(begin);
         }
     }
 }

@@ -67,7 +67,7 @@ impl Features {
             let subscribes = has_group && below(4) > 0;
             let isolation = if below(5) == 0 { levels[below(2)] } else { isolation };
             let (group, commits_itself) = (u32::from(subscribes), subscribes && auto_commit);
-            (Consumer { group, isolation, reset, commits_itself, is_silent: false }, subscribes)
+            (Consumer { commits_itself, ..Consumer::new(group, isolation, reset) }, subscribes)
         });
         Features {
             consumers: consumers.collect(),
@@ -93,6 +93,7 @@ impl Features {
             ages: self.retention.is_some(),
             keeps: self.tiny.then_some(0),
             lossy_from: self.unclean.then_some(0),
+            steady_from: None,
             offsets_expire: false,
         }
     }

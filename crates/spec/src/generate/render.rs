@@ -4,6 +4,8 @@ use super::features::ROW_MS;
 use super::producers::TOMBSTONE;
 use super::{Call, Generated};
 use crate::trace::{Ack, Destination, Operation, Outcome, Request, Reset, Row, Write};
+use perjury_history::Claim;
+use perjury_history::claims::CLAIMS;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -14,6 +16,21 @@ impl Generated {
     /// The history as JSON Lines.
     pub fn jsonl(&self) -> String {
         lines(&self.header(), self.rows(), 0)
+    }
+
+    /// The same with a header that states that it is complete. A claim that only follows from the format gives way to a sign against it,
+    /// such as a generation of the group that no member reports.
+    pub fn jsonl_with_claims(&self) -> String {
+        use Claim::{
+            AllCommits, AllFaults, AllPolls, AllProducers, AllSeeks, OneClock, StartedEmpty,
+        };
+        let mut header = self.header();
+        for claim in
+            [AllProducers, AllPolls, AllCommits, AllSeeks, AllFaults, StartedEmpty, OneClock]
+        {
+            header[CLAIMS][claim.as_str()] = json!(true);
+        }
+        lines(&header, self.rows(), 0)
     }
 
     pub(super) fn header(&self) -> Value {
@@ -137,7 +154,7 @@ fn answer(shares: &Shares<'_>) -> Value {
                 all.insert(key.clone(), records.collect());
             }
             Request::Committed(_, _, offset) => drop(all.insert(key.clone(), json!(offset))),
-            Request::Beginning(_, offset) => put("beginning", *offset),
+            Request::Beginning(offset) => put("beginning", *offset),
             Request::End(_, _, offset) => put("end", *offset),
             _ => return question(shares),
         }

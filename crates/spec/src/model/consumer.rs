@@ -2,7 +2,7 @@
 
 use super::group::{Lookup, Source};
 use super::removal::Passage;
-use super::{Model, Step};
+use super::{Impossible, Model, Step};
 use crate::moves::{Ground, Move};
 use crate::trace::{Change, Consumer, Destination, Offset, Operation, Outcome, Record, Reset, Row};
 use perjury_history::{Claim, IsolationLevel};
@@ -17,10 +17,14 @@ pub(super) struct Reader {
     /// Whether its application may have moved it back since its last record.
     may_go_back: bool,
     hold: Hold,
-    /// The row from which its group last gave it the partition.
-    pub(super) assigned: Row,
+    /// Whether it uses `read_committed`, once that has been chosen for one that [may](Consumer::may_hide).
+    hides: Option<bool>,
+    /// The rows between which its group last gave it the partition.
+    pub(super) assigned: (Row, Row),
     /// Records below this offset were deleted before it can have fetched them.
     deleted: Offset,
+    /// The log has ended here or later since its application last moved it.
+    end: Offset,
 }
 
 /// Whether a consumer has the partition.
@@ -32,7 +36,6 @@ enum Hold {
     Excluded,
     /// Its application moved it, and nobody knows where.
     Adrift,
-
     /// Nothing has moved it yet.
     New,
     /// None of these.
@@ -47,6 +50,13 @@ pub(super) struct Restart {
     asks_group: bool,
     /// Whether it may disregard that offset, since it may have no group.
     may_reset: bool,
+}
+
+impl Reader {
+    /// Its group may move it from this row on, besides what may move it already.
+    fn expect_rebalance(&mut self, since: Row) {
+        self.restart.get_or_insert(Restart::by_group(since)).asks_group = true;
+    }
 }
 
 impl Restart {
@@ -120,8 +130,10 @@ impl<'a> Model<'a> {
             restart: Some(Restart::by_application(0)),
             may_go_back: false,
             hold: Hold::New,
-            assigned: 0,
+            hides: None,
+            assigned: (0, 0),
             deleted: 0,
+            end: 0,
         })
     }
 
@@ -129,6 +141,7 @@ impl<'a> Model<'a> {
     pub(super) fn place(&mut self, by: &Operation, consumer: &Consumer, to: Destination) {
         let (since, known) = (by.invoked, self.known);
         let end = self.least_end(since, IsolationLevel::ReadUncommitted);
+        let visible = self.least_end(since, consumer.passes());
         let reader = self.reader(by.process);
         let to = match by.outcome {
             Outcome::Ok => to,
@@ -139,7 +152,7 @@ impl<'a> Model<'a> {
             reader.deleted = known.deleted.before(since);
         }
         match to {
-            Destination::Partition => {
+            Destination::Partition | Destination::Group => {
                 let is_new = matches!(reader.hold, Hold::New | Hold::Excluded);
                 let pending = reader.restart.filter(|_| !is_new);
                 reader.restart = Some(Restart::by_application(pending.map_or(since, |r| r.since)));
@@ -147,13 +160,15 @@ impl<'a> Model<'a> {
             }
             Destination::Elsewhere => (reader.at, reader.hold) = (None, Hold::Excluded),
             Destination::Earlier => reader.may_go_back = true,
-            Destination::Anywhere => reader.hold = Hold::Adrift,
+            Destination::Anywhere => (reader.hold, reader.hides) = (Hold::Adrift, None),
             Destination::Beginning | Destination::Offset(_) => {
                 let offset = if let Destination::Offset(offset) = to { offset } else { 0 };
                 let beyond = Restart { since, asks_group: false, may_reset: true };
-                let silent = consumer.is_silent.then_some(Restart::by_group(since));
-                reader.restart = (offset > end).then_some(beyond).or(silent);
-                reader.at = Some(offset);
+                reader.restart = (offset > end).then_some(beyond);
+                if consumer.is_silent {
+                    reader.expect_rebalance(since);
+                }
+                (reader.at, reader.end) = (Some(offset), visible);
                 reader.hold = if reader.hold == Hold::Owned { Hold::Owned } else { Hold::Open };
             }
         }
@@ -162,9 +177,21 @@ impl<'a> Model<'a> {
             Destination::Anywhere => self.hold(by.process, consumer, 0, Offset::MAX),
             Destination::Beginning => self.hold(by.process, consumer, 0, 0),
             Destination::Offset(offset) => self.hold(by.process, consumer, offset, offset),
-            Destination::Partition if consumer.is_silent => self.hold_start(by, consumer),
-            Destination::Partition => {}
+            Destination::Group if !consumer.is_silent => {}
+            Destination::Partition | Destination::Group => self.hold_start(by, consumer),
         }
+    }
+
+    /// A consumer whose level is not certain keeps the one that it has.
+    pub(super) fn settled(&mut self, poll: &Operation, consumer: &Consumer) -> Consumer {
+        let matters = consumer.passes() != consumer.isolation && self.known.may_abort;
+        if !matters || self.may(&ANOTHER_CONSUMER) {
+            return *consumer;
+        }
+        let hides = self.reader(poll.process).hides.or_else(|| self.choices.among(&[false, true]));
+        self.reader(poll.process).hides = hides;
+        let isolation = if hides == Some(true) { consumer.passes() } else { consumer.isolation };
+        Consumer { isolation, may_hide: false, ..*consumer }
     }
 
     /// A consumer receives records only of the partitions that it was assigned.
@@ -173,7 +200,7 @@ impl<'a> Model<'a> {
             return Ok(());
         }
         self.make_any(&[&UNRECORDED_SEEK, &ANOTHER_CONSUMER])
-            .ok_or("the consumer was not assigned the partition")
+            .ok_or(Impossible::at(None, "the consumer was not assigned the partition"))
     }
 
     /// A poll. Where its group changes the assignment, the records may be from before or from after each change.
@@ -185,21 +212,19 @@ impl<'a> Model<'a> {
         records: &[Record],
     ) -> Step {
         let (since, deleted) = (poll.invoked, self.known.deleted.before(poll.invoked));
+        let assigned = (since, self.now);
         let reader = self.reader(poll.process);
         let is_gained = reader.hold != Hold::Owned && changes.first() == Some(&Change::Assigned);
         let is_shaken = changes.len() > usize::from(is_gained);
         if is_gained && reader.hold != Hold::Adrift {
             let restart = Some(Restart::by_group(since));
-            *reader = Reader {
-                at: None,
-                restart,
-                hold: Hold::Owned,
-                assigned: since,
-                deleted,
-                ..*reader
-            };
+            let at = reader.at.filter(|_| consumer.may_stay);
+            *reader = Reader { at, restart, hold: Hold::Owned, assigned, deleted, ..*reader };
         } else if is_shaken {
-            reader.restart.get_or_insert(Restart::by_group(since));
+            reader.expect_rebalance(since);
+        }
+        if changes.contains(&Change::Assigned) {
+            reader.assigned.1 = assigned.1;
         }
         self.admit(poll, records)?;
         for (place, record) in records.iter().enumerate() {
@@ -209,7 +234,7 @@ impl<'a> Model<'a> {
         }
         let reader = self.reader(poll.process);
         if consumer.is_silent {
-            reader.restart.get_or_insert(Restart::by_group(since));
+            reader.expect_rebalance(since);
         }
         let Some(last) = changes.last() else { return Ok(()) };
         if reader.hold != Hold::Adrift {
@@ -218,7 +243,8 @@ impl<'a> Model<'a> {
         if *last == Change::Assigned && is_shaken && records.is_empty() {
             reader.restart = Some(Restart::by_group(since));
             if changes.contains(&Change::Revoked) {
-                (reader.at, reader.assigned, reader.deleted) = (None, since, deleted);
+                let at = reader.at.filter(|_| consumer.may_stay);
+                (reader.at, reader.assigned, reader.deleted) = (at, assigned, deleted);
             }
         }
         if changes.contains(&Change::Assigned) && (is_shaken || records.is_empty()) {
@@ -236,27 +262,28 @@ impl<'a> Model<'a> {
         self.arrive(by, consumer, offset, true)
     }
 
-    /// One record of a poll. It is the first of its response if it `begins` one.
+    /// One record of a poll. Something unrecorded may have come before it if it `begins` the poll.
     fn receive(&mut self, poll: &Operation, by: &Consumer, record: &Record, begins: bool) -> Step {
         let next = record.offset.saturating_add(1);
         self.reach(next)?;
         let there = self.log.between(record.offset, next).first().copied();
         let entry = there.filter(|entry| entry.value == record.value);
-        let entry = entry.ok_or("the offset holds another record")?;
+        let wrong = |why| Impossible::at(record.offset, why);
+        let entry = entry.ok_or(wrong("the log holds another record"))?;
         if by.isolation == IsolationLevel::ReadCommitted {
             if let Some(writer) = self.transaction_of(&entry) {
                 if self.outcome(writer) == Outcome::Fail {
-                    return Err("the record's transaction was aborted");
+                    return Err(wrong("the record's transaction was aborted"));
                 }
                 if writer.transaction == poll.transaction {
-                    return Err("the record's transaction was still open");
+                    return Err(wrong("the record's transaction was still open"));
                 }
             }
             entry.write.map_or(Ok(()), |id| self.end_transaction(id))?;
             self.log.settle(self.now, next);
         }
         if record.offset < self.reader(poll.process).deleted {
-            return Err("the record was deleted before the consumer got the partition");
+            return Err(wrong("the record was deleted before the consumer got the partition"));
         }
         self.arrive(poll, by, record.offset, begins)?;
         let reader = self.reader(poll.process);
@@ -272,7 +299,7 @@ impl<'a> Model<'a> {
         if reader.at == Some(to) {
             return Ok(());
         }
-        let sure = Passage { isolation: consumer.isolation, may_cut: begins, may_abort: false };
+        let sure = Passage { isolation: consumer.passes(), may_abort: false };
         let any = Passage { may_abort: true, ..sure };
         let is_ahead = reader.at.is_none_or(|at| at <= to);
         let unrecorded = [&UNRECORDED_SEEK, &ANOTHER_CONSUMER, &UNRECORDED_POLL];
@@ -291,9 +318,8 @@ impl<'a> Model<'a> {
             None if is_adrift || self.make_any(unrecorded).is_some() => Start::Own(to),
             None => {
                 let all = self.starts(&reader, consumer, to, any);
-                self.choices
-                    .among(&all)
-                    .ok_or("nothing can have moved the consumer to the record")?
+                let astray = Impossible::at(to, "nothing can have moved the consumer there");
+                self.choices.among(&all).ok_or(astray)?
             }
         };
         let from = match start {
@@ -312,7 +338,7 @@ impl<'a> Model<'a> {
             }
         };
         if reader.at != Some(from) {
-            self.fence(consumer.group, reader.assigned);
+            self.fence(consumer.group, reader.assigned.0);
             let lowest = self.lowest_start(0, from, sure);
             self.hold(by.process, consumer, lowest, to);
         }
@@ -331,18 +357,18 @@ impl<'a> Model<'a> {
         if let Some(at) = reader.at.filter(|at| *at <= to) {
             if self.lowest_start(at, to, passage) == at {
                 all.push(Start::Own(at));
-            } else if passage.may_cut
-                && by.reset != Reset::Earliest
+            } else if (by.reset == Reset::Anywhere
+                || (by.reset != Reset::Earliest && reader.end <= to))
                 && self.cut_beyond(at).is_some()
             {
                 all.push(Start::Reset(to, None));
             }
         }
-        let Some(restart) = reader.restart.filter(|_| passage.may_cut) else { return all };
+        let Some(restart) = reader.restart else { return all };
         let lowest = self.lowest_start(0, to, passage);
-        let is_end = self.least_end(restart.since, by.isolation) <= to;
+        let is_end = self.least_end(restart.since, by.passes()) <= to;
         let reset = match by.reset {
-            Reset::ByDuration => Some(to),
+            Reset::Anywhere => Some(to),
             Reset::Latest | Reset::Either if is_end => Some(to),
             Reset::Earliest | Reset::Either if lowest == 0 => Some(0),
             _ => None,

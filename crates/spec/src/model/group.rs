@@ -1,7 +1,7 @@
 //! A group's committed offset: a register that commits write and that look-ups read, each at one moment of its operation.
 
 use super::removal::Passage;
-use super::{Model, Step};
+use super::{Impossible, Model, Step};
 use crate::moves::{Ground, Move};
 use crate::trace::{Consumer, Group, Offset, Operation, Outcome, Reset, Row};
 use perjury_history::Claim;
@@ -34,7 +34,7 @@ struct Past {
 pub(super) struct Held {
     process: u32,
     consumer: Consumer,
-    assigned: Row,
+    assigned: (Row, Row),
     low: Offset,
     high: Offset,
 }
@@ -58,6 +58,8 @@ pub(super) enum Source<'t> {
     Commit(&'t Operation, Lookup),
     /// The consumer with the positions at this place commits one.
     Held(usize, Lookup),
+    /// A consumer commits a position to which an operation in progress has taken it.
+    Early(Lookup),
 }
 
 impl Source<'_> {
@@ -66,7 +68,7 @@ impl Source<'_> {
     }
 }
 
-/// Any position since its last commit, until a later owner of the partition has started or committed.
+/// Any position since its last commit, also before the poll that reaches it has returned, until a later owner of the partition has started or committed.
 pub static AUTO_COMMIT: Move = Move {
     name: "auto-commit",
     what: "A consumer commits its position in the background, also one to which it was reset or moved",
@@ -119,6 +121,8 @@ pub static UNRECORDED_MEMBER: Move = Move {
     ground: Ground::Unless(Claim::AllPolls),
 };
 
+const NOT_COMMITTED: &str = "no commit can have left the group";
+
 impl<'a> Model<'a> {
     /// A commit completes. It is stored by then, unless its outcome is open.
     pub(super) fn commit(&mut self, commit: &Operation, group: Group, offset: Offset) {
@@ -132,7 +136,7 @@ impl<'a> Model<'a> {
         }
         // Its client's earlier commits took the same connection, and those of earlier owners are refused.
         let Some(reader) = self.state.readers.get(&commit.process).copied() else { return };
-        self.fence(group, reader.assigned);
+        self.fence(group, reader.assigned.0);
         let held = &mut self.state.groups.entry(group).or_default().held;
         if let Some(last) = held.iter().rposition(|held| held.process == commit.process) {
             let own = Held { low: reader.at.unwrap_or(held[last].low), ..held[last] };
@@ -160,13 +164,14 @@ impl<'a> Model<'a> {
         };
         let mut all = sources(self);
         // A consumer's position is within the log.
-        if let (Some(offset), Some(Source::Held(..))) = (offset, all.first()) {
+        if let (Some(offset), Some(Source::Held(..) | Source::Early(_))) = (offset, all.first()) {
             self.reach(offset)?;
             all = sources(self);
         }
         let free = all.iter().copied().find(Source::is_free);
         let source = free.or_else(|| self.choices.among(&all));
-        self.look_up(group, offset, source.ok_or("no commit can have left the offset")?);
+        let why = if offset.is_some() { NOT_COMMITTED } else { "the group must have an offset" };
+        self.look_up(group, offset, source.ok_or(Impossible::at(offset, why))?);
         Ok(())
     }
 
@@ -177,7 +182,8 @@ impl<'a> Model<'a> {
         if is_invoked || self.known.automatic.contains(&group) {
             return Ok(());
         }
-        self.make_any(&[&OLDER_COMMIT, &UNRECORDED_COMMIT]).ok_or("nobody committed the offset")
+        self.make_any(&[&OLDER_COMMIT, &UNRECORDED_COMMIT])
+            .ok_or(Impossible::at(offset, NOT_COMMITTED))
     }
 
     /// The offsets that were stored at some time of the look-up.
@@ -219,17 +225,23 @@ impl<'a> Model<'a> {
             .collect();
         all.extend(self.commits_within(lookup, low, high));
         let held = self.state.groups.get(&lookup.group).map_or(&[][..], |offsets| &offsets.held);
-        for (place, held) in held.iter().enumerate().rev().filter(|(_, held)| held.low <= high) {
-            let offset = low.max(held.low);
-            let passage =
-                Passage { isolation: held.consumer.isolation, may_cut: true, may_abort: true };
-            let is_reset =
-                || held.consumer.reset != Reset::Earliest && self.cut_beyond(held.high).is_some();
-            if offset <= held.high
-                || self.lowest_start(held.high, offset, passage) == held.high
-                || is_reset()
-            {
-                all.push((offset, Source::Held(place, lookup)));
+        // The lowest of these offsets at which a consumer that went from one position to another may be.
+        let among = |by: &Consumer, from: Offset, to: Offset| {
+            let offset = low.max(from);
+            let passage = Passage { isolation: by.passes(), may_abort: true };
+            let is_reset = || by.reset != Reset::Earliest && self.cut_beyond(to).is_some();
+            let is_there = || offset <= to || self.lowest_start(to, offset, passage) == to;
+            (from <= high && (is_there() || is_reset())).then_some(offset)
+        };
+        for (place, held) in held.iter().enumerate().rev() {
+            let offset = among(&held.consumer, held.low, held.high);
+            all.extend(offset.map(|offset| (offset, Source::Held(place, lookup))));
+        }
+        for moving in self.known.moving(self.now) {
+            self.choices.spend(1);
+            if moving.by.group == lookup.group && moving.until > self.now {
+                let offset = among(moving.by, moving.from, moving.to);
+                all.extend(offset.map(|offset| (offset, Source::Early(lookup))));
             }
         }
         let unrecorded = [
@@ -301,7 +313,11 @@ impl<'a> Model<'a> {
                 held.high = held.high.max(offset);
                 let assigned = held.assigned;
                 self.store(group, offset, lookup.since, false);
-                self.fence(group, assigned);
+                self.fence(group, assigned.0);
+            }
+            (Source::Early(lookup), Some(offset)) => {
+                self.make(&AUTO_COMMIT);
+                self.store(group, offset, lookup.since, false);
             }
             _ => {}
         }
@@ -329,7 +345,7 @@ impl<'a> Model<'a> {
     /// The coordinator refuses commits of members that were given the partition before this row.
     pub(super) fn fence(&mut self, group: Group, assigned: Row) {
         if let Some(offsets) = self.state.groups.get_mut(&group) {
-            offsets.held.retain(|held| held.assigned >= assigned);
+            offsets.held.retain(|held| held.assigned.1 >= assigned);
         }
     }
 
@@ -338,7 +354,7 @@ impl<'a> Model<'a> {
         if !consumer.commits_itself {
             return;
         }
-        let assigned = self.state.readers.get(&process).map_or(0, |reader| reader.assigned);
+        let assigned = self.state.readers.get(&process).map_or((0, 0), |reader| reader.assigned);
         let held = &mut self.state.groups.entry(consumer.group).or_default().held;
         held.push(Held { process, consumer: *consumer, assigned, low, high });
         self.choices.spend(held.len());
@@ -357,7 +373,8 @@ impl<'a> Model<'a> {
         if self.invalid_offsets(lookup).is_empty() {
             return;
         }
-        let end = self.least_end(by.invoked, consumer.isolation);
+        let is_anywhere = consumer.reset == Reset::Anywhere;
+        let end = if is_anywhere { 0 } else { self.least_end(by.invoked, consumer.passes()) };
         if consumer.reset != Reset::Latest {
             self.hold(by.process, consumer, 0, 0);
         }

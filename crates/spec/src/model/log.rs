@@ -156,6 +156,9 @@ pub static UNRECORDED_SEND: Move = Move {
     ground: Ground::Unless(Claim::AllProducers),
 };
 
+const NO_ROOM: Impossible =
+    Impossible { why: "the log has no offset left for an acknowledged record", offset: None };
+
 /// Where a record comes from.
 #[derive(Debug, Clone, Copy)]
 enum Origin {
@@ -199,11 +202,12 @@ impl Model<'_> {
             let there = self.log.between(offset, offset.saturating_add(1)).first();
             let is_there = there.is_some_and(|entry| entry.write == Some(id));
             let is_open = sent.operation.completed.is_none_or(|row| self.known.is_lossy(row));
-            return (is_there || is_open).then_some(()).ok_or("the offset holds another record");
+            let taken = Impossible::at(offset, "the log holds another record");
+            return (is_there || is_open).then_some(()).ok_or(taken);
         }
         while self.log.copies[id] == 0 {
             if self.log.end() == Offset::MAX {
-                return Err("the log has no offset for an acknowledged record");
+                return Err(NO_ROOM);
             }
             self.extend(Offset::MAX)?;
         }
@@ -229,7 +233,7 @@ impl Model<'_> {
         }
         let floating = known.invoked(Some(&known.floating), self.now);
         self.choices.spend(floating.len());
-        let is_passed = !known.topic.compacted && known.is_spanned(offset);
+        let is_passed = !known.removes_records() && known.is_spanned(offset);
         let waits = |id: &WriteId| {
             let writer = known.writes[*id].operation;
             let may_hide = writer.transaction.is_some() && self.outcome(writer) != Outcome::Ok;
@@ -246,11 +250,7 @@ impl Model<'_> {
         // The likeliest first: what nobody saw anywhere has to go where nobody looked.
         let is_seen = |id: WriteId| known.last_shown.contains_key(&known.writes[id].write.value);
         options.sort_by_key(|option| option.map_or(1, |id| 2 * u8::from(is_seen(id))));
-        match self
-            .choices
-            .among(&options)
-            .ok_or("the log has no offset for an acknowledged record")?
-        {
+        match self.choices.among(&options).ok_or(NO_ROOM)? {
             Some(id) => self.append(offset, known.writes[id].write.value, Origin::Sent(id)),
             None => self.log.grow(self.now, end),
         }
@@ -259,10 +259,10 @@ impl Model<'_> {
 
     /// Chooses what wrote the value that this offset must hold.
     fn origin(&mut self, offset: Offset, shown: Shown) -> Result<Origin, Impossible> {
-        const NOBODY: Impossible = "no send can have written the record at its offset";
+        let nobody = Impossible::at(offset, "no send can have written the record");
         let known = self.known;
         if let Some(id) = shown.write {
-            return self.may_append(id, offset).then_some(Origin::Sent(id)).ok_or(NOBODY);
+            return self.may_append(id, offset).then_some(Origin::Sent(id)).ok_or(nobody);
         }
         let all = known.by_value.get(&shown.value);
         let sends = known.invoked(all, self.now);
@@ -282,7 +282,7 @@ impl Model<'_> {
         } else if may_share && self.may(&UNRECORDED_SEND) {
             options.push(Origin::Unrecorded(&UNRECORDED_SEND));
         }
-        self.choices.among(&options).ok_or(NOBODY)
+        self.choices.among(&options).ok_or(nobody)
     }
 
     fn may_append(&self, id: WriteId, offset: Offset) -> bool {

@@ -22,7 +22,18 @@ use perjury_history::IsolationLevel::{self, ReadCommitted, ReadUncommitted};
 use std::collections::BTreeMap;
 
 /// Why an answer cannot be given.
-pub(crate) type Impossible = &'static str;
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Impossible {
+    pub(crate) why: &'static str,
+    pub(crate) offset: Option<Offset>,
+}
+
+impl Impossible {
+    pub(crate) fn at(offset: impl Into<Option<Offset>>, why: &'static str) -> Self {
+        Impossible { why, offset: offset.into() }
+    }
+}
+
 pub(crate) type Step = Result<(), Impossible>;
 
 /// All that an execution has decided so far, besides its log.
@@ -88,7 +99,8 @@ impl Model<'_> {
         match &operation.request {
             Request::Send(..) => self.acknowledge(batch.clone())?,
             Request::Poll(consumer, changes, records) => {
-                self.poll(operation, consumer, changes, records)?;
+                let consumer = self.settled(operation, consumer);
+                self.poll(operation, &consumer, changes, records)?;
             }
             Request::Place(consumer, to) => self.place(operation, consumer, *to),
             Request::Position(consumer, offset) => self.stand(operation, consumer, *offset)?,
@@ -96,7 +108,7 @@ impl Model<'_> {
             Request::Committed(group, isolation, offset) => {
                 self.committed(operation, *group, *isolation, *offset)?;
             }
-            Request::Beginning(_, offset) => self.begin_at(*offset)?,
+            Request::Beginning(offset) => self.begin_at(*offset)?,
             Request::End(isolation, leader, offset) => {
                 self.end_at(operation, (*isolation, *leader), *offset)?;
             }
@@ -139,7 +151,7 @@ impl Model<'_> {
             return Ok(());
         }
         self.make_any(&[&log::OLDER_RECORD, &log::UNRECORDED_SEND])
-            .ok_or("no send can have written the record")
+            .ok_or(Impossible::at(record.offset, "no send can have written the record"))
     }
 
     fn end_at(&mut self, query: &Operation, by: (IsolationLevel, Leader), end: Offset) -> Step {
@@ -147,7 +159,10 @@ impl Model<'_> {
         self.reach(end)?;
         if end < self.least_end(query.invoked, isolation) {
             if leader == Leader::Current {
-                return Err("the log already ended later");
+                return Err(Impossible::at(
+                    end,
+                    "the log cannot end, since it already had more records",
+                ));
             }
             self.make(&FORMER_LEADER);
         } else if end < self.least_end(query.invoked, ReadUncommitted) {

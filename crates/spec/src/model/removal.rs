@@ -1,10 +1,10 @@
 //! Why a consumer may pass a record without receiving it.
 //!
 //! Each replica compacts and expires its own copy, and consumers fetch ahead. So a removal permits a record's absence and does not demand
-//! it: another consumer may still receive the record.
+//! it: another consumer may still receive the record. A log may even be cut within one poll, which can combine several responses.
 
 use super::log::{CONTROL_RECORD, Entry, UNRECORDED_SEND};
-use super::{Model, Step};
+use super::{Impossible, Model, Step};
 use crate::known::WriteId;
 use crate::moves::{Ground, Move};
 use crate::trace::{Ack, Offset, Outcome};
@@ -99,8 +99,6 @@ pub static ABORT: Move = Move {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Passage {
     pub(super) isolation: IsolationLevel,
-    /// Whether the log may have been cut under it. One response has no such gap.
-    pub(super) may_cut: bool,
     /// Whether transactions without an outcome may be aborted for it.
     pub(super) may_abort: bool,
 }
@@ -121,7 +119,7 @@ impl Model<'_> {
         if hides && outcome == Some(Outcome::Fail) {
             return Some(Gone::Alone(&ABORT));
         }
-        if let Some(by) = self.cut(entry).filter(|_| passage.may_cut) {
+        if let Some(by) = self.cut(entry) {
             return Some(Gone::Cut(by));
         }
         if is_superseded(self, entry) {
@@ -136,8 +134,7 @@ impl Model<'_> {
     }
 
     fn cut(&self, entry: &Entry) -> Option<&'static Move> {
-        let mut uncut = self.known.uncut.iter();
-        if uncut.any(|(rows, beginning)| rows.contains(&self.now) && *beginning <= entry.offset) {
+        if self.known.is_uncut(self.known.completions[self.at].1.process, self.now, entry.offset) {
             return None;
         }
         CUTS.iter().find(|(_, allows)| allows(self, entry)).map(|(by, _)| *by)
@@ -165,7 +162,8 @@ impl Model<'_> {
         for place in (0..entries).rev() {
             let entry = self.log.between(from, to)[place];
             self.choices.spend(1);
-            match self.gone(&entry, passage).ok_or("a record that must be there was passed over")? {
+            let stays = Impossible::at(entry.offset, "a record that must be there was passed over");
+            match self.gone(&entry, passage).ok_or(stays)? {
                 Gone::Cut(by) => {
                     self.make(by);
                     break;
@@ -197,7 +195,8 @@ impl Model<'_> {
         self.reach(offset)?;
         // Compaction leaves the beginning where it is.
         if let Some(last) = self.log.between(0, offset).last() {
-            let by = self.cut(last).ok_or("the log begins after a record that must be there")?;
+            let stays = Impossible::at(offset, "the log begins after a record that must be there");
+            let by = self.cut(last).ok_or(stays)?;
             self.make(by);
         }
         Ok(())

@@ -1,12 +1,13 @@
 //! Polls, seeks, rebalances and commits in the terms of the specification.
 
-use super::Traces;
+use super::{Reading, Traces};
 use crate::facts::Context;
+use crate::facts::expiry::unknown_members;
 use crate::observations::{
-    Field, Op, Recorder, asked_offsets, is_confirmed, moves, seeks, sought, unsettles,
+    Field, Op, Recorder, asked_offsets, has_failed, is_confirmed, moves, seeks, sought, unsettles,
 };
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
-use perjury_history::{KeyId, Kind, MopRef, Process};
+use perjury_history::{Claim, KeyId, Kind, MopRef, Process};
 use perjury_spec::trace::{
     Change, Consumer, Destination, Group, Leader, Operation, Outcome, Record, Request, Reset,
 };
@@ -22,8 +23,14 @@ pub(super) struct Consumers {
     subscribes: BTreeMap<Option<Process>, bool>,
     /// What each process last assigned.
     assigned: BTreeMap<Option<Process>, Vec<KeyId>>,
-    /// The processes that have done something.
-    met: BTreeSet<Option<Process>>,
+    /// Of which of these it has received records.
+    received: BTreeMap<Option<Process>, BTreeSet<KeyId>>,
+    /// The last row of each process that has done something.
+    met: BTreeMap<Option<Process>, usize>,
+    /// The last row in which each process named its group, or its consumer.
+    named: BTreeMap<Option<Process>, [Option<usize>; 2]>,
+    /// The groups that have members, commits or look-ups.
+    active: BTreeSet<String>,
     /// After which offset the final read has received nothing.
     read_to: BTreeMap<KeyId, i64>,
 }
@@ -48,7 +55,8 @@ impl Consumers {
             .unwrap_or_else(|| *self.numbers.entry(group.into()).or_insert(next))
     }
 
-    fn consumer(&mut self, ctx: &Context<'_>, row: usize) -> Consumer {
+    fn consumer(&mut self, traces: &Traces<'_>, row: usize) -> Consumer {
+        let (ctx, is_lenient) = (traces.ctx, traces.reading == Reading::Lenient);
         let (history, promises, process) = (ctx.history, ctx.promises, ctx.history.process(row));
         self.groups.extend(history.group(row).map(|group| (process, group)));
         let group = self.groups.get(&process).cloned().unwrap_or_default();
@@ -58,16 +66,21 @@ impl Consumers {
             && promises.has_transactions
             && history.op(row) != Op::Txn;
         let level = promises.isolation(history, row).filter(|_| !is_observer);
+        let is_strict = traces.reading == Reading::Strict;
+        let isolation =
+            level.unwrap_or(if is_strict || is_observer { ReadCommitted } else { ReadUncommitted });
+        let reset = match promises.config.from_beginning {
+            _ if ctx.begins_by_age() => Reset::Anywhere,
+            Some(false) => Reset::Latest,
+            None if !is_strict => Reset::Either,
+            Some(true) | None => Reset::Earliest,
+        };
         Consumer {
-            group: self.number(&group),
-            isolation: level.unwrap_or(ReadCommitted),
-            reset: match promises.config.from_beginning {
-                _ if ctx.begins_by_age() => Reset::ByDuration,
-                Some(false) => Reset::Latest,
-                Some(true) | None => Reset::Earliest,
-            },
             commits_itself: (subscribes || !group.is_empty()) && !ctx.has_all_commits(&group),
             is_silent: subscribes && !promises.records_rebalances,
+            // The header's level is a default, and a consumer may have the stricter one.
+            may_hide: level.is_none() || (is_lenient && !history.says_at(row, Field::Isolation)),
+            ..Consumer::new(self.number(&group), isolation, reset)
         }
     }
 
@@ -81,35 +94,34 @@ impl Consumers {
         if matches!(op, Op::Assign | Op::Subscribe) && history.kind(row) != Kind::Fail {
             self.subscribes.insert(process, op == Op::Subscribe);
         }
-        let consumer = self.consumer(ctx, row);
+        let consumer = self.consumer(traces, row);
         let place = |traces: &mut Traces<'_>, to: &dyn Fn(KeyId, &str) -> Option<Destination>| {
-            let all: Vec<_> = traces
-                .all
-                .iter()
-                .filter_map(|(id, (name, _))| Some((*id, to(*id, name)?)))
-                .collect();
-            for (id, to) in all {
-                let mut operation = traces.operation(row, Request::Place(consumer, to));
-                operation.outcome = if matches!(to, Destination::Anywhere | Destination::Earlier) {
-                    Outcome::Ok
-                } else {
-                    operation.outcome
-                };
-                traces.push(id, operation);
-            }
+            place(traces, (row, consumer), to);
         };
         // Earlier parts of the history have moved it, and nothing tells rows without a process apart.
-        if (self.met.insert(process) && history.first() > 0) || process.is_none() {
+        let before = self.met.insert(process, row);
+        if (before.is_none() && history.first() > 0) || process.is_none() {
             place(traces, &|_, _| Some(Destination::Anywhere));
+        }
+        let is_lenient = traces.reading == Reading::Lenient;
+        if is_lenient {
+            let unplaced = self.unplaced(traces, row);
+            place(traces, &|id, _| unplaced.contains(&id).then_some(Destination::Anywhere));
         }
         let asked = history.start(row).map(Destination::Offset);
         match op {
             Op::Assign => {
                 let named = ctx.index.named(row);
                 let before = self.assigned.insert(process, named.to_vec()).unwrap_or_default();
-                place(traces, &|id, _| assigned(ctx, row, id, &before));
+                // Perjury's consumers have a position only once they have received a record.
+                let received = self.received.entry(process).or_default();
+                received.retain(|id| named.contains(id));
+                let is_own = history.recorder == Recorder::Perjury;
+                let before = if is_own { Vec::from_iter(received.iter().copied()) } else { before };
+                let is_meant = |to: &Destination| !is_lenient || *to != Destination::Elsewhere;
+                place(traces, &|id, _| assigned(ctx, row, id, &before).filter(is_meant));
             }
-            Op::Subscribe => place(traces, &|_, _| Some(Destination::Partition)),
+            Op::Subscribe => place(traces, &|_, _| Some(Destination::Group)),
             Op::Seek | Op::SeekElsewhere if history.kind(row) != Kind::Fail => {
                 place(traces, &|_, name| {
                     Some(
@@ -118,27 +130,72 @@ impl Consumers {
                     )
                 });
             }
-            Op::Poll | Op::Txn | Op::Assigned | Op::Revoked => {
-                if asked.is_some() {
-                    place(traces, &|_, _| asked);
-                }
-                self.poll(traces, row, consumer);
-            }
+            Op::Poll | Op::Txn if asked.is_some() => place(traces, &|_, _| asked),
             _ => {}
         }
+        self.poll(traces, (before, row), consumer);
         // An application may go back after a transaction that did not commit.
         if history.kind(row) != Kind::Ok {
             let read: Vec<KeyId> = history.polled(row).map(|all| all.key).collect();
-            place(traces, &|id, _| read.contains(&id).then_some(Destination::Earlier));
+            let is_everywhere = op == Op::Txn && history.says_at(row, Field::Offsets);
+            place(traces, &|id, _| {
+                (is_everywhere || read.contains(&id)).then_some(Destination::Earlier)
+            });
         }
-        if matches!(op, Op::Crash | Op::Restart) || unsettles(op, history.error(row)) {
+        if matches!(op, Op::Crash | Op::Restart)
+            || unsettles(op, history.error(row))
+            || (is_lenient && self.may_be_moved(ctx, row))
+        {
             place(traces, &|_, _| Some(Destination::Anywhere));
         }
         commit(traces, row, consumer.group);
     }
 
-    fn poll(&mut self, traces: &mut Traces<'_>, row: usize, consumer: Consumer) {
-        let (ctx, history) = (traces.ctx, traces.ctx.history);
+    /// The topic-partitions in which nothing says where the consumer of this row was: it reads them without a recorded assignment, or
+    /// may be another consumer than before.
+    fn unplaced(&mut self, traces: &mut Traces<'_>, row: usize) -> Vec<KeyId> {
+        let (history, process) = (traces.ctx.history, traces.ctx.history.process(row));
+        let named = self.named.entry(process).or_default();
+        let is_another =
+            named.iter().flatten().any(|last| history.are_of_two_consumers(*last, row));
+        for (last, field) in named.iter_mut().zip([Field::Group, Field::Consumer]) {
+            *last = history.says_at(row, field).then_some(row).or(*last);
+        }
+        if is_another {
+            traces.doubt(Claim::OneConsumer);
+            traces.doubt(Claim::AllCommits);
+        }
+        let is_member = self.subscribes.get(&process) == Some(&true);
+        if is_member || asked_offsets(history, row).is_some() {
+            self.active.insert(self.groups.get(&process).cloned().unwrap_or_default());
+        }
+        if is_member {
+            return Vec::new();
+        }
+        let had = self.assigned.entry(process).or_default();
+        let read = history.polled(row).map(|records| records.key);
+        let new = BTreeSet::from_iter(read.filter(|id| !had.contains(id)));
+        had.extend(&new);
+        Vec::from_iter(new)
+    }
+
+    /// Whether the operation of this row may have left a consumer anywhere: it is not known, or it was about positions and did not end well.
+    fn may_be_moved(&self, ctx: &Context<'_>, row: usize) -> bool {
+        let (op, process) = (ctx.history.op(row), ctx.history.process(row));
+        let reads = self.subscribes.contains_key(&process)
+            || self.assigned.get(&process).is_some_and(|had| !had.is_empty());
+        let has_failed = ctx.history.kind(row) != Kind::Ok;
+        match op {
+            Op::Poll | Op::Assign | Op::Subscribe | Op::Seek | Op::SeekElsewhere => has_failed,
+            Op::Txn | Op::Send => has_failed && reads,
+            _ => op == Op::Opaque,
+        }
+    }
+
+    /// Adds what the operation of a row received, and what its group did since the process's operation before.
+    fn poll(&mut self, traces: &mut Traces<'_>, rows: (Option<usize>, usize), consumer: Consumer) {
+        let (ctx, history, row) = (traces.ctx, traces.ctx.history, rows.1);
+        let is_lenient = traces.reading == Reading::Lenient;
         let mut changes: BTreeMap<KeyId, Vec<Change>> = BTreeMap::new();
         for one in moves(history, row) {
             let change = if one.assigned { Change::Assigned } else { Change::Revoked };
@@ -151,7 +208,10 @@ impl Consumers {
         let responses = history
             .mops(row)
             .filter_map(|mop| if let MopRef::Poll(poll) = mop { poll } else { None });
-        for group in responses.flat_map(|poll| poll.groups()) {
+        // Only a transaction can fail after its polls have been answered.
+        let is_answered =
+            !is_lenient || history.kind(row) == Kind::Ok || history.op(row) == Op::Txn;
+        for group in responses.filter(|_| is_answered).flat_map(|poll| poll.groups()) {
             let id = group.key;
             if group.is_empty() || !traces.all.contains_key(&id) {
                 continue;
@@ -163,6 +223,7 @@ impl Consumers {
                 traces.all.remove(&id);
                 continue;
             };
+            self.received.entry(history.process(row)).or_default().insert(id);
             self.read_to.extend(records.last().filter(|_| is_final).map(|last| (id, last.offset)));
             if changes.contains_key(&id) {
                 shaken.entry(id).or_default().extend(records);
@@ -173,7 +234,12 @@ impl Consumers {
         }
         for (id, changes) in changes {
             let records = shaken.remove(&id).unwrap_or_default();
-            traces.push(id, traces.operation(row, Request::Poll(consumer, changes, records)));
+            let mut poll = traces.operation(row, Request::Poll(consumer, changes, records));
+            // A client may report a rebalance only in its next operation.
+            if is_lenient || history.op(row).is_rebalance() {
+                poll.invoked = rows.0.unwrap_or_default();
+            }
+            traces.push(id, poll);
         }
     }
 
@@ -184,27 +250,46 @@ impl Consumers {
             let level = ctx.promises.isolation(ctx.history, answer.row).unwrap_or(ReadUncommitted);
             let request = Request::Committed(self.number(&answer.at.0), level, answer.offset);
             traces.tell(&answer.at.1, (answer.invoked, answer.row), request);
+            self.active.insert(answer.at.0.clone());
+        }
+        // A group without a name may be any other.
+        let is_mixed = self.active.len() > 1 && self.active.iter().any(String::is_empty);
+        let has_strangers =
+            |group: &String| unknown_members(ctx, group, (0, ctx.history.len())).is_some();
+        if traces.reading == Reading::Lenient && (is_mixed || self.active.iter().any(has_strangers))
+        {
+            traces.doubt(Claim::AllCommits);
         }
         let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
             return;
         };
-        let (group, reset) = (Group::MAX, Reset::Earliest);
-        let reader = Consumer {
-            group,
-            isolation: ReadCommitted,
-            reset,
-            commits_itself: false,
-            is_silent: false,
-        };
+        let reader = Consumer::new(Group::MAX, ReadCommitted, Reset::Earliest);
+        // For read_committed consumers a log ends at its first open transaction.
+        let may_hide = ctx.promises.config.isolation_level != Some(ReadUncommitted);
         for (name, reached) in &read.reached {
             let Some(id) = ctx.key_named(name) else { continue };
-            traces.tell(
-                name,
-                (read.begin, read.end),
-                Request::End(ReadUncommitted, Leader::Current, *reached),
-            );
-            // An open transaction may have held a read_committed consumer back.
-            if ctx.promises.hides_uncommitted {
+            let is_undecided = |(send, _): (&Operation, _)| {
+                send.transaction.is_some() && send.outcome == Outcome::Unknown
+            };
+            let has_undecided = traces
+                .all
+                .get(&id)
+                .is_some_and(|(_, trace)| trace.partitions[0].writes().any(is_undecided));
+            let is_lenient = traces.reading == Reading::Lenient;
+            let level = if may_hide && (is_lenient || has_undecided) {
+                ReadCommitted
+            } else {
+                ReadUncommitted
+            };
+            // A run's recorder counts a log as read where an open transaction holds its consumer back.
+            let is_open = may_hide && ctx.history.is_run();
+            if !(is_lenient && is_open)
+                && read.targets.get(name).is_some_and(|target| target <= reached)
+            {
+                let end = Request::End(level, Leader::Current, *reached);
+                traces.tell(name, (read.begin, read.end), end);
+            }
+            if is_open {
                 continue;
             }
             let from = self
@@ -229,6 +314,22 @@ impl Consumers {
     }
 }
 
+/// Moves the consumer of a row in each topic-partition for which `to` has a destination.
+fn place(
+    traces: &mut Traces<'_>,
+    (row, consumer): (usize, Consumer),
+    to: &dyn Fn(KeyId, &str) -> Option<Destination>,
+) {
+    let all = traces.all.iter().filter_map(|(id, (name, _))| Some((*id, to(*id, name)?)));
+    for (id, to) in Vec::from_iter(all) {
+        let mut operation = traces.operation(row, Request::Place(consumer, to));
+        if matches!(to, Destination::Anywhere | Destination::Earlier) {
+            operation.outcome = Outcome::Ok;
+        }
+        traces.push(id, operation);
+    }
+}
+
 /// Where the assign of this row moves a consumer that had these topic-partitions before, if anywhere.
 fn assigned(ctx: &Context<'_>, row: usize, id: KeyId, before: &[KeyId]) -> Option<Destination> {
     let history = ctx.history;
@@ -247,9 +348,19 @@ fn assigned(ctx: &Context<'_>, row: usize, id: KeyId, before: &[KeyId]) -> Optio
 /// Adds the offsets that the operation of this row commits.
 fn commit(traces: &mut Traces<'_>, row: usize, group: Group) {
     let (ctx, history) = (traces.ctx, traces.ctx.history);
-    for (name, offset) in asked_offsets(history, row).into_iter().flat_map(|all| all.iter()) {
+    let Some(asked) = asked_offsets(history, row) else { return };
+    let is_one_of_several = asked.iter().nth(1).is_some();
+    if traces.reading == Reading::Lenient && history.pair(row).is_none() {
+        traces.doubt(Claim::AllCommits);
+    }
+    for (name, offset) in asked.iter() {
         let mut commit = traces.effect(row, Request::Commit(group, offset));
-        if history.kind(row) == Kind::Ok && !is_confirmed(history, row) {
+        // A commit may be refused for some of its topic-partitions only.
+        let may_be_stored = traces.reading == Reading::Lenient
+            && commit.transaction.is_none()
+            && history.kind(row) == Kind::Fail
+            && (is_one_of_several || !has_failed(history, row));
+        if may_be_stored || (history.kind(row) == Kind::Ok && !is_confirmed(history, row)) {
             commit.outcome = Outcome::Unknown;
         }
         ctx.key_named(name).into_iter().for_each(|id| traces.push(id, commit.clone()));

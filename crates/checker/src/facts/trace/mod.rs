@@ -1,23 +1,37 @@
 //! The history in the terms of the specification.
 //!
-//! What the history does not say is filled in strictly, so that no execution is found by a guess: a consumer without a stated
-//! `auto.offset.reset` starts at the beginning, and a topic without a stated `cleanup.policy` is not compacted.
+//! A trace is definite, and a history leaves things unsaid. So it has several [`Reading`]s, and none decides anything by a guess.
 
 mod consumers;
+mod lenient;
 mod producers;
 
 use self::consumers::Consumers;
 use self::producers::Producers;
 use super::Context;
-use crate::observations::{FinalRead, HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
+use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::{Claim, KeyId, Kind, Process};
-use perjury_spec::trace::{Leader, Operation, Outcome, Partition, Request, Topic, Trace};
+use perjury_spec::trace::{Ack, Leader, Operation, Outcome, Partition, Request, Topic, Trace};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// How to fill in what a history does not say.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    /// With what permits least, so that an execution of the trace is one of the history. A consumer without a stated
+    /// `auto.offset.reset` starts at the beginning.
+    Strict,
+    /// The same, but with either value for `auto.offset.reset` and `isolation.level` where they are not stated. An execution shows that
+    /// one of them has to be.
+    Unstated,
+    /// With what permits most, so that the history has no execution if the trace has none. That consumer starts anywhere.
+    Lenient,
+}
 
 /// The traces of some topic-partitions, while they are written.
 struct Traces<'c> {
     ctx: &'c Context<'c>,
+    reading: Reading,
     /// Each with its name. One that turns out to be beyond the specification is taken out.
     all: BTreeMap<KeyId, (String, Trace)>,
 }
@@ -25,6 +39,7 @@ struct Traces<'c> {
 /// The trace of each of these topic-partitions, if the specification has the words for what happened there.
 pub(crate) fn traces(
     ctx: &Context<'_>,
+    reading: Reading,
     keys: impl Iterator<Item = KeyId>,
 ) -> BTreeMap<KeyId, Trace> {
     let history = ctx.history;
@@ -41,7 +56,7 @@ pub(crate) fn traces(
             Partition { topic: topic(ctx, &name), lacks: lacks(ctx), operations: Vec::new() };
         (id, (name, Trace { partitions: vec![partition] }))
     };
-    let mut traces = Traces { ctx, all: keys.filter(is_plain).map(empty).collect() };
+    let mut traces = Traces { ctx, reading, all: keys.filter(is_plain).map(empty).collect() };
     if traces.all.is_empty() {
         return BTreeMap::new();
     }
@@ -54,7 +69,13 @@ pub(crate) fn traces(
     }
     consumers.add_answers(&mut traces);
     traces.add_bounds();
-    traces.all.into_iter().map(|(id, (_, trace))| (id, with_older_records(ctx, trace))).collect()
+    let finished = |(id, (name, mut trace)): (KeyId, (String, Trace))| {
+        note_older_records(ctx, &mut trace.partitions[0]);
+        let is_kept = reading != Reading::Lenient
+            || lenient::widen(ctx, (id, &name), &mut trace.partitions[0]);
+        is_kept.then_some((id, trace))
+    };
+    traces.all.into_iter().filter_map(finished).collect()
 }
 
 fn topic(ctx: &Context<'_>, name: &str) -> Topic {
@@ -66,11 +87,21 @@ fn topic(ctx: &Context<'_>, name: &str) -> Topic {
         ages: promises.expires && retention.age().is_some(),
         keeps: retention.records_kept(),
         lossy_from: (promises.unclean() || promises.storage_at_risk()).then_some(0),
+        steady_from: steady_from(ctx),
         // Members keep their group's offsets.
         offsets_expire: config.offsets_retention_ms.is_some_and(has_lasted)
             && !promises.subscribes()
             && ctx.observed().accepted.len() < 2,
     }
+}
+
+/// Leaders stay in a history without faults, and during the final read. A follower deletes on its own.
+fn steady_from(ctx: &Context<'_>) -> Option<usize> {
+    let around = ctx.around;
+    let is_quiet =
+        around.faults.is_empty() && around.leaders.is_empty() && !around.has_known_foreign_faults();
+    let from = is_quiet.then_some(0).or(around.final_read.as_ref().map(|read| read.begin));
+    from.filter(|_| !ctx.promises.reads_from_followers())
 }
 
 fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
@@ -83,21 +114,26 @@ fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
     Claim::ALL.iter().copied().filter(is_lacking).collect()
 }
 
-/// A log that had an end before the first send was not empty, unless the recorder insists.
-fn with_older_records(ctx: &Context<'_>, mut trace: Trace) -> Trace {
-    for partition in &mut trace.partitions {
-        let sends =
-            partition.operations.iter().filter(|one| matches!(one.request, Request::Send(..)));
-        let first = sends.map(|send| send.invoked).min();
-        let shows = |one: &Operation| {
-            matches!(one.request, Request::End(_, _, 1..)) && one.completed < first
-        };
-        if !ctx.history.claims.states(Claim::StartedEmpty) && partition.operations.iter().any(shows)
-        {
-            partition.lacks.insert(Claim::StartedEmpty);
-        }
+/// A log that had an end before the first send, or begins with a record that nobody sent, was not empty, unless the recorder insists.
+fn note_older_records(ctx: &Context<'_>, partition: &mut Partition) {
+    let sends = partition.operations.iter().filter(|one| matches!(one.request, Request::Send(..)));
+    let first = sends.map(|send| send.invoked).min();
+    let shows =
+        |one: &Operation| matches!(one.request, Request::End(_, _, 1..)) && one.completed < first;
+    let begins_older = || {
+        let lowest = partition.records().min_by_key(|record| record.offset);
+        lowest.filter(|_| first.is_some()).is_some_and(|lowest| {
+            let is_before = |ack: Ack| matches!(ack, Ack::At(offset) if offset <= lowest.offset);
+            !partition
+                .writes()
+                .any(|(_, write)| write.value == lowest.value || is_before(write.ack))
+        })
+    };
+    if !ctx.history.claims.states(Claim::StartedEmpty)
+        && (partition.operations.iter().any(shows) || begins_older())
+    {
+        partition.lacks.insert(Claim::StartedEmpty);
     }
-    trace
 }
 
 impl Traces<'_> {
@@ -143,6 +179,13 @@ impl Traces<'_> {
         }
     }
 
+    /// Notes that a claim may not hold for any of the topic-partitions.
+    fn doubt(&mut self, claim: Claim) {
+        for (_, trace) in self.all.values_mut() {
+            trace.partitions[0].lacks.insert(claim);
+        }
+    }
+
     fn push(&mut self, id: KeyId, operation: Operation) {
         if let Some((_, trace)) = self.all.get_mut(&id) {
             trace.partitions[0].operations.push(operation);
@@ -168,25 +211,31 @@ impl Traces<'_> {
             let may_be_former = ctx.around.first_opaque.is_none()
                 && ctx.around.may_have_moved(ctx.history, ends.invoked, ends.row);
             let leader = if may_be_former { Leader::Any } else { Leader::Current };
-            let own = ctx.promises.isolation(ctx.history, ends.row).unwrap_or(ReadCommitted);
-            let figures =
-                [(0, own), (HIGH_WATERMARK, ReadUncommitted), (LAST_STABLE, ReadCommitted)];
-            let told = figures.into_iter().filter_map(|(figure, level)| {
+            let own = match ctx.promises.isolation(ctx.history, ends.row) {
+                Some(level) => (level, leader),
+                None if self.reading == Reading::Strict || !ctx.promises.has_transactions => {
+                    (ReadCommitted, leader)
+                }
+                // An end of either level says only that the log is at least so long.
+                None => (ReadUncommitted, Leader::Any),
+            };
+            let figures = [
+                (0, own),
+                (HIGH_WATERMARK, (ReadUncommitted, leader)),
+                (LAST_STABLE, (ReadCommitted, leader)),
+            ];
+            let told = figures.into_iter().filter_map(|(figure, (level, leader))| {
                 Some(Request::End(level, leader, ends.figures[figure]?))
             });
-            told.chain(ends.beginning.map(|at| Request::Beginning(ends.row, at)))
+            told.chain(ends.beginning.map(Request::Beginning))
                 .for_each(|one| self.tell(&ends.key, rows, one));
         }
-        // Leaders stay during the final read, but a follower deletes on its own.
-        let since = |read: &FinalRead| {
-            if ctx.promises.reads_from_followers() { read.end } else { read.begin }
-        };
-        let last =
-            ctx.around.final_read.iter().map(|read| (since(read), read.end, &read.beginnings));
-        let told = ctx.around.beginnings.iter().map(|(row, all)| (*row, *row, all));
+        // Only those of the final read are known to be requested after its last poll.
+        let last = ctx.around.final_read.iter().map(|read| (read.end, read.end, &read.beginnings));
+        let told = ctx.around.beginnings.iter().map(|(row, all)| (0, *row, all));
         for (since, row, offsets) in told.chain(last) {
             for (name, at) in offsets {
-                self.tell(name, (row, row), Request::Beginning(since, *at));
+                self.tell(name, (since, row), Request::Beginning(*at));
             }
         }
         for deletion in &ctx.observed().deletions {

@@ -99,14 +99,11 @@ impl Producers {
 }
 
 fn producer(traces: &Traces<'_>, row: usize, is_transactional: bool) -> Producer {
-    let (history, config) = (traces.ctx.history, &traces.ctx.promises.config);
-    let settings = history.settings(row).or(config);
-    let is_idempotent = is_transactional || settings.idempotence != Some(false);
-    // librdkafka does not count an attempt that a former leader refused.
-    let sends_once = settings.retries == Some(0) && !history.uses_librdkafka();
+    let (history, promises) = (traces.ctx.history, traces.ctx.promises);
+    let repeats = !is_transactional && !promises.writes_once(history, row);
     Producer {
-        acks: settings.acks.unwrap_or(Acks::All),
-        repeats: !is_idempotent && !sends_once,
-        ordered: is_idempotent || sends_once || config.max_in_flight == Some(1),
+        acks: promises.acks(history, row).or(promises.config.acks).unwrap_or(Acks::All),
+        repeats,
+        ordered: !repeats || promises.config.max_in_flight == Some(1),
     }
 }

@@ -140,6 +140,11 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         Clause::TimeLookup => ruling(Violation, TIME_LOOKUP),
         Clause::GroupOwnership | Clause::GroupFencing => ruling(Violation, membership(clause)),
         Clause::Assignment => ruling(Violation, ASSIGNMENT),
+        Clause::Specification => ruling(
+            Violation,
+            "A partition is one log that consumers read in order, and a group has one committed offset in it. Only retries, elections, \
+             aborts, removals, seeks and rebalances change what clients see (Kafka design).",
+        ),
         Clause::LastValue => last_value(p),
         Clause::Deletion => deletion(),
         Clause::Fencing => ruling(

@@ -3,13 +3,11 @@
 //! Every anomaly of the catalogue has a [`Clause`], the promise that it would break. A clause reads the configuration
 //! and returns *violation*, *allowed* or *unspecified*, with the rule and its source in one sentence. Sources are the
 //! reference documentation of Apache Kafka's configurations and the KIPs that define a behaviour.
-//!
-//! [`Clause`]: crate::catalogue::Clause
 
 mod clauses;
 mod jepsen;
 
-use crate::catalogue::Entry;
+use crate::catalogue::{Clause, Entry};
 use crate::facts::promises::Promises;
 use crate::facts::tally::Need;
 use crate::options::{Contract, Options};
@@ -42,5 +40,14 @@ impl Judge<'_> {
             Contract::Kafka => clauses::rule(self.promises, entry.clause),
             Contract::Jepsen => jepsen::rule(self, entry),
         }
+    }
+
+    /// The same, unless a case is about a record that `was_read`: that must stay, whatever its acknowledgement promised.
+    pub(crate) fn rule_for(&self, entry: &Entry, was_read: bool) -> Rule {
+        let rule = self.rule(entry);
+        if was_read && rule.judgement != Judgement::Violation {
+            return self.rule(&Entry { clause: Clause::StableLog, ..*entry });
+        }
+        rule
     }
 }
