@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 
 /// What the specification of Kafka decides for each topic-partition, by its name. Those that it has no words for are left out.
 ///
-/// [`check`](crate::check) asks only about accused topic-partitions. This holds the specification itself against real runs: it has to
-/// explain everything that a correct cluster does.
+/// [`check`](crate::check) asks only about accused topic-partitions and small histories. This holds the specification itself against real
+/// runs: it has to explain everything that a correct cluster does, even where what the history leaves open permits least.
 pub fn decisions(history: &History, options: &Options) -> BTreeMap<String, Decision> {
     let (history, around) = observations::read(history, options);
     let (promises, peers) = (Promises::new(&history, &around, options), Peers::default());

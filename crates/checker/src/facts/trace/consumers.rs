@@ -166,7 +166,11 @@ impl Consumers {
             traces.doubt(Claim::AllCommits);
         }
         let is_member = self.subscribes.get(&process) == Some(&true);
-        if is_member || asked_offsets(history, row).is_some() {
+        // An assign looks up the offsets of a group that it need not name.
+        let looks_up = history.op(row) == Op::Assign
+            && !seeks(history, row)
+            && !history.claims.states(Claim::AllCommits);
+        if is_member || looks_up || asked_offsets(history, row).is_some() {
             self.active.insert(self.groups.get(&process).cloned().unwrap_or_default());
         }
         if is_member {

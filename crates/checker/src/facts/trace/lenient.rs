@@ -31,7 +31,9 @@ pub(super) fn widen(
     if !history.claims.states(Claim::StartedEmpty) && !begins_with_a_send(partition) {
         partition.lacks.insert(Claim::StartedEmpty);
     }
-    if ctx.promises.commits_positions || !ctx.observed().removals.is_empty() {
+    // A recorder that shows no commit at all may not know that its clients make any.
+    let is_unaware = ctx.observed().commits.is_empty() && !history.claims.states(Claim::AllCommits);
+    if is_unaware || ctx.promises.commits_positions || !ctx.observed().removals.is_empty() {
         partition.lacks.insert(Claim::AllCommits);
     }
     let weakest = ctx.promises.clone().during(name, (0, usize::MAX));
