@@ -63,15 +63,20 @@ pub(crate) struct ProducerTable {
 impl ProducerTable {
     /// Judges a batch that a client sent to the leader.
     ///
-    /// A producer that is not in the table is taken at any sequence number, as Apache Kafka does.
+    /// A producer's first batch has sequence number 0. Apache Kafka takes any, because it may have deleted the earlier ones. But if these
+    /// were lost with a leader, librdkafka takes the answer to a later batch for theirs too, and reports lost records as delivered.
     pub(crate) fn check(&self, header: &BatchHeader, switches: &Switches) -> SequenceCheck {
         // The one switch of Bug::DuplicateOnRetry.
         if switches.skip_sequence_check() || !header.has_producer() {
             return SequenceCheck::New;
         }
-        let Some(producer) = self.producers.get(&header.producer_id) else {
-            return SequenceCheck::New;
+        let first = match header.base_sequence {
+            1.. if !switches.accept_gaps() && !switches.forget_producers() => {
+                SequenceCheck::OutOfOrder
+            }
+            _ => SequenceCheck::New,
         };
+        let Some(producer) = self.producers.get(&header.producer_id) else { return first };
         // One of the switches of Bug::FencingIgnored; the other is in the coordinator.
         if header.producer_epoch < producer.epoch && !switches.ignore_fencing() {
             return SequenceCheck::StaleEpoch;
@@ -204,6 +209,13 @@ mod tests {
         assert_eq!(table.check(&header(0, 1, 0), &off), SequenceCheck::OutOfOrder);
         assert_eq!(table.check(&header(0, 1, 12), &off), SequenceCheck::New);
         assert_eq!(table.check(&header(0, 1, 14), &off), SequenceCheck::OutOfOrder);
+    }
+
+    #[test]
+    fn a_second_batch_does_not_stand_in_for_a_first_that_was_lost() {
+        let (off, table) = (Switches::default(), table(&[]));
+        assert_eq!(table.check(&header(0, 1, 2), &off), SequenceCheck::OutOfOrder);
+        assert_eq!(table.check(&header(0, 1, 0), &off), SequenceCheck::New);
     }
 
     #[test]
