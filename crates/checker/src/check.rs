@@ -298,8 +298,9 @@ fn ask_specification(
     gate: &mut CoverageCheck,
 ) {
     let entry = &catalogue::log::IMPOSSIBLE_ANSWER;
-    let is_valid =
-        gate.reasons.is_empty() && report.analyses.values().all(|v| *v == Verdict::Valid);
+    // A shrunk history is never valid. It is asked only if the whole one had such an answer.
+    let is_valid = (gate.reasons.is_empty() || ctx.history.is_shrunk())
+        && report.analyses.values().all(|v| *v == Verdict::Valid);
     if !is_valid || options.contract != Contract::Kafka || !options.rules.looks_for(entry.name) {
         return;
     }
