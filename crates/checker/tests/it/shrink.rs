@@ -51,7 +51,9 @@ fn shrunk(history: &History, anomaly: &str, name: &str) -> u64 {
     // A read looks wrong without the write that explains it, so there the search keeps exactly one case.
     let exact = anomaly == "nonlinearizable" || is_only_cut;
     for rows in units(&small.history).into_iter().filter(|_| !exact) {
-        let less = without(&small.history, &rows);
+        // Under the header of the whole a case also has to be confirmed, which may take an operation that no rule needs.
+        let less: Vec<Event> = without(&small.history, &rows).events().collect();
+        let less = support::rebuild(history, &less);
         assert!(!shows(&less), "{name}: {anomaly} does not need rows {rows:?}");
     }
     let note = &small.history.header.other["shrunk_from"];
