@@ -6,7 +6,7 @@ use crate::trace::{
     Producer, Request, Reset, Row, Topic, Transaction, Write,
 };
 use perjury_history::{Acks, Claim, IsolationLevel};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -109,6 +109,8 @@ pub(crate) struct Known<'t> {
     pub(crate) shown: BTreeMap<Offset, Shown>,
     /// The highest offset at which each value is shown.
     pub(crate) last_shown: FxHashMap<Datum, Offset>,
+    /// The offsets of the records that `read_committed` consumers received, where some sends are not recorded.
+    pub(crate) not_aborted: FxHashSet<Offset>,
     /// Every offset that the trace names. Between two of them all offsets are alike.
     pub(crate) landmarks: BTreeSet<Offset>,
     /// The offsets between two records of one poll, as ranges by their starts.
@@ -244,6 +246,9 @@ impl<'t> Known<'t> {
         {
             self.rewound.insert(operation.process, operation.invoked);
         }
+        if let Request::Place(by, _) | Request::Poll(by, ..) = &operation.request {
+            self.automatic.extend(by.commits_itself.then_some(by.group));
+        }
         match &operation.request {
             Request::Send(..) => {
                 self.may_abort |=
@@ -257,12 +262,17 @@ impl<'t> Known<'t> {
                 for record in records {
                     self.show(operation, record.offset, Shown { value: record.value, write: None });
                 }
+                let is_partial = [Claim::AllProducers, Claim::StartedEmpty]
+                    .iter()
+                    .any(|claim| self.lacks.contains(claim));
+                if is_partial && consumer.isolation == IsolationLevel::ReadCommitted {
+                    self.not_aborted.extend(records.iter().map(|record| record.offset));
+                }
                 if let Some(first) = records.first().filter(|_| is_whole)
                     && let Some(since) = self.rewound.remove(&operation.process)
                 {
                     self.uncut.push((since, first.offset));
                 }
-                self.automatic.extend(consumer.commits_itself.then_some(consumer.group));
                 self.reads_unstable |= consumer.isolation == IsolationLevel::ReadUncommitted;
             }
             Request::Commit(group, offset) if may_happen => {

@@ -278,6 +278,12 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
         starts.sort_by_key(|start| owed_from(start));
         let numbered = (0..).zip(&starts).map(|(row, start)| Gap { row, ..start.gap });
         let passed_by = cover(key.len(), numbered);
+        // A consumer that is assigned a partition again keeps the position that it sought.
+        let has_sought = |start: &Start| {
+            let (name, row) = (&ctx.history.key(id).to_string(), start.gap.row as usize);
+            let own = ctx.moving(ctx.history.process(row), 0..row);
+            ctx.seeks().any(name, 0..row) && own.iter().any(|at| ctx.seeks().any(name, *at..at + 1))
+        };
         let is_doubtful = |slot: &Slot| {
             let Some(((_, last), writer)) = key.first_and_last(*slot).zip(key.writer(*slot)) else {
                 return false;
@@ -288,6 +294,7 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
                     && ctx.promises.durable(ctx.acks(writer))
                     && !ctx.may_be_gone(id, *slot, Some(start.gap.row as usize))
                     && ctx.lost().binary_search_by_key(&(id, *slot), |l| (l.key, l.slot)).is_err()
+                    && !has_sought(start)
             })
         };
         count += key.slots_with(Sign::Unread).filter(is_doubtful).count() as u64;

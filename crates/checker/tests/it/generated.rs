@@ -5,6 +5,7 @@
 
 use perjury_checker::{Options, Report, Verdict, check};
 use perjury_history::{ReadOptions, jsonl};
+use perjury_spec::moves::FORMER_LEADER;
 use perjury_spec::{Decision, Omission, Plant, decide, generate};
 use std::collections::BTreeMap;
 
@@ -12,8 +13,12 @@ fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
 }
 
-/// Seeds beyond those of CI whose histories have a copy that compaction removed, or a value that an earlier part sent too.
-const RARE: [u64; 4] = [1_107, 4_647, 4_833, 7_947];
+/// Seeds beyond those of CI whose histories have a copy that compaction removed, a value that an earlier part sent too, a transaction that
+/// an earlier part aborted, or an automatic commit that only a slow look-up or one after a reset shows.
+const RARE: [u64; 13] = [
+    1_107, 4_647, 4_833, 7_947, 17_325, 18_909, 28_836, 30_722, 57_111, 68_701, 79_613, 89_036,
+    90_072,
+];
 
 fn judge(text: &str) -> Report {
     let history = jsonl::read(text.as_bytes(), "generated", &ReadOptions::default());
@@ -90,6 +95,8 @@ fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_alw
             // The specification lets a copy that nobody saw supersede a record, and does not ask where that copy stayed.
             (Decision::Legal(_), _)
                 if report.violations().any(|(name, _)| name == "lost-last-value") => {}
+            // The generator's trace lets a former leader answer at any time after a fault. The history shows when there was one.
+            (Decision::Legal(moves), _) if moves.contains(&&FORMER_LEADER) => {}
             (Decision::Legal(_), Verdict::Invalid) => accused.add(&what, seed, &text, &report),
             _ => {}
         }

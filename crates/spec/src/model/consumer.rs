@@ -338,7 +338,13 @@ impl<'a> Model<'a> {
             }
         };
         if reader.at != Some(from) {
-            self.fence(consumer.group, reader.assigned.0);
+            // Nobody knows what earlier owners had committed last after a reset, or where one of their positions explains the start too.
+            let is_held = |start: &Start| matches!(start, Start::Committed(_, Source::Held(..)));
+            let is_open = matches!(start, Start::Reset(_, Some((Some(_), _))))
+                || (start.is_free() && self.starts(&reader, consumer, to, any).iter().any(is_held));
+            if !is_open {
+                self.fence(consumer.group, reader.assigned.0);
+            }
             let lowest = self.lowest_start(0, from, sure);
             self.hold(by.process, consumer, lowest, to);
         }

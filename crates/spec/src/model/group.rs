@@ -19,6 +19,8 @@ pub(super) struct Offsets {
     stored: Vec<Row>,
     /// The positions that members may still commit by themselves.
     held: Vec<Held>,
+    /// Those that they could commit until a row. A look-up in progress may have found one.
+    released: Vec<(Held, Row)>,
 }
 
 #[derive(Debug, Clone, Copy, Hash)]
@@ -137,12 +139,26 @@ impl<'a> Model<'a> {
         // Its client's earlier commits took the same connection, and those of earlier owners are refused.
         let Some(reader) = self.state.readers.get(&commit.process).copied() else { return };
         self.fence(group, reader.assigned.0);
-        let held = &mut self.state.groups.entry(group).or_default().held;
-        if let Some(last) = held.iter().rposition(|held| held.process == commit.process) {
-            let own = Held { low: reader.at.unwrap_or(held[last].low), ..held[last] };
-            held.retain(|held| held.process != commit.process);
-            held.push(own);
+        if let Some(last) = self.release(group, |held| held.process == commit.process) {
+            let own = Held { low: reader.at.unwrap_or(last.low), ..last };
+            self.state.groups.entry(group).or_default().held.push(own);
         }
+    }
+
+    /// These positions can no longer be committed. Returns the last of them.
+    fn release(&mut self, group: Group, is_over: impl Fn(&Held) -> bool) -> Option<Held> {
+        let (oldest, now) = (self.oldest_look_up(), self.now);
+        let offsets = self.state.groups.get_mut(&group)?;
+        let over: Vec<Held> = offsets.held.extract_if(.., |held| is_over(held)).collect();
+        offsets.released.retain(|(_, until)| *until > oldest);
+        offsets.released.extend(over.iter().map(|held| (*held, now)));
+        self.choices.spend(offsets.released.len());
+        over.last().copied()
+    }
+
+    /// The row in which the oldest look-up that may be in progress began.
+    fn oldest_look_up(&self) -> Row {
+        self.state.restarts().fold(self.known.open_since[self.at], Row::min)
     }
 
     /// A client is told the group's offset.
@@ -237,6 +253,11 @@ impl<'a> Model<'a> {
             let offset = among(&held.consumer, held.low, held.high);
             all.extend(offset.map(|offset| (offset, Source::Held(place, lookup))));
         }
+        let released = self.state.groups.get(&lookup.group).map_or(&[][..], |all| &all.released);
+        for (held, _) in released.iter().filter(|(_, until)| *until > lookup.since) {
+            let offset = among(&held.consumer, held.low, held.high);
+            all.extend(offset.map(|offset| (offset, Source::Granted(&AUTO_COMMIT))));
+        }
         for moving in self.known.moving(self.now) {
             self.choices.spend(1);
             if moving.by.group == lookup.group && moving.until > self.now {
@@ -308,7 +329,11 @@ impl<'a> Model<'a> {
             }
             (Source::Held(place, lookup), Some(offset)) => {
                 self.make(&AUTO_COMMIT);
-                let held = &mut self.state.groups.entry(group).or_default().held[place];
+                let offsets = self.state.groups.entry(group).or_default();
+                let held = &mut offsets.held[place];
+                if held.low < offset {
+                    offsets.released.push((Held { high: offset, ..*held }, self.now));
+                }
                 held.low = offset;
                 held.high = held.high.max(offset);
                 let assigned = held.assigned;
@@ -326,7 +351,7 @@ impl<'a> Model<'a> {
     /// Stores an offset at some time from `since` on: now, or just before the one that is there.
     fn store(&mut self, group: Group, offset: Offset, since: Row, is_transactional: bool) {
         let (known, now) = (self.known, self.now);
-        let oldest = self.state.restarts().fold(known.open_since[self.at], Row::min);
+        let oldest = self.oldest_look_up();
         let offsets = self.state.groups.entry(group).or_default();
         let earlier =
             offsets.stored_at.filter(|row| *row > since && offsets.current != Some(offset));
@@ -344,9 +369,7 @@ impl<'a> Model<'a> {
 
     /// The coordinator refuses commits of members that were given the partition before this row.
     pub(super) fn fence(&mut self, group: Group, assigned: Row) {
-        if let Some(offsets) = self.state.groups.get_mut(&group) {
-            offsets.held.retain(|held| held.assigned.1 >= assigned);
-        }
+        self.release(group, |held| held.assigned.1 < assigned);
     }
 
     /// A consumer has jumped to a position between these offsets.

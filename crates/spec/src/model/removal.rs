@@ -88,7 +88,7 @@ fn is_superseded(model: &Model<'_>, entry: &Entry) -> bool {
     own.is_tombstone || own.key.is_none() || may_abort || is_followed(own.key) || is_followed(None)
 }
 
-/// A transaction whose client learned no outcome may have either.
+/// A transaction whose client learned no outcome may have either, and so may one that the history lacks.
 pub static ABORT: Move = Move {
     name: "abort",
     what: "A read_committed consumer passes over the records of aborted transactions",
@@ -116,7 +116,9 @@ impl Model<'_> {
     fn gone(&self, entry: &Entry, passage: Passage) -> Option<Gone> {
         let hides = passage.isolation == ReadCommitted;
         let outcome = self.transaction_of(entry).map(|txn| self.outcome(txn));
-        if hides && outcome == Some(Outcome::Fail) {
+        let is_unrecorded =
+            entry.write.is_none() && !self.known.not_aborted.contains(&entry.offset);
+        if hides && (outcome == Some(Outcome::Fail) || is_unrecorded) {
             return Some(Gone::Alone(&ABORT));
         }
         if let Some(by) = self.cut(entry) {
