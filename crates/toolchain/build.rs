@@ -17,6 +17,14 @@ fn main() {
 /// What a command line answers to `--version`, if it does.
 fn version(command: &str) -> Option<String> {
     let mut words = command.split_whitespace();
-    let output = Command::new(words.next()?).args(words).arg("--version").output().ok()?;
+    let is_headers = command == tools::HEADERS;
+    // openssl-sys also finds the headers by these variables.
+    if is_headers
+        && ["OPENSSL_DIR", "OPENSSL_LIB_DIR"].iter().any(|name| std::env::var_os(name).is_some())
+    {
+        return Some(String::new());
+    }
+    let flag = (!is_headers).then_some("--version");
+    let output = Command::new(words.next()?).args(words).args(flag).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -18,7 +18,7 @@ def compile_program(package: str) -> str:
     build = [cargo, "build", "--release", "--locked"]
     # First, so that a missing tool is named within seconds.
     tools = [*build, "--quiet", "--package=perjury-toolchain", "--features=openssl"]
-    # With TLS, because users of the wheel cannot compile missing features.
+    # With its own OpenSSL, so that the wheel needs no library of the system.
     program = [*build, "--package=perjury", "--features=tls-vendored", "--message-format=json-render-diagnostics"]
     for command in (tools, program):
         built = subprocess.run(command, cwd=package, stdout=subprocess.PIPE, text=True, check=False)

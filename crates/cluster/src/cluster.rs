@@ -390,11 +390,7 @@ impl Cluster {
             let left = deadline.saturating_duration_since(Instant::now());
             match self.options.probe.create_topic(&address, topic, left.min(CREATE_LIMIT)).await {
                 Ok(()) => return Ok(()),
-                Err(
-                    error @ (ProbeError::Malformed { .. }
-                    | ProbeError::Timeout { .. }
-                    | ProbeError::Client { .. }),
-                ) => {
+                Err(error @ (ProbeError::Malformed { .. } | ProbeError::Timeout { .. })) => {
                     if self.appeared(&topic.name).await {
                         let finding = format!(
                             "topic {} was created, but the answer to the request cannot be used: {error}",

@@ -75,7 +75,7 @@ pub(crate) fn is_tuning(key: &str, value: &str) -> bool {
 /// Whether a client property is mere tuning. Security properties never are: they decide which hosts can be reached with which
 /// identity.
 fn is_client_tuning(key: &str, value: &str) -> bool {
-    let secure = ["ssl", "sasl", "security", "https", "oauth"];
+    let secure = ["ssl", "sasl", "security", "https", "oauth", "bootstrap", "broker.list"];
     is_tuning(key, value) && !secure.iter().any(|part| key.contains(part))
 }
 
@@ -129,6 +129,7 @@ impl Settings {
             record_size: _,
             budget: _,
             partitions: _,
+            like_topic: _,
             replication_factor: _,
             min_insync_replicas: _,
             unclean_leader_election: _,
@@ -235,6 +236,7 @@ fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
     } = worker;
     let ClientSettings {
         properties,
+        skipped: _,
         acks: _,
         idempotence: _,
         isolation_level: _,
@@ -250,6 +252,8 @@ fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
         min_insync_replicas: _,
         unclean_leader_election: _,
         configs: _,
+        inherited: _,
+        like: _,
     } = topic;
     properties
 }

@@ -6,6 +6,7 @@ use crate::settings::Settings;
 use crate::values::{Clients, Pair, Span};
 use clap::{Args as _, Command};
 use perjury_cluster::FaultSettings;
+use perjury_worker::plan::Inherited;
 use serde_json::{Value, json};
 
 /// The options that are always shown.
@@ -56,6 +57,14 @@ fn portable(plan: &RunPlan) -> RunPlan {
     // These are no settings.
     plan.check_options.clear();
     plan.sources.clear();
+    plan.worker.client.skipped.clear();
+    if plan.worker.topic.like.is_some() {
+        plan.worker.topic.configs.clear();
+    }
+    // Until the cluster has decided, it follows from the replication factor.
+    if !plan.worker.topic.sets(Inherited::MinInsyncReplicas) {
+        plan.worker.topic.min_insync_replicas = 0;
+    }
     plan
 }
 
@@ -97,9 +106,16 @@ fn settings_of(plan: &RunPlan) -> Settings {
         record_size: Some(client.record_size),
         budget: Some(plan.budgets.iter().map(budget).collect()),
         partitions: Some(topic.partitions),
-        replication_factor: Some(topic.replication_factor),
-        min_insync_replicas: Some(topic.min_insync_replicas),
-        unclean_leader_election: Some(topic.unclean_leader_election),
+        like_topic: topic.like.clone(),
+        replication_factor: topic
+            .sets(Inherited::ReplicationFactor)
+            .then_some(topic.replication_factor),
+        min_insync_replicas: topic
+            .sets(Inherited::MinInsyncReplicas)
+            .then_some(topic.min_insync_replicas),
+        unclean_leader_election: topic
+            .sets(Inherited::UncleanLeaderElection)
+            .then_some(topic.unclean_leader_election),
         acks: Some(client.acks),
         idempotence: Some(client.idempotence),
         isolation_level: Some(client.isolation_level),

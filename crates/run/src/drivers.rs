@@ -14,7 +14,6 @@ use perjury_cluster::drivers::testbed::{self, TestbedOptions};
 use perjury_cluster::{ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext};
 use perjury_secrets::is_secret_name;
 use perjury_testbed::BrokerProperties;
-use perjury_worker::client_probe::ClientProbe;
 use perjury_worker::plan::ClientSettings;
 use perjury_worker::properties;
 use serde_json::Value;
@@ -85,6 +84,7 @@ pub async fn driver(
     this: &Path,
     mut context: RunContext,
 ) -> Result<Arc<dyn Driver>, RunError> {
+    properties::security(&clients.properties).map_err(RunError::Preflight)?;
     context.probe = probe(clients);
     let named = clients.properties.iter().chain(&plan.settings);
     context.withheld = properties::secret_variables(named).collect();
@@ -142,13 +142,12 @@ pub async fn driver(
     }
 }
 
-/// How nodes are asked for metadata: by requests of our own, or through librdkafka where the cluster wants credentials.
+/// Asks nodes for metadata, with the clients' security.
 pub(crate) fn probe(clients: &ClientSettings) -> Arc<dyn MetadataProbe> {
-    let protocol = clients.properties.get("security.protocol").map(|value| value.to_uppercase());
-    match protocol.as_deref() {
-        None | Some("PLAINTEXT") => Arc::new(KafkaProbe::new(PROBE_LIMIT)),
-        Some(_) => Arc::new(ClientProbe::new(clients.clone(), SECURED_PROBE_LIMIT)),
-    }
+    // [`driver`] reports properties that cannot be used.
+    let security = properties::security(&clients.properties).unwrap_or_default();
+    let limit = if security.is_plain() { PROBE_LIMIT } else { SECURED_PROBE_LIMIT };
+    Arc::new(KafkaProbe::secured(limit, security))
 }
 
 /// The nodes' settings, with references to secrets resolved.

@@ -1,5 +1,6 @@
 //! Executes one plan.
 
+use crate::attached;
 use crate::check_memory;
 use crate::clusters::Clusters;
 use crate::command_line::command_line;
@@ -13,19 +14,17 @@ use crate::judge::{CheckConfig, with_reason};
 use crate::live_verdict::{self, First};
 use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 use crate::plan::{RunPlan, Scenario};
+use crate::preflight::prepare;
 use crate::stop::Stop;
 use crate::topics;
 use chrono::{SecondsFormat, Utc};
 use perjury_checker::{Report, Verdict};
-use perjury_cluster::doctor::Severity;
-use perjury_cluster::probe::NewTopic;
 use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::Header;
 use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_intake::IntakeError;
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use perjury_worker::observe::{self, CurrentFault};
-use perjury_worker::plan::TopicSettings;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError, SEGMENT_BYTES};
 use perjury_worker::session::{SessionError, Shared};
 use perjury_worker::workloads::FinalPhase;
@@ -144,45 +143,27 @@ async fn execute(
     let (origin, started) = (Instant::now(), Utc::now());
     let mut plan = plan.clone();
     plan.name_topic(&format!("-{:x}", started.timestamp_millis()));
-    let plan = &plan;
     let dir = match into {
         Some(id) => store.claim(id, started)?,
         None => store.create_run(&plan.name, started)?,
     };
-    dir.write_plan(plan)?;
+    dir.write_plan(&plan)?;
     console.print(&format!("run     {}", dir.path().display()));
     console.print(&format!("seed    {}", plan.worker.seed));
-    for note in crate::preflight::warnings(plan) {
+    for note in crate::preflight::warnings(&plan) {
         console.print(&format!("note    {note}"));
     }
     let context = RunContext::new(dir.path().into(), origin)
         .with_guard(GuardCommand { program: this.into(), args: vec!["guard".into()] })
         .with_placement(plan.cluster.placement);
-    let made = match drivers::fetch(&plan.cluster, console).await {
-        Ok(()) => drivers::driver(&plan.cluster, &plan.worker.client, this, context).await,
-        Err(error) => Err(error),
-    };
-    let driver = match made {
+    let driver = match prepare(&mut plan, this, context, console).await {
         Ok(driver) => driver,
         Err(error) => {
-            dir.mark_interrupted(Utc::now(), &error.to_string())?;
+            dir.mark_interrupted(Utc::now(), &error.to_string().replace('\n', "; "))?;
             return Err(error);
         }
     };
-    let problems: Vec<String> = driver
-        .preflight()
-        .await
-        .into_iter()
-        .chain(crate::preflight::too_few_brokers(plan, driver.as_ref()))
-        .filter(|finding| finding.severity == Severity::Error)
-        .map(|finding| format!("{}; to fix: {}", finding.what, finding.fix))
-        .chain(crate::preflight::refused_faults(plan, driver.as_ref()))
-        .chain(crate::preflight::few_descriptors(plan))
-        .collect();
-    if !problems.is_empty() {
-        dir.mark_interrupted(Utc::now(), &problems.join("; "))?;
-        return Err(RunError::Preflight(problems.join("\n")));
-    }
+    let plan = &plan;
     topics::note(plan, &dir)?;
     let header = header(plan, started, driver.as_ref());
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
@@ -233,6 +214,7 @@ async fn finish(
     if report.verdict != Verdict::Invalid {
         report.notes.splice(..0, hidden_bugs(plan));
     }
+    report.notes.extend(attached::risks(&plan.worker.topic, &report.contract.config));
     let calibration = check_config.calibration.as_ref();
     report.calibration = calibration.and_then(|said| said(&plan.worker, &report.coverage));
     let saved = dir.write_report(&report).and_then(|()| match cut {
@@ -403,9 +385,7 @@ async fn phases(
         cluster.driver().bootstrap_servers()
     ));
     recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;
-    for topic in plan.worker.workload.topics(&plan.worker) {
-        cluster.create_topic(&new_topic(&topic), Duration::from_secs(30)).await?;
-    }
+    create_topics(plan, cluster, console).await?;
     let (bootstrap, progress) = (cluster.driver().bootstrap_servers(), Arc::default());
     let shared = Arc::new(Shared::new(plan.worker.clone(), bootstrap, recorder.clone(), progress));
     let mut in_force = InForce::new(&shared);
@@ -511,16 +491,26 @@ async fn main_phase(
     showing(both, console, phase).await
 }
 
-fn new_topic(topic: &TopicSettings) -> NewTopic {
-    let mut configs = BTreeMap::from([
-        ("min.insync.replicas".to_owned(), topic.min_insync_replicas.to_string()),
-        ("unclean.leader.election.enable".to_owned(), topic.unclean_leader_election.to_string()),
-    ]);
-    configs.extend(topic.configs.clone());
-    NewTopic {
-        name: topic.topic.clone(),
-        partitions: topic.partitions,
-        replication_factor: i16::try_from(topic.replication_factor).unwrap_or(i16::MAX),
-        configs,
+/// Creates the workload's topics.
+async fn create_topics(
+    plan: &RunPlan,
+    cluster: &Cluster,
+    console: &dyn Console,
+) -> Result<(), TopicError> {
+    const LIMIT: Duration = Duration::from_secs(30);
+    for topic in plan.worker.workload.topics(&plan.worker) {
+        let request = topic.request();
+        let created = cluster.create_topic(&request, LIMIT).await;
+        if let Err(TopicError::Create { source, .. }) = &created
+            && let Some(plainer) = attached::plainer(&request, &plan.worker.topic, source)
+        {
+            console.print(&format!(
+                "note    compaction keeps the cluster's pace, and may not happen in time: {source}"
+            ));
+            cluster.create_topic(&plainer, LIMIT).await?;
+        } else {
+            created?;
+        }
     }
+    Ok(())
 }

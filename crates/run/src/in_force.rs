@@ -5,28 +5,39 @@
 //! history.
 
 use crate::console::Console;
-use perjury_cluster::MetadataProbe;
+use perjury_cluster::probe::{Connection, Origin, ProbeError, SettingsOf};
+use perjury_history::Configuration;
 use perjury_history::note::{Observation, Setting};
-use perjury_worker::client_probe::{ClientProbe, SettingsOf, SettingsProbe};
 use perjury_worker::plan::TopicSettings;
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::Shared;
 use perjury_worker::workloads;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long an answer may take before and after the faults.
 const LIMIT: Duration = Duration::from_secs(10);
 /// How often topics are described in between, and how long that may take.
 const PERIOD: Duration = Duration::from_secs(1);
 
+/// The settings of brokers that promises depend on; the others are those of topics.
+const OF_BROKERS: [&str; 4] = [
+    "offsets.retention.minutes",
+    "producer.id.expiration.ms",
+    "replica.selector.class",
+    "transactional.id.expiration.ms",
+];
+
 /// Records the settings of one run's cluster whenever they differ from those before.
 pub(crate) struct InForce<'a> {
     shared: &'a Shared,
     topics: Vec<TopicSettings>,
-    /// Absent where the cluster does not describe its settings.
-    probe: Option<SettingsProbe>,
+    /// The brokers' addresses, the next one to ask first.
+    addresses: Vec<&'a str>,
+    /// To the broker that answered last.
+    connection: Option<Connection>,
     /// By topic; those of the brokers have none.
     known: BTreeMap<Option<String>, BTreeMap<String, Setting>>,
 }
@@ -35,39 +46,64 @@ impl<'a> InForce<'a> {
     /// Nothing is known yet.
     pub(crate) fn new(shared: &'a Shared) -> Self {
         let topics = shared.plan.workload.topics(&shared.plan);
-        InForce { shared, topics, probe: None, known: BTreeMap::new() }
+        let addresses = shared.bootstrap.split(',').collect();
+        InForce { shared, topics, addresses, connection: None, known: BTreeMap::new() }
     }
 
     /// Asks for the settings of the topics under test and of the brokers.
     pub(crate) async fn record(&mut self, console: &dyn Console) -> Result<(), RecorderError> {
-        let client = ClientProbe::new(self.shared.plan.client.clone(), LIMIT);
-        let asked = async {
-            let brokers = client.metadata(&self.shared.bootstrap).await?.brokers;
-            let probe = client.settings(&self.shared.bootstrap)?;
-            let mut all = Vec::new();
-            for TopicSettings { topic, .. } in &self.topics {
-                all.push((
-                    Some(topic.clone()),
-                    probe.describe(SettingsOf::Topic(topic), LIMIT).await?,
-                ));
+        for TopicSettings { topic, .. } in self.topics.clone() {
+            let mut answer = self.of_topic(&topic, LIMIT).await;
+            // The broker that was asked last may have been restarted since, or be down.
+            for _ in 0..self.addresses.len() {
+                if answer.is_err() {
+                    answer = self.of_topic(&topic, LIMIT).await;
+                }
             }
-            if let Some(broker) = brokers.first() {
-                all.push((None, probe.describe(SettingsOf::Broker(broker.id), LIMIT).await?));
-            }
-            Ok::<_, perjury_cluster::probe::ProbeError>((probe, all))
-        };
-        match asked.await {
-            Ok((probe, all)) => {
-                self.probe = Some(probe);
-                all.into_iter().try_for_each(|(topic, values)| self.note(topic, values))
-            }
-            Err(error) => {
-                console.print(&format!(
-                    "the cluster does not report its settings; assuming the requested ones: {error}"
-                ));
-                Ok(())
+            match answer {
+                Ok(values) => self.note(Some(topic), values)?,
+                Err(error) => console.print(&format!(
+                    "the cluster does not report the settings of {topic}: {error}"
+                )),
             }
         }
+        // Few users may describe brokers.
+        let values = self.of_broker().await.unwrap_or_default();
+        self.note(None, values)
+    }
+
+    /// The settings of a topic that promises depend on, and those that are not defaults. After an error the next broker is asked.
+    async fn of_topic(
+        &mut self,
+        topic: &str,
+        limit: Duration,
+    ) -> Result<BTreeMap<String, Setting>, ProbeError> {
+        let deadline = Instant::now() + limit;
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => {
+                self.addresses.rotate_left(1);
+                self.shared.security.connect(self.addresses[0], deadline).await?
+            }
+        };
+        let mut all = connection.settings(SettingsOf::Topic(topic), deadline).await?;
+        self.connection = Some(connection);
+        all.retain(|name, (_, origin)| {
+            Configuration::SETTINGS.contains(&&**name) || *origin != Origin::Default
+        });
+        Ok(all.into_iter().map(setting).collect())
+    }
+
+    /// What one broker has for all topics.
+    async fn of_broker(&mut self) -> Option<BTreeMap<String, Setting>> {
+        let deadline = Instant::now() + LIMIT;
+        let brokers = self.connection.take()?.metadata(Some(&[]), deadline).await.ok()?.brokers;
+        let broker = brokers.first()?;
+        let address = format!("{}:{}", broker.host, broker.port);
+        let mut connection = self.shared.security.connect(&address, deadline).await.ok()?;
+        let mut all = connection.settings(SettingsOf::Broker(broker.id), deadline).await.ok()?;
+        all.retain(|name, _| OF_BROKERS.contains(&&**name));
+        Some(all.into_iter().map(setting).collect())
     }
 
     /// Asks for the settings of the topics until it is dropped, and where the logs begin that retention may shorten. Under faults
@@ -78,8 +114,9 @@ impl<'a> InForce<'a> {
         loop {
             tokio::time::sleep(PERIOD).await;
             for TopicSettings { topic, .. } in self.topics.clone() {
-                let Some(probe) = &self.probe else { break };
-                if let Ok(values) = probe.describe(SettingsOf::Topic(&topic), PERIOD).await {
+                if self.known.contains_key(&Some(topic.clone()))
+                    && let Ok(values) = self.of_topic(&topic, PERIOD).await
+                {
                     self.note(Some(topic), values)?;
                 }
             }
@@ -121,4 +158,15 @@ impl<'a> InForce<'a> {
         }
         Ok(())
     }
+}
+
+fn setting((name, (value, origin)): (String, (String, Origin))) -> (String, Setting) {
+    let source = match origin {
+        Origin::Topic => "set for the topic",
+        Origin::Dynamic => "set dynamically for the brokers",
+        Origin::Static => "set in the broker's properties",
+        Origin::Default => "Kafka's default",
+        Origin::Unknown => "the cluster does not say",
+    };
+    (name, Setting { value, source: source.to_owned() })
 }

@@ -5,6 +5,7 @@
 //! happened.
 
 mod access;
+mod attached;
 mod check_memory;
 mod clusters;
 mod command_line;
@@ -22,6 +23,7 @@ mod live_verdict;
 mod offered;
 mod overrides;
 mod page_cache;
+mod permissions;
 mod plan;
 mod preflight;
 mod resolve;
@@ -34,6 +36,7 @@ mod topics;
 mod values;
 
 pub use access::Access;
+pub use attached::adapt;
 pub use clusters::{Author, Clusters, ClustersError, ResolveContext};
 pub use command_line::{command_line, quoted};
 pub use console::{Console, Phase};
@@ -49,6 +52,7 @@ pub use page_cache::paged::{Paged, PagedError};
 pub use page_cache::windows::{windows, windows_so_far};
 pub use perjury_cluster::drivers::kafka::DEFAULT_VERSION as KAFKA_VERSION;
 pub use perjury_worker::workloads::{Description as WorkloadDescription, Workload};
+pub use permissions::{acl_commands, denials};
 pub use plan::{ClusterPlan, DRIVERS, RunPlan, Scenario};
 pub use preflight::{too_few_brokers, warnings};
 pub use salvage::{RunEnd, salvage};

@@ -154,6 +154,11 @@ impl Overrides {
         self.get(PLACEMENT).is_some()
     }
 
+    /// Whether they set this field of the topic.
+    pub(crate) fn sets_of_topic(&self, field: &str) -> bool {
+        self.get(&format!("topic.{field}")).is_some()
+    }
+
     fn get(&self, path: &str) -> Option<&Value> {
         match path.split_once('.') {
             Some((table, field)) => self.0.get(table)?.get(field),

@@ -196,10 +196,12 @@ impl RunPlan {
     }
 
     /// What the recorder can vouch for. A run always creates its topics, and ends if one exists. But others may operate a cluster
-    /// that outlives it, and other runs may join the one group whose name is not the topic's.
+    /// that outlives it, and join a group that the user named.
     pub(crate) fn claims(&self) -> impl Iterator<Item = Claim> {
         let is_shared = self.cluster.outlives_runs();
-        let shares_group = is_shared && self.worker.workload == Workload::Group;
+        let shares_group = is_shared
+            && self.worker.workload == Workload::Group
+            && self.worker.client.properties.contains_key("group.id");
         Claims::of_perjury().filter(move |claim| match claim {
             Claim::AllFaults => !is_shared,
             Claim::AllPolls => !shares_group,
@@ -282,6 +284,8 @@ mod tests {
         assert_eq!(unclaimed("workload = 'group'"), []);
         assert_eq!(unclaimed(attached), [Claim::AllFaults]);
         let group = format!("{attached}\nworkload = 'group'");
+        assert_eq!(unclaimed(&group), [Claim::AllFaults]);
+        let group = format!("{group}\nproperties = {{ 'group.id' = 'theirs' }}");
         assert_eq!(unclaimed(&group), [Claim::AllPolls, Claim::AllFaults]);
     }
 

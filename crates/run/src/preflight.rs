@@ -1,14 +1,18 @@
-//! Preflight checks of a plan's faults: those that cannot be injected are refused, and those that do not fit into the time
-//! limit are reported.
+//! Preflight checks of a plan: what cannot work is refused, and what will show less than it seems to is reported.
 
+use crate::console::Console;
+use crate::execute::RunError;
 use crate::hidden_bugs::hidden_bugs;
 use crate::plan::RunPlan;
+use crate::{attached, drivers, permissions};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::privileges::privileges;
-use perjury_cluster::{Driver, LikelyCause, Placement};
+use perjury_cluster::{Driver, LikelyCause, Placement, RunContext};
 use perjury_worker::plan::FaultKind;
 use perjury_worker::plan::WorkerPlan;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// By how many milliseconds a time limit is raised to see whether it would do, and how often.
@@ -21,9 +25,30 @@ const DESCRIPTORS_A_BROKER: u64 = 4;
 /// Clients that look at the cluster or read it back.
 const CLIENTS_BESIDE: u64 = 4;
 
+/// Makes the driver of a plan, completes the plan with what its cluster decides, and checks that it can run.
+pub(crate) async fn prepare(
+    plan: &mut RunPlan,
+    this: &Path,
+    context: RunContext,
+    console: &dyn Console,
+) -> Result<Arc<dyn Driver>, RunError> {
+    drivers::fetch(&plan.cluster, console).await?;
+    let driver = drivers::driver(&plan.cluster, &plan.worker.client, this, context).await?;
+    attached::adapt(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
+    let problems: Vec<String> = (driver.preflight().await.into_iter())
+        .chain(too_few_brokers(plan, driver.as_ref()))
+        .chain(permissions::denials(plan, driver.as_ref()).await)
+        .filter(|finding| finding.severity == Severity::Error)
+        .map(|finding| format!("{}; to fix: {}", finding.what, finding.fix))
+        .chain(refused_faults(plan, driver.as_ref()))
+        .chain(few_descriptors(plan))
+        .collect();
+    if problems.is_empty() { Ok(driver) } else { Err(RunError::Preflight(problems.join("\n"))) }
+}
+
 /// Why faults of the plan cannot be injected: by this driver, or on this machine. Tries what the
 /// plan's placement needs, which takes about half a second where it needs anything.
-pub(crate) fn refused_faults(plan: &RunPlan, driver: &dyn Driver) -> Vec<String> {
+fn refused_faults(plan: &RunPlan, driver: &dyn Driver) -> Vec<String> {
     let asked = plan.worker.fault_kinds();
     let nodes = driver.local_nodes().filter(|_| plan.cluster.placement != Placement::default());
     let machine = nodes.map(privileges).unwrap_or_default();
@@ -62,7 +87,7 @@ pub fn too_few_brokers(plan: &RunPlan, driver: &dyn Driver) -> Option<Finding> {
 
 /// Why a run of this plan would run out of files and sockets; nothing when it may have enough. Takes as many as it needs
 /// where this user may.
-pub(crate) fn few_descriptors(plan: &RunPlan) -> Option<String> {
+fn few_descriptors(plan: &RunPlan) -> Option<String> {
     let clients = u64::from(plan.worker.concurrency) + CLIENTS_BESIDE;
     let of_client = DESCRIPTORS_A_CLIENT + DESCRIPTORS_A_BROKER * u64::from(plan.cluster.nodes);
     let needed = DESCRIPTORS + clients * of_client;
@@ -79,7 +104,19 @@ pub(crate) fn few_descriptors(plan: &RunPlan) -> Option<String> {
 /// What a user should know before waiting for a run of this plan: why it may show less than it seems to ask for.
 #[must_use]
 pub fn warnings(plan: &RunPlan) -> Vec<String> {
-    never_injected(plan).into_iter().chain(hidden_bugs(plan)).collect()
+    let skipped = &plan.worker.client.skipped;
+    let skipped = (!skipped.is_empty())
+        .then(|| format!("client properties without effect here: {}", skipped.join(", ")));
+    let is_placed = plan.cluster.placement.proxy || plan.cluster.placement.namespaces;
+    let unplaced = (is_placed && plan.cluster.outlives_runs()).then(|| {
+        "clients reach this cluster directly: the proxy and network namespaces serve only clusters that Perjury starts".to_owned()
+    });
+    skipped
+        .into_iter()
+        .chain(unplaced)
+        .chain(never_injected(plan))
+        .chain(hidden_bugs(plan))
+        .collect()
 }
 
 /// A message that lists the requested kinds of faults that do not fit into the time limit, and suggests one that would do. A

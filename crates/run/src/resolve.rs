@@ -12,10 +12,11 @@ use perjury_history::{Acks, IsolationLevel};
 use perjury_secrets::{is_reference, is_secret_name};
 use perjury_testbed::BrokerProperties;
 use perjury_worker::plan::{
-    ClientSettings, FaultKind, Shape, Target, TopicSettings, WorkerPlan, Workload, burst,
-    transaction_timeout_ms,
+    ClientSettings, FaultKind, Inherited, Shape, Target, TopicSettings, WorkerPlan, Workload,
+    burst, transaction_timeout_ms,
 };
-use perjury_worker::{properties, schedule};
+use perjury_worker::properties::{self, Gathered};
+use perjury_worker::schedule;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -62,7 +63,16 @@ impl Settings {
         seed: u64,
         asked: ResolveContext<'_>,
     ) -> Result<(RunPlan, Settings), String> {
-        let named = self.cluster_meant();
+        // Only this machine's user may name a file, and its addresses mean what -b does.
+        let has_addresses = || self.gathered().is_ok_and(|all| all.bootstrap.is_some());
+        let named = match self.cluster_meant() {
+            "testbed"
+                if self.cluster.is_none() && asked.author != Author::Network && has_addresses() =>
+            {
+                "attach"
+            }
+            named => named,
+        };
         let described = asked.clusters.described(named);
         let driver = described.and_then(|settings| settings.cluster.as_deref()).unwrap_or(named);
         if !DRIVERS.contains(&driver) {
@@ -119,9 +129,15 @@ impl Settings {
     fn plan(&self, driver: &str, seed: u64) -> Result<RunPlan, String> {
         let seconds = Duration::from_secs;
         let time_limit = self.time_limit.map_or(seconds(30), |span| span.0);
-        let (cluster, timing) = (self.cluster(driver)?, Timing::of(driver).over(time_limit));
+        let (mut cluster, timing) = (self.cluster(driver)?, Timing::of(driver).over(time_limit));
         let workload = self.workload.unwrap_or(Workload::Queue);
-        let client = self.client(workload)?;
+        let mut gathered = self.gathered()?;
+        match gathered.bootstrap.take() {
+            Some(servers) if driver == "attach" => drop(cluster.bootstrap.get_or_insert(servers)),
+            Some(_) => gathered.skipped.push("bootstrap.servers".into()),
+            None => {}
+        }
+        let client = self.client(gathered, workload)?;
         let millis = |span: Option<Span>, default: Duration| span.unwrap_or(Span(default)).millis();
         let mut worker = WorkerPlan {
             seed,
@@ -136,7 +152,7 @@ impl Settings {
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
             final_time_limit_ms: millis(self.final_time_limit, timing.last_reads),
             transaction_timeout_ms: transaction_timeout_ms(),
-            topic: self.topic(cluster.nodes, workload)?,
+            topic: self.topic(&cluster, workload)?,
             client,
             nemesis: self.nemeses(&cluster)?,
             fault_settings: self.fault_settings()?,
@@ -230,14 +246,18 @@ impl Settings {
         }
     }
 
-    /// The settings of the clients. A client property that is a setting of ours too, such as `acks`, is taken as that setting:
-    /// the contract follows from what clients really do.
-    fn client(&self, workload: Workload) -> Result<ClientSettings, String> {
+    fn gathered(&self) -> Result<Gathered, String> {
         let given: Vec<(String, String)> =
             self.properties.iter().flatten().map(|p| (p.key.clone(), p.value.clone())).collect();
         let file = self.command_config.as_deref().map(std::path::absolute).transpose();
         let file = file.map_err(|error| format!("command_config: {error}"))?;
-        let mut properties = properties::gather(&given, file.as_deref())?;
+        properties::gather(&given, file.as_deref())
+    }
+
+    /// The settings of the clients. A client property that is a setting of ours too, such as `acks`, is taken as that setting:
+    /// the contract follows from what clients really do.
+    fn client(&self, gathered: Gathered, workload: Workload) -> Result<ClientSettings, String> {
+        let Gathered { mut properties, skipped, .. } = gathered;
         let acks = taken(&mut properties, &["acks", "request.required.acks"], "acks", self.acks)?;
         let acks = acks.unwrap_or(Acks::All);
         let idempotence =
@@ -263,11 +283,16 @@ impl Settings {
             send_timeout_ms: timeout.unwrap_or(10_000),
             record_size: self.record_size.unwrap_or(0),
             properties,
+            skipped,
             ..ClientSettings::default()
         })
     }
 
-    fn topic(&self, nodes: u32, workload: Workload) -> Result<TopicSettings, String> {
+    fn topic(&self, cluster: &ClusterPlan, workload: Workload) -> Result<TopicSettings, String> {
+        let (nodes, is_attached) = (cluster.nodes, cluster.driver == "attach");
+        if self.like_topic.is_some() && !is_attached {
+            return Err("--like-topic works only with a running cluster: -b host:port,…".into());
+        }
         let replicas = self.replication_factor.unwrap_or(i32::try_from(nodes.min(3)).unwrap_or(3));
         // What the brokers have for all topics is what this one is to have, too.
         let mut of_brokers = joined(&self.cluster_set);
@@ -275,7 +300,26 @@ impl Settings {
         let min_insync = taken(&mut of_brokers, &[name], name, self.min_insync_replicas)?;
         let name = "unclean.leader.election.enable";
         let unclean = taken(&mut of_brokers, &[name], name, self.unclean_leader_election)?;
+        let overridden =
+            |field: &str| self.plan.as_ref().is_some_and(|all| all.sets_of_topic(field));
+        let open = [
+            (
+                Inherited::ReplicationFactor,
+                self.replication_factor.is_some() || overridden("replication_factor"),
+            ),
+            (
+                Inherited::MinInsyncReplicas,
+                min_insync.is_some() || overridden("min_insync_replicas"),
+            ),
+            (
+                Inherited::UncleanLeaderElection,
+                unclean.is_some() || overridden("unclean_leader_election"),
+            ),
+        ];
+        let open = open.into_iter().filter(|(_, is_set)| is_attached && !is_set);
         Ok(TopicSettings {
+            inherited: open.map(|(setting, _)| setting).collect(),
+            like: self.like_topic.clone(),
             topic: format!("perjury-{}", workload.as_str()),
             partitions: self.partitions.unwrap_or(4),
             replication_factor: replicas,

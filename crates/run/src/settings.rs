@@ -80,7 +80,7 @@ pub struct Settings {
     #[serde(with = "table")]
     #[schemars(with = "Option<BTreeMap<String, String>>")]
     pub properties: Option<Vec<Pair>>,
-    /// File of client properties, as for Kafka's own tools. Its secrets are not copied anywhere.
+    /// File of client properties, as for Kafka's own tools; its bootstrap.servers stands in for -b. Its secrets are not copied anywhere.
     #[arg(long, value_name = "FILE", help_heading = CLUSTER)]
     pub command_config: Option<PathBuf>,
     /// TOML file that describes the nodes.
@@ -92,7 +92,7 @@ pub struct Settings {
     /// Allow faults in a cluster that Perjury did not start. Only for a cluster that you may break.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLUSTER)]
     pub i_own_this_cluster: Option<bool>,
-    /// Prefix for topics created on an existing cluster [default: perjury].
+    /// Prefix for topics, groups and transactional ids on an existing cluster [default: perjury].
     #[arg(long, help_heading = CLUSTER)]
     pub topic_prefix: Option<String>,
     /// How long the cluster may take to become ready [default: 30s, more for clusters that start slowly].
@@ -205,13 +205,17 @@ pub struct Settings {
     /// Number of partitions [default: 4].
     #[arg(long, help_heading = TOPIC)]
     pub partitions: Option<i32>,
-    /// Replicas of each partition [default: one per node, at most 3].
+    /// Copy the settings and the replication factor of this topic of a running cluster. The topic itself is only described.
+    #[arg(long, value_name = "TOPIC", help_heading = TOPIC)]
+    pub like_topic: Option<String>,
+    /// Replicas of each partition [default: one per node, at most 3; or a running cluster's default.replication.factor].
     #[arg(long, help_heading = TOPIC)]
     pub replication_factor: Option<i32>,
-    /// min.insync.replicas of the topic [default: a majority of the replicas].
+    /// min.insync.replicas of the topic [default: a majority of the replicas, or a running cluster's own].
     #[arg(long, visible_alias = "min-insync", help_heading = TOPIC)]
     pub min_insync_replicas: Option<i32>,
-    /// unclean.leader.election.enable of the topic: a replica that is out of sync may become leader.
+    /// unclean.leader.election.enable of the topic: a replica that is out of sync may become leader [default: false, or
+    /// a running cluster's own].
     #[arg(long, visible_alias = "unclean", num_args = 0..=1, default_missing_value = "true", help_heading = TOPIC)]
     pub unclean_leader_election: Option<bool>,
     /// acks of the producers: 0, 1 or all [default: all].

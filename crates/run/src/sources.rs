@@ -21,12 +21,13 @@ impl Settings {
     /// By which option each field of the configuration is given, if it is.
     pub(crate) fn sources(&self) -> BTreeMap<String, String> {
         let pairs = self.properties.iter().flatten().map(|p| (p.key.clone(), p.value.clone()));
-        let of_file = properties::gather(&[], self.command_config.as_deref());
-        let given = properties::gather(&pairs.collect::<Vec<_>>(), None);
+        let of_file =
+            self.command_config.as_deref().and_then(|path| properties::of_file(path).ok());
+        let given = properties::of_options(&pairs.collect::<Vec<_>>()).ok();
         let mut config = Configuration::default();
         // Resolving the plan refuses what is wrong with them; most of the others decide nothing.
         for (all, option) in [(of_file, "--command-config"), (given, "-X")] {
-            for (name, value) in all.unwrap_or_default() {
+            for (name, value) in all.unwrap_or_default().properties {
                 let value = properties::resolve(&name, &value).unwrap_or(value);
                 let _ = config.set(&name, &value, &format!("{name} by {option}"));
             }

@@ -3,6 +3,9 @@
 /// The oldest Node.js on which Vite runs.
 const NODE: (u32, u32) = (20, 19);
 
+/// Stands for the headers of the system's OpenSSL among the tools.
+pub(crate) const HEADERS: &str = "pkg-config --modversion openssl";
+
 /// One sentence that names the tools for which `ask` gets no version; `None` if all are there.
 pub(crate) fn sentence(
     compiler: &str,
@@ -10,7 +13,11 @@ pub(crate) fn sentence(
     ask: impl Fn(&str) -> Option<String>,
 ) -> Option<String> {
     let mut tools = vec![(compiler, "a C++ compiler (Debian: g++)"), ("make", "GNU make")];
-    tools.extend(openssl.then_some(("perl", "Perl")));
+    tools.push(if openssl {
+        ("perl", "Perl")
+    } else {
+        (HEADERS, "OpenSSL's headers with pkg-config (Debian: libssl-dev, pkg-config)")
+    });
     tools.retain(|(command, _)| ask(command).is_none());
     let mut lacks: Vec<String> = tools.iter().map(|(_, name)| (*name).to_owned()).collect();
     let node = format!("Node.js {}.{} or newer with npm", NODE.0, NODE.1);
@@ -47,6 +54,8 @@ mod tests {
             without(&["make", "npm", "perl"], "v22.0.0", true).unwrap(),
             "To build Perjury, install GNU make and Perl and Node.js 20.19 or newer with npm, then try again."
         );
+        assert_eq!(without(&[HEADERS], "v24.1.0", true), None);
+        assert!(without(&[HEADERS], "v24.1.0", false).unwrap().contains("libssl-dev"));
         assert!(without(&["c++"], "v22.0.0", false).unwrap().contains("C++ compiler"));
         assert!(without(&[], "v20.9.0", false).unwrap().contains("(this is v20.9.0)"));
     }

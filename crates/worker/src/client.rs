@@ -11,7 +11,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use perjury_history::note::Observation;
 use perjury_history::{OpError, Record, RecordMeta};
-use rdkafka::client::ClientContext;
+use rdkafka::client::{ClientContext, OAuthToken};
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult};
@@ -62,6 +62,15 @@ impl Epochs {
 }
 
 impl ClientContext for LogContext {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(
+        &self,
+        config: Option<&str>,
+    ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
+        properties::token::for_librdkafka(config)
+    }
+
     fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {
         tracing::debug!(target: "librdkafka", ?level, fac, "{message}");
         if let Some(epochs) = self.epochs.as_ref().filter(|_| fac == "DRAIN") {
@@ -142,19 +151,10 @@ pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
         // Clients' own metrics (KIP-714) are histograms of some 100 KB for each broker of each client, and clients come
         // and go with every fault.
         .set("enable.metrics.push", "false");
-    if cfg!(feature = "tls-vendored") {
-        // An OpenSSL that was built elsewhere looks for the certificates of public authorities where it was built.
-        config.set("ssl.ca.location", "probe");
-    }
-    for (name, value) in &settings.properties {
-        // What a value refers to was readable when the plan was made; a client without it fails by itself.
-        match properties::resolve(name, value) {
-            Ok(value) => config.set(name, value),
-            Err(error) => {
-                tracing::error!(%error, "ignoring a client property");
-                &mut config
-            }
-        };
+    // What the properties refer to was readable when the plan was made; a client without them fails by itself.
+    match properties::for_librdkafka(&settings.properties) {
+        Ok(all) => config.extend(all),
+        Err(error) => tracing::error!(%error, "ignoring the client properties"),
     }
     config
 }
@@ -277,8 +277,9 @@ impl Client {
         if epochs.is_some() {
             enable_debug(&mut producer, "eos");
         }
-        let group = transactional.map_or("perjury-assign", |t| t.group.as_str());
-        let mut consumer = consumer_config(bootstrap, settings, group);
+        let group =
+            transactional.map_or_else(|| format!("{}-assign", topic.topic), |t| t.group.clone());
+        let mut consumer = consumer_config(bootstrap, settings, &group);
         set_default(&mut consumer, "enable.partition.eof", "true");
         set_default(&mut consumer, "auto.offset.reset", "error");
         Ok(Client {

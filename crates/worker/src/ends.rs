@@ -6,7 +6,7 @@
 
 use crate::plan::TopicSettings;
 use perjury_cluster::NodeId;
-use perjury_cluster::probe::{Connection, ProbeError};
+use perjury_cluster::probe::{ClusterMetadata, Connection, ProbeError, Security};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,6 +39,7 @@ pub struct Ends {
 pub struct EndOffsetClient {
     topic: String,
     bootstrap: Vec<String>,
+    security: Security,
     /// `host:port` of the leader of each partition.
     leaders: BTreeMap<i32, String>,
     epochs: BTreeMap<i32, i32>,
@@ -49,10 +50,11 @@ pub struct EndOffsetClient {
 
 impl EndOffsetClient {
     /// A client that knows nothing yet. `bootstrap` is `host:port,…`.
-    pub fn new(bootstrap: &str, topic: &TopicSettings) -> Self {
+    pub fn new(bootstrap: &str, topic: &TopicSettings, security: Security) -> Self {
         EndOffsetClient {
             topic: topic.topic.clone(),
             bootstrap: bootstrap.split(',').map(str::to_owned).collect(),
+            security,
             leaders: BTreeMap::new(),
             epochs: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -107,7 +109,7 @@ impl EndOffsetClient {
         let deadline = Instant::now() + BROKER_LIMIT;
         let mut connection = match self.connections.remove(leader) {
             Some(connection) => connection,
-            None => Connection::open(leader, deadline).await?,
+            None => self.security.connect(leader, deadline).await?,
         };
         let known = |p: &i32| (*p, self.epochs.get(p).copied().unwrap_or(-1));
         let asked = partitions.iter().map(known).collect();
@@ -140,13 +142,32 @@ impl EndOffsetClient {
         *known = epoch.unwrap_or(-1).max(*known);
     }
 
+    async fn metadata(
+        &mut self,
+        address: &str,
+        limit: Duration,
+    ) -> Result<ClusterMetadata, ProbeError> {
+        // A handshake and a login are worth keeping, and take longer than a question.
+        let is_kept = !self.security.is_plain();
+        let kept = is_kept.then(|| self.connections.remove(address)).flatten();
+        let deadline =
+            Instant::now() + if is_kept && kept.is_none() { BROKER_LIMIT } else { limit };
+        let mut connection = match kept {
+            Some(connection) => connection,
+            None => self.security.connect(address, deadline).await?,
+        };
+        let metadata =
+            connection.metadata(Some(std::slice::from_ref(&self.topic)), deadline).await?;
+        self.connections.extend(is_kept.then(|| (address.to_owned(), connection)));
+        Ok(metadata)
+    }
+
     /// Takes the leaders from the first broker that answers. What an older epoch says is left out.
     async fn find_leaders(&mut self, limit: Duration, troubles: &mut Vec<String>) {
         for address in self.bootstrap.clone() {
             // The next question begins with another broker, so that no stale or silent one is asked for ever.
             self.bootstrap.rotate_left(1);
-            let topics = [self.topic.clone()];
-            match perjury_cluster::probe::metadata(&address, Some(&topics), limit).await {
+            match self.metadata(&address, limit).await {
                 Ok(metadata) => {
                     let address: BTreeMap<NodeId, String> = metadata
                         .brokers

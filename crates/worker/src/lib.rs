@@ -8,7 +8,6 @@
 //! event on disk before anything else happens; the [`nemesis`] breaks the cluster on the plan's schedule.
 
 pub mod client;
-pub mod client_probe;
 pub mod ends;
 pub mod generator;
 pub mod member;

@@ -11,7 +11,7 @@ use crate::plan::{ClientSettings, TopicSettings};
 use crate::reader::{self, AskError, Reader};
 use parking_lot::Mutex;
 use perjury_history::{Kind, OpError};
-use rdkafka::client::ClientContext;
+use rdkafka::client::{ClientContext, OAuthToken};
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, KafkaResult};
@@ -61,6 +61,15 @@ struct GroupContext {
 }
 
 impl ClientContext for GroupContext {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(
+        &self,
+        config: Option<&str>,
+    ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
+        crate::properties::token::for_librdkafka(config)
+    }
+
     fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {
         if let Some(identity) = identity_of(fac, message) {
             self.state.lock().identity = identity;

@@ -8,7 +8,6 @@ use crate::plan::{FaultKind, PlannedFault, Target};
 use crate::recorder::{Draft, RecorderError};
 use crate::session::Shared;
 use parking_lot::Mutex;
-use perjury_cluster::probe::Connection;
 use perjury_cluster::{Cluster, FaultDomain, FaultSpec, NodeId, Outcomes};
 use perjury_history::note::{FaultNote, FaultPhase, Witness};
 use serde_json::json;
@@ -218,7 +217,7 @@ async fn coordinator(shared: &Shared, stop: &CancellationToken) -> Option<NodeId
         for address in shared.bootstrap.split(',') {
             let soon = limit.min(Instant::now() + ROLE_LIMIT / 4);
             let answer = async {
-                Connection::open(address, soon).await?.group_coordinator(&group, soon).await
+                shared.security.connect(address, soon).await?.group_coordinator(&group, soon).await
             };
             match answer.await {
                 Ok((node, _)) => return Some(node),

@@ -4,13 +4,14 @@ use crate::schedule;
 pub use crate::schedule::PlannedFault;
 pub use crate::workloads::Workload;
 use perjury_cluster::FaultSettings;
+use perjury_cluster::probe::NewTopic;
 pub use perjury_cluster::{FaultKind, Target};
 use perjury_history::{Acks, Configuration, IsolationLevel};
 use rand::Rng;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The settings of the clients. Durations in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +34,9 @@ pub struct ClientSettings {
     /// Further librdkafka properties; they override Perjury's.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, String>,
+    /// The names of the properties that were given and have no effect.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
 }
 
 impl ClientSettings {
@@ -53,6 +57,7 @@ impl Default for ClientSettings {
             poll_records_max: 500,
             record_size: 0,
             properties: BTreeMap::new(),
+            skipped: Vec::new(),
         }
     }
 }
@@ -119,6 +124,24 @@ pub struct TopicSettings {
     /// Further configuration of the topic, by Kafka's names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub configs: BTreeMap<String, String>,
+    /// The settings above that a running cluster decides. Their values here mean nothing until it has.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub inherited: BTreeSet<Inherited>,
+    /// A topic of that cluster whose settings are copied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub like: Option<String>,
+}
+
+/// A setting of a topic that may be left to its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Inherited {
+    /// The number of replicas.
+    ReplicationFactor,
+    /// `min.insync.replicas`.
+    MinInsyncReplicas,
+    /// `unclean.leader.election.enable`.
+    UncleanLeaderElection,
 }
 
 impl Default for TopicSettings {
@@ -130,11 +153,46 @@ impl Default for TopicSettings {
             min_insync_replicas: 2,
             unclean_leader_election: false,
             configs: BTreeMap::new(),
+            inherited: BTreeSet::new(),
+            like: None,
         }
     }
 }
 
 impl TopicSettings {
+    /// Whether the run decides this setting, and not the cluster.
+    #[must_use]
+    pub fn sets(&self, setting: Inherited) -> bool {
+        !self.inherited.contains(&setting)
+    }
+
+    /// The request that creates it.
+    #[must_use]
+    pub fn request(&self) -> NewTopic {
+        let own = [
+            (
+                Inherited::MinInsyncReplicas,
+                "min.insync.replicas",
+                self.min_insync_replicas.to_string(),
+            ),
+            (
+                Inherited::UncleanLeaderElection,
+                "unclean.leader.election.enable",
+                self.unclean_leader_election.to_string(),
+            ),
+        ];
+        let own = own.into_iter().filter(|(setting, ..)| self.sets(*setting));
+        NewTopic {
+            name: self.topic.clone(),
+            partitions: self.partitions,
+            replication_factor: i16::try_from(self.replication_factor).unwrap_or(i16::MAX),
+            configs: own
+                .map(|(_, name, value)| (name.to_owned(), value))
+                .chain(self.configs.clone())
+                .collect(),
+        }
+    }
+
     /// The history key of a partition: Kafka's own way to write a topic-partition.
     pub fn key(&self, partition: i32) -> String {
         format!("{}-{partition}", self.topic)
@@ -273,8 +331,13 @@ impl WorkerPlan {
             idempotence: Some(self.client.idempotence),
             isolation_level: Some(self.client.isolation_level),
             replication_factor: u32::try_from(self.topic.replication_factor).ok(),
-            min_insync_replicas: u32::try_from(self.topic.min_insync_replicas).ok(),
-            unclean_leader_election: Some(self.topic.unclean_leader_election),
+            min_insync_replicas: u32::try_from(self.topic.min_insync_replicas)
+                .ok()
+                .filter(|_| self.topic.sets(Inherited::MinInsyncReplicas)),
+            unclean_leader_election: self
+                .topic
+                .sets(Inherited::UncleanLeaderElection)
+                .then_some(self.topic.unclean_leader_election),
             fsync_before_ack,
             delivery_timeout_ms: Some(self.client.send_timeout_ms),
             auto_commit: Some(false),
@@ -345,7 +408,9 @@ impl WorkerPlan {
             (self.topic.partitions > 10_000, "--partitions must be at most 10000"),
             (self.topic.replication_factor < 1, "--replication-factor must be at least 1"),
             (
-                self.topic.min_insync_replicas > self.topic.replication_factor,
+                self.topic.min_insync_replicas > self.topic.replication_factor
+                    && self.topic.sets(Inherited::MinInsyncReplicas)
+                    && self.topic.sets(Inherited::ReplicationFactor),
                 "min.insync.replicas cannot exceed the replication factor",
             ),
             (
@@ -357,6 +422,12 @@ impl WorkerPlan {
                     && !(self.client.idempotence && self.client.acks == Acks::All),
                 "transactions need acks=all and idempotence: leave --acks and --idempotence out, or choose another \
                  --workload",
+            ),
+            (
+                // rdkafka's admin client never asks for a token.
+                self.workload == Workload::Admin
+                    && crate::properties::uses_tokens(&self.client.properties),
+                "the workload admin does not support OAUTHBEARER: choose another --workload, or another sasl.mechanism",
             ),
             (
                 !(6_000..=900_000).contains(&self.transaction_timeout_ms),

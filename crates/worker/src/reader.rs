@@ -21,6 +21,8 @@ use tokio::sync::oneshot;
 
 /// How far a call may exceed its timeout before the consumer counts as stuck.
 pub(crate) const STUCK: Duration = Duration::from_secs(10);
+/// Long enough for the events that wait in a new consumer.
+const FIRST_POLL: Duration = Duration::from_millis(20);
 /// How long a client may take to end before it is left to its thread.
 pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
@@ -66,7 +68,12 @@ impl<C: ConsumerContext + 'static> Reader<C> {
     pub(crate) fn new(config: &ClientConfig, context: C) -> KafkaResult<Self> {
         let consumer = BaseConsumer::from_config_and_context(config, context)?;
         let (jobs, asked) = mpsc::channel::<Job<C>>();
+        let needs_token = config.get("sasl.oauthbearer.config").is_some();
         let work = move || {
+            // A consumer asks for its token only in a poll, and its first job may be a query. It has no partition yet.
+            if needs_token {
+                drop(consumer.poll(FIRST_POLL));
+            }
             for job in asked {
                 job(&consumer);
             }

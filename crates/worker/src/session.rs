@@ -7,6 +7,7 @@ use crate::progress::Progress;
 use crate::reader::AskError;
 use crate::recorder::{Draft, Recorder, RecorderError};
 use crate::sends::InFlight;
+use perjury_cluster::probe::Security;
 use perjury_history::{F, Kind, Mop, Payload, Process, Record, Scalar};
 use rdkafka::error::KafkaError;
 use std::collections::BTreeMap;
@@ -36,6 +37,8 @@ pub struct Shared {
     pub plan: WorkerPlan,
     /// `host:port,…` of the brokers.
     pub bootstrap: String,
+    /// How raw requests are secured: as those of the clients.
+    pub security: Security,
     /// The history.
     pub recorder: Arc<Recorder>,
     /// Progress counters.
@@ -54,7 +57,9 @@ impl Shared {
         progress: Arc<Progress>,
     ) -> Self {
         let time = PhaseClock::new(Duration::from_millis(plan.time_limit_ms));
-        Shared { plan, bootstrap, recorder, progress, time }
+        // It could be read when the plan was made; a request without it fails by itself.
+        let security = crate::properties::security(&plan.client.properties).unwrap_or_default();
+        Shared { plan, bootstrap, security, recorder, progress, time }
     }
 }
 

@@ -22,6 +22,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     println!(
         "building the pages (npm, Vite) and the program (cargo); the first time takes some minutes"
     );
+    crate::process::openssl()?;
     // Also builds a small test: cargo then selects the same features as for the tests, and nothing is compiled twice.
     sh(&cargo(), &["build", "--workspace", "--bin", "perjury", "--test", "files"])?;
     let binary = target("debug").join("perjury");

@@ -68,6 +68,8 @@ enum Command {
     Mutants(mutants::Args),
     /// Hold the checker against the specification on generated histories: legal ones, incomplete ones, and ones with a violation.
     Specification(specification::Args),
+    /// Tests every kind of TLS and login, and every workload under ACLs, on Apache Kafka.
+    Secured,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -98,6 +100,7 @@ fn run(command: Command) -> Result<()> {
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
         Command::Specification(args) => specification::run(&args),
+        Command::Secured => test::secured(),
         Command::Record(args) => record::run(&args),
         Command::Release(args) => release::run(&args),
     }

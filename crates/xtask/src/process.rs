@@ -57,6 +57,21 @@ pub(crate) fn debian(package: &str) -> Result<()> {
     sh("apt-get", &["install", "--yes", "--quiet=2", "--no-install-recommends", package])
 }
 
+/// Installs what the build needs to link OpenSSL, where it is missing.
+pub(crate) fn openssl() -> Result<()> {
+    let found = || {
+        command("pkg-config", &["--exists", "openssl"])
+            .status()
+            .is_ok_and(|status| status.success())
+    };
+    for package in ["pkg-config", "libssl-dev"] {
+        if !found() && std::env::var_os("OPENSSL_DIR").is_none() {
+            debian(package).context("the build needs OpenSSL's headers and pkg-config")?;
+        }
+    }
+    Ok(())
+}
+
 /// The cargo that runs this.
 pub(crate) fn cargo() -> String {
     std::env::var("CARGO").unwrap_or_else(|_| "cargo".into())

@@ -19,6 +19,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<()> {
     let chromium = if args.skip_browser { None } else { Some(browser::chromium()?) };
     java()?;
+    crate::process::openssl()?;
     web::build()?;
     step(&mut npm(&["run", "check"]))?;
     step(&mut npm(&["run", "test"]))?;
@@ -33,6 +34,12 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         if args.skip_browser { "without the browser" } else { "browser" }
     );
     Ok(())
+}
+
+/// Runs all tests on a secured Apache Kafka, also those that CI leaves out.
+pub(crate) fn secured() -> Result<()> {
+    java()?;
+    sh(&cargo(), &["test", "--workspace", "--test", "it", "--", "secured::", "--include-ignored"])
 }
 
 /// Runs Rust's tests. Those of the pure crates only compute and the others mostly wait for clusters, so the first run beside the second,

@@ -7,6 +7,7 @@ use crate::signals::stop_on_signal;
 use anyhow::Result;
 use perjury_cluster::doctor::{self, Finding, Severity};
 use perjury_cluster::privileges::privileges_anywhere;
+use perjury_cluster::probe::Security;
 use perjury_cluster::{
     Cluster, Driver, FaultKind, FormationError, GuardCommand, RunContext, Scratch, compare,
 };
@@ -46,6 +47,10 @@ pub(crate) struct Args {
 /// What was found.
 #[derive(Default)]
 struct Diagnosis {
+    /// The steps to a running cluster that worked, each with how.
+    steps: Vec<(&'static str, String)>,
+    /// The commands that allow every workload there.
+    acls: Vec<String>,
     findings: Vec<Finding>,
     faults: Vec<(FaultKind, Result<(), String>)>,
     formation_ms: Option<u64>,
@@ -64,6 +69,8 @@ impl Diagnosis {
         json!({
             "schema": "perjury.doctor/1",
             "healthy": !self.is_bad(),
+            "steps": self.steps.iter().map(|(step, how)| json!({ "step": step, "how": how })).collect::<Vec<_>>(),
+            "acls": self.acls,
             "findings": self.findings,
             "faults": faults.collect::<Vec<_>>(),
             "formation_ms": self.formation_ms,
@@ -72,7 +79,9 @@ impl Diagnosis {
     }
 
     fn text(&self) -> String {
-        let mut lines = Vec::new();
+        let mut lines =
+            Vec::from_iter(self.steps.iter().map(|(step, how)| format!("{step:<8}{how}")));
+        lines.extend(self.acls.iter().map(|command| format!("        {command}")));
         for finding in &self.findings {
             let how = if finding.severity == Severity::Error { "wrong" } else { "careful" };
             lines.push(format!("{how:<8}{}", finding.what));
@@ -105,9 +114,12 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if let Some([left, right]) = args.compare.as_deref() {
         return compare_two(left, right, args.json);
     }
-    let plan = planned(args)?;
+    let mut plan = planned(args)?;
     let this = std::env::current_exe()?;
     let console = Stderr { quiet };
+    for note in perjury_run::warnings(&plan) {
+        console.print(&format!("note    {note}"));
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let left_behind = super::leftovers::clean_up(&args.store);
     let folder = Scratch::new("doctor")?;
@@ -130,12 +142,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             Err(error) => return Err(error.into()),
         };
         let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
-        let few = perjury_run::too_few_brokers(&plan, driver.as_ref());
-        let cluster = Arc::new(Cluster::new(
-            driver,
-            perjury_run::options(&plan.cluster, &plan.worker.client),
-        ));
-        Ok(examine(&cluster, few, limit, args.no_start, &stop, &console).await)
+        perjury_run::adapt(&mut plan, driver.as_ref()).await.map_err(usage)?;
+        let options = perjury_run::options(&plan.cluster, &plan.worker.client);
+        let so_far = way_in(&plan, driver.as_ref(), &options.probe.security()).await;
+        let cluster = Arc::new(Cluster::new(driver, options));
+        Ok(examine(&cluster, so_far, limit, args.no_start, &stop, &console).await)
     });
     drop(folder);
     let mut diagnosis = diagnosis?;
@@ -168,17 +179,40 @@ fn planned(args: &Args) -> Result<RunPlan> {
     Ok(plan)
 }
 
+/// What a run finds before it begins. The driver of a running cluster has passed address, TLS and login, or there would be none.
+async fn way_in(plan: &RunPlan, driver: &dyn Driver, security: &Security) -> Diagnosis {
+    let mut diagnosis =
+        Diagnosis { findings: perjury_run::denials(plan, driver).await, ..Diagnosis::default() };
+    if plan.cluster.driver == "attach" {
+        let tls = security.tls.as_ref().map_or("not used", |_| "the handshake succeeded");
+        let login = security.login.as_ref().map_or_else(
+            || "none".to_owned(),
+            |login| format!("{} by {}", login.user().unwrap_or("a token"), login.mechanism()),
+        );
+        let acls =
+            if diagnosis.findings.is_empty() { "nothing is denied" } else { "something is denied" };
+        diagnosis.steps = vec![
+            ("address", format!("the cluster lists {}", driver.bootstrap_servers())),
+            ("TLS", tls.to_owned()),
+            ("login", login),
+            ("ACLs", format!("{acls}; where there is an authorizer, these allow every workload:")),
+        ];
+        diagnosis.acls = perjury_run::acl_commands(plan, security);
+    }
+    diagnosis.findings.extend(perjury_run::too_few_brokers(plan, driver));
+    diagnosis
+}
+
 async fn examine(
     cluster: &Cluster,
-    too_few_brokers: Option<Finding>,
+    mut diagnosis: Diagnosis,
     limit: Duration,
     no_start: bool,
     stop: &CancellationToken,
     console: &dyn Console,
 ) -> Diagnosis {
     let driver: &Arc<dyn Driver> = cluster.driver();
-    let mut diagnosis = Diagnosis { findings: driver.preflight().await, ..Diagnosis::default() };
-    diagnosis.findings.extend(too_few_brokers);
+    diagnosis.findings.splice(..0, driver.preflight().await);
     diagnosis.findings.extend(doctor::check_clock());
     diagnosis.faults = faults(driver.as_ref()).await;
     if no_start || diagnosis.is_bad() {

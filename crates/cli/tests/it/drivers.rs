@@ -134,7 +134,6 @@ fn attached(store: &Path, foreign: &Foreign, args: &[&str]) -> (Value, String) {
     let output = ended(
         binary()
             .args(["run", "--output", "json", "--store", store.to_str().unwrap()])
-            .args(["--replication-factor", "1"])
             .args(load)
             .args(args),
     );
@@ -174,7 +173,7 @@ fn an_attached_run_that_is_killed_keeps_its_options_and_the_next_start_names_its
     let (store, foreign) = (tempfile::tempdir().unwrap(), foreign());
     let root = store.path().to_str().unwrap();
     let mut run = binary();
-    run.args(["run", "--store", root, "-b", &foreign.address, "--replication-factor", "1"]);
+    run.args(["run", "--store", root, "-b", &foreign.address]);
     run.args(["--ignore", "lost-write"]).stdout(Stdio::null()).stderr(Stdio::null());
     let mut run = run.spawn().unwrap();
     let made = (0..600).find_map(|_| {

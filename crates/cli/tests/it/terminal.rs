@@ -144,8 +144,7 @@ fn help_begins_with_examples_and_keeps_rare_options_for_its_long_form() {
     assert!(short.lines().count() < 60 && short.contains("--fail-on"), "{short}");
     assert!(!short.contains("--own-clock") && long.contains("--own-clock"));
     let version = stdout(&perjury(&["--version"]));
-    let features = if cfg!(feature = "tls") { "features: tls" } else { "features: none" };
-    assert!(version.contains("(commit ") && version.contains(features), "{version}");
+    assert!(version.contains("(commit ") && version.contains("features: tls"), "{version}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::events::EventBus;
 use crate::fault::{FaultKind, FaultObservation, FaultSpec};
 use crate::local::RunContext;
 use crate::node::NodeId;
-use crate::probe::ProbeError;
+use crate::probe::{ProbeError, explain};
 use crate::procfs::ProcessIdentity;
 use crate::witness::{FaultWitness, PortObservation, PortState};
 use async_trait::async_trait;
@@ -58,7 +58,7 @@ impl ExternalDriver {
         own: bool,
         context: RunContext,
     ) -> Result<Self, DriverError> {
-        let deadline = Instant::now() + BROKERS_LIMIT;
+        let (deadline, security) = (Instant::now() + BROKERS_LIMIT, context.probe.security());
         loop {
             let mut failures = Vec::new();
             let mut answered = false;
@@ -80,9 +80,9 @@ impl ExternalDriver {
                     }
                     // The other brokers would say the same, and repeated attempts may lock the account.
                     Err(error @ ProbeError::Authentication { .. }) => {
-                        return Err(DriverError::Settings(explain(&error)));
+                        return Err(DriverError::Settings(explain(&error, &security)));
                     }
-                    Err(error) => failures.push(explain(&error)),
+                    Err(error) => failures.push(explain(&error, &security)),
                 }
             }
             if !answered || Instant::now() >= deadline {
@@ -203,52 +203,6 @@ impl ExternalDriver {
         }
     }
 }
-
-fn explain(error: &ProbeError) -> String {
-    use std::io::ErrorKind::{ConnectionRefused, InvalidInput};
-    let hint = match error {
-        ProbeError::Connect { source, .. } if source.kind() == ConnectionRefused => {
-            "nothing listens there: start the broker, or give -b the address and port of its listener"
-        }
-        ProbeError::Connect { source, .. } if source.kind() == InvalidInput => {
-            "give -b host:port, such as 127.0.0.1:9092"
-        }
-        ProbeError::Connect { .. } => {
-            "check that the host and port in -b are right and reachable from here"
-        }
-        ProbeError::Timeout { .. } => {
-            "is it a Kafka listener? if it requires TLS or SASL, set -X security.protocol=…; if it is busy, try again"
-        }
-        ProbeError::Closed { .. } | ProbeError::Malformed { .. } => {
-            "if it requires TLS or SASL, set -X security.protocol=…; otherwise check that it is a Kafka listener"
-        }
-        ProbeError::Authentication { .. } => {
-            "check sasl.username, sasl.password and sasl.mechanism"
-        }
-        ProbeError::Client { detail, .. } => match of_client(detail) {
-            Some(hint) => hint,
-            None => return error.to_string(),
-        },
-        _ => return error.to_string(),
-    };
-    format!("{error} ({hint})")
-}
-
-/// Advice for a librdkafka error, if its message is unambiguous.
-fn of_client(complaint: &str) -> Option<&'static str> {
-    let hints = [
-        ("certificate verify failed", "does ssl.ca.location contain the CA that signed it?"),
-        ("certificate required", CLIENT_CERTIFICATE),
-        ("bad certificate", CLIENT_CERTIFICATE),
-        ("SASL mechanism", "see sasl.mechanism"),
-        ("Disconnected", "does security.protocol match this listener?"),
-    ];
-    hints.into_iter().find(|(words, _)| complaint.contains(words)).map(|(_, hint)| hint)
-}
-
-/// The hint where a broker misses a client's certificate.
-const CLIENT_CERTIFICATE: &str = "it requires a client certificate: ssl.certificate.location and ssl.key.location, or \
-                                  ssl.keystore.location";
 
 /// Whether the node's answers before and after show the fault.
 fn judge(fault: FaultKind, address: &str, before: bool, after: bool) -> (bool, String) {

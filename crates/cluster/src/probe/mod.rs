@@ -1,13 +1,20 @@
 //! Queries brokers about their cluster over the Kafka protocol, independently of the clients under test.
 //!
-//! The requests go over plain TCP with a deadline each, without librdkafka: an observer must not
+//! The requests have a deadline each and are made without librdkafka: an observer must not
 //! share the retries, caches and back-off of the clients whose view it is compared with.
 
+mod admin;
+mod advice;
 mod offsets;
+mod sasl;
+mod security;
 mod types;
 mod wire;
 
+pub use admin::{AclOperation, Origin, SettingsOf};
+pub(crate) use advice::explain;
 pub use offsets::{EndOffset, GroupCommit};
+pub use security::{Login, Password, Security, Tls, TokenSource};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
 pub use wire::Connection;
 
@@ -29,7 +36,7 @@ pub async fn metadata(
     timeout: Duration,
 ) -> Result<ClusterMetadata, ProbeError> {
     let deadline = Instant::now() + timeout;
-    Connection::open(address, deadline).await?.metadata(topics, deadline).await
+    Security::default().connect(address, deadline).await?.metadata(topics, deadline).await
 }
 
 /// Asks the broker at `address` for the API versions that it serves: API key → (lowest, highest).
@@ -41,42 +48,22 @@ pub async fn api_versions(
     address: &str,
     timeout: Duration,
 ) -> Result<BTreeMap<i16, (i16, i16)>, ProbeError> {
-    let connection = Connection::open(address, Instant::now() + timeout).await?;
+    let connection = Security::default().connect(address, Instant::now() + timeout).await?;
     Ok(connection.versions().clone())
 }
 
 /// Asks for the API versions at `address`, for at most `bound`.
 pub(crate) async fn answer_state(address: &str, bound: Duration) -> (PortState, bool) {
-    match api_versions(address, bound).await {
+    state_of(Security::default().connect(address, Instant::now() + bound).await)
+}
+
+fn state_of(connected: Result<Connection, ProbeError>) -> (PortState, bool) {
+    match connected {
         Ok(_) => (PortState::Accepted, true),
         Err(error) if error.is_connection_refused() => (PortState::Refused, false),
         Err(ProbeError::Connect { .. }) => (PortState::Failed, false),
         Err(_) => (PortState::Accepted, false),
     }
-}
-
-/// Creates a topic through the broker at `address`. The cluster may still be electing its leaders
-/// when this returns.
-///
-/// # Errors
-/// [`ProbeError::Refused`] with Kafka's error code, such as 36 when the topic exists or 41 when
-/// another broker is the controller; otherwise as for the other requests.
-pub async fn create_topic(
-    address: &str,
-    topic: &NewTopic,
-    timeout: Duration,
-) -> Result<(), ProbeError> {
-    let deadline = Instant::now() + timeout;
-    Connection::open(address, deadline).await?.create_topic(topic, deadline).await
-}
-
-/// Deletes a topic through the broker at `address`.
-///
-/// # Errors
-/// As [`create_topic`]; 3 when there is no such topic, 29 when it may not be deleted.
-pub async fn delete_topic(address: &str, name: &str, timeout: Duration) -> Result<(), ProbeError> {
-    let deadline = Instant::now() + timeout;
-    Connection::open(address, deadline).await?.delete_topic(name, deadline).await
 }
 
 /// The source of a node's view of the cluster, for the drivers and the observer.
@@ -88,36 +75,44 @@ pub trait MetadataProbe: Send + Sync {
     /// [`ProbeError`] when there is no usable answer within the probe's own bound.
     async fn metadata(&self, address: &str) -> Result<ClusterMetadata, ProbeError>;
 
+    /// How it secures its connections.
+    fn security(&self) -> Security {
+        Security::default()
+    }
+
     /// What the port of the node at `address` does: whether it takes connections within `bound`,
     /// and whether the node answers.
     async fn port(&self, address: &str, bound: Duration) -> (PortState, bool) {
         answer_state(address, bound).await
     }
 
-    /// Creates a topic through the node at `address`.
+    /// Creates a topic through the node at `address`. The cluster may still be electing its leaders when this returns.
     ///
     /// # Errors
-    /// As [`create_topic`]; the whole takes at most `limit`.
+    /// [`ProbeError::Refused`] with Kafka's error code, such as 36 when the topic exists or 41 when another broker is the
+    /// controller. The whole takes at most `limit`.
     async fn create_topic(
         &self,
         address: &str,
         topic: &NewTopic,
         limit: Duration,
     ) -> Result<(), ProbeError> {
-        create_topic(address, topic, limit).await
+        let deadline = Instant::now() + limit;
+        self.security().connect(address, deadline).await?.create_topic(topic, deadline).await
     }
 
     /// Deletes a topic through the node at `address`.
     ///
     /// # Errors
-    /// As [`delete_topic`]; the whole takes at most `limit`.
+    /// As for creating one; 3 when there is no such topic, 29 when it may not be deleted.
     async fn delete_topic(
         &self,
         address: &str,
         name: &str,
         limit: Duration,
     ) -> Result<(), ProbeError> {
-        delete_topic(address, name, limit).await
+        let deadline = Instant::now() + limit;
+        self.security().connect(address, deadline).await?.delete_topic(name, deadline).await
     }
 }
 
@@ -127,6 +122,7 @@ type Slot = Arc<tokio::sync::Mutex<Option<Connection>>>;
 #[derive(Debug)]
 pub struct KafkaProbe {
     timeout: Duration,
+    security: Security,
     slots: Mutex<BTreeMap<String, Slot>>,
 }
 
@@ -134,7 +130,13 @@ impl KafkaProbe {
     /// A probe whose requests take at most `timeout` each.
     #[must_use]
     pub fn new(timeout: Duration) -> Self {
-        Self { timeout, slots: Mutex::default() }
+        Self::secured(timeout, Security::default())
+    }
+
+    /// The same for a listener that may demand TLS or a login.
+    #[must_use]
+    pub fn secured(timeout: Duration, security: Security) -> Self {
+        Self { timeout, security, slots: Mutex::default() }
     }
 
     async fn ask(&self, address: &str, deadline: Instant) -> Result<ClusterMetadata, ProbeError> {
@@ -148,12 +150,12 @@ impl KafkaProbe {
         let reused = kept.is_some();
         let mut connection = match kept {
             Some(connection) => connection,
-            None => Connection::open(address, deadline).await?,
+            None => self.security.connect(address, deadline).await?,
         };
         let answer = match connection.metadata(None, deadline).await {
             // A node that was restarted since has closed the kept connection.
             Err(ProbeError::Closed { .. } | ProbeError::Io { .. }) if reused => {
-                connection = Connection::open(address, deadline).await?;
+                connection = self.security.connect(address, deadline).await?;
                 connection.metadata(None, deadline).await
             }
             other => other,
@@ -167,5 +169,15 @@ impl KafkaProbe {
 impl MetadataProbe for KafkaProbe {
     async fn metadata(&self, address: &str) -> Result<ClusterMetadata, ProbeError> {
         self.ask(address, Instant::now() + self.timeout).await
+    }
+
+    fn security(&self) -> Security {
+        self.security.clone()
+    }
+
+    async fn port(&self, address: &str, bound: Duration) -> (PortState, bool) {
+        // A handshake and a login take their time, which this probe's own limit accounts for.
+        let bound = if self.security.is_plain() { bound } else { bound.max(self.timeout) };
+        state_of(self.security.connect(address, Instant::now() + bound).await)
     }
 }

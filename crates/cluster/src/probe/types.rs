@@ -135,22 +135,22 @@ pub enum ProbeError {
         /// What is wrong with it.
         detail: String,
     },
-    /// A client library that made the request got no response.
-    #[error("{address}: {detail}")]
-    Client {
+    /// One side did not accept the other's TLS.
+    #[error("TLS failed with {address}: {detail}")]
+    Tls {
         /// The broker asked.
         address: String,
-        /// What the client complained of.
+        /// What OpenSSL says.
         detail: String,
     },
     /// The broker did not accept the client's credentials.
-    #[error("Authentication failed for user {user} at {address}: {detail}")]
+    #[error("Authentication failed{} at {address}: {detail}", user.as_ref().map(|user| format!(" for user {user}")).unwrap_or_default())]
     Authentication {
         /// The broker asked.
         address: String,
         /// The user, as the client's properties give it.
-        user: String,
-        /// What the client complained of.
+        user: Option<String>,
+        /// The broker's reason.
         detail: String,
     },
     /// The broker and this probe have no version of a request in common.

@@ -1,5 +1,6 @@
 //! One connection to a broker: length-prefixed frames, one request at a time.
 
+use super::security::{Stream, reason};
 use super::types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
 use crate::node::known;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -13,7 +14,6 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use std::collections::BTreeMap;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 /// A larger answer is taken for something that is not Kafka (such as an HTTP server's text).
@@ -27,23 +27,18 @@ const NO_ERROR: i16 = 0;
 #[derive(Debug)]
 pub struct Connection {
     pub(super) address: String,
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     correlation: i32,
     versions: BTreeMap<i16, (i16, i16)>,
 }
 
 impl Connection {
-    /// Connects to `address` (`host:port`) and asks for the API versions, until `deadline`.
-    ///
-    /// # Errors
-    /// [`ProbeError`].
-    pub async fn open(address: &str, deadline: Instant) -> Result<Self, ProbeError> {
-        let stream = timeout_at(deadline, TcpStream::connect(address))
-            .await
-            .map_err(|_| ProbeError::timeout(address, "the TCP connection"))?
-            .map_err(|source| ProbeError::Connect { address: address.to_owned(), source })?;
-        // Small single requests: waiting to fill a segment would only add delay.
-        let _ = stream.set_nodelay(true);
+    /// Asks for the API versions, which a broker tells before any login.
+    pub(super) async fn over(
+        stream: Box<dyn Stream>,
+        address: &str,
+        deadline: Instant,
+    ) -> Result<Self, ProbeError> {
         let versions = BTreeMap::new();
         let mut connection = Self { address: address.to_owned(), stream, correlation: 0, versions };
         // Version 0 is understood by every broker and needs no negotiation (KIP-511).
@@ -95,6 +90,27 @@ impl Connection {
         topic: &NewTopic,
         deadline: Instant,
     ) -> Result<(), ProbeError> {
+        self.ask_for(topic, false, deadline).await
+    }
+
+    /// Asks whether a topic would be created.
+    ///
+    /// # Errors
+    /// As [`create_topic`](Self::create_topic).
+    pub async fn validate_topic(
+        &mut self,
+        topic: &NewTopic,
+        deadline: Instant,
+    ) -> Result<(), ProbeError> {
+        self.ask_for(topic, true, deadline).await
+    }
+
+    async fn ask_for(
+        &mut self,
+        topic: &NewTopic,
+        only_validate: bool,
+        deadline: Instant,
+    ) -> Result<(), ProbeError> {
         // The highest version without tagged fields: the most widely served one.
         let version = self.version::<CreateTopicsRequest>(2, 4)?;
         let configs = topic
@@ -114,6 +130,7 @@ impl Connection {
         let remaining = deadline.saturating_duration_since(Instant::now());
         let request = CreateTopicsRequest::default()
             .with_topics(vec![wanted])
+            .with_validate_only(only_validate)
             .with_timeout_ms(i32::try_from(remaining.as_millis()).unwrap_or(i32::MAX));
         let answer = self.request(&request, version, deadline).await?;
         let Some(result) = answer.topics.first() else {
@@ -198,6 +215,10 @@ impl Connection {
     fn broken(&self, source: std::io::Error) -> ProbeError {
         use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         let address = self.address.clone();
+        // With TLS 1.3 a broker refuses a client's certificate only after the client has finished its handshake.
+        if let Some(error) = source.get_ref().and_then(|inner| inner.downcast_ref()) {
+            return ProbeError::Tls { address, detail: reason(error) };
+        }
         match source.kind() {
             UnexpectedEof | ConnectionReset | BrokenPipe => ProbeError::Closed { address },
             _ => ProbeError::Io { address, source },

@@ -47,7 +47,7 @@ async fn a_broker_is_asked_for_all_that_is_served() {
         replication_factor: 1,
         configs: BTreeMap::new(),
     };
-    let refused = probe::create_topic(&address, &topic, LONG).await.unwrap_err();
+    let refused = KafkaProbe::new(LONG).create_topic(&address, &topic, LONG).await.unwrap_err();
     assert!(matches!(refused, ProbeError::Refused { code: 36, .. }), "{refused}");
     rig.cluster.shutdown().await;
 }

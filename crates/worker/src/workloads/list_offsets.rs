@@ -50,17 +50,19 @@ const WATERMARKS_LIMIT: Duration = Duration::from_secs(2);
 
 /// The client that queries on behalf of a thread.
 enum Asker {
-    Protocol(EndOffsetClient),
+    Protocol(Box<EndOffsetClient>),
     Librdkafka,
 }
 
 impl Asker {
-    /// Two of three threads of each kind speak the protocol, unless the cluster wants more than plain connections.
+    /// Two of three threads of each kind speak the protocol.
     fn of(shared: &Shared, thread: u32) -> Self {
-        let secured = shared.plan.client.properties.get("security.protocol");
-        let plain = secured.is_none_or(|name| name.eq_ignore_ascii_case("plaintext"));
-        if plain && thread / 2 % 3 != 1 {
-            return Asker::Protocol(EndOffsetClient::new(&shared.bootstrap, &shared.plan.topic));
+        if thread / 2 % 3 != 1 {
+            return Asker::Protocol(Box::new(EndOffsetClient::new(
+                &shared.bootstrap,
+                &shared.plan.topic,
+                shared.security.clone(),
+            )));
         }
         Asker::Librdkafka
     }

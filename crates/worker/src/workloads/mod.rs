@@ -133,7 +133,7 @@ impl Workload {
     /// The consumer group that it is about, if it is about one.
     pub(crate) fn group(self, plan: &WorkerPlan) -> Option<String> {
         match self {
-            Workload::Group => Some(group::GROUP.into()),
+            Workload::Group => Some(group::name(plan).into()),
             Workload::ExactlyOnce => Some(exactly_once::group(plan)),
             _ => None,
         }

@@ -21,9 +21,10 @@ use super::{Description, threads};
 use crate::generator::{OpStream, Planned};
 use crate::member::{self, CommitError, GroupEvent, Identity, Member, SESSION_TIMEOUT};
 use crate::pacing::Pacer;
+use crate::plan::WorkerPlan;
 use crate::recorder::Draft;
 use crate::session::{Session, SessionError, Shared};
-use perjury_cluster::probe::{Connection, GroupCommit, ProbeError};
+use perjury_cluster::probe::{GroupCommit, ProbeError};
 use perjury_history::{F, Kind, Mop, OpError, Payload, Process, Record, Scalar};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -52,8 +53,11 @@ pub(super) const DESCRIPTION: Description = Description {
     coverage_min: &[("ok commit", 4), ("ok committed", 5), ("ok rebalance", 3)],
 };
 
-/// The group's name.
-pub(super) const GROUP: &str = "perjury-group";
+/// The group's name: that of its topic, so that it has the same prefix and no other run joins it.
+pub(super) fn name(plan: &WorkerPlan) -> &str {
+    &plan.topic.topic
+}
+
 /// How long after a member left its last commit arrives once more.
 const LATE: Duration = Duration::from_millis(2500);
 /// How long a member that leaves waits for something to commit.
@@ -180,12 +184,12 @@ impl GroupThread {
 
     fn member(shared: &Shared, instance: Option<&str>) -> Result<Member, SessionError> {
         let plan = &shared.plan;
-        Ok(Member::new(&shared.bootstrap, GROUP, instance, &plan.topic, &plan.client)?)
+        Ok(Member::new(&shared.bootstrap, name(plan), instance, &plan.topic, &plan.client)?)
     }
 
     fn draft(&self, kind: Kind, f: &str, value: Payload) -> Draft {
         let draft = Draft::new(Process::Client(self.process), kind, F::parse(f), value);
-        let draft = draft.with("group", GROUP);
+        let draft = draft.with("group", name(&self.shared.plan));
         match &self.instance {
             Some(instance) => draft.with("member", instance.clone()),
             None => draft,
@@ -468,8 +472,14 @@ async fn commit_as(
     for address in shared.bootstrap.split(',') {
         // A broker that hangs must leave time for the others.
         let soon = deadline.min(Instant::now() + ZOMBIE_LIMIT / 4);
-        let asking =
-            async { Connection::open(address, soon).await?.group_coordinator(GROUP, soon).await };
+        let asking = async {
+            shared
+                .security
+                .connect(address, soon)
+                .await?
+                .group_coordinator(name(&shared.plan), soon)
+                .await
+        };
         coordinator = asking.await.map(|(_, address)| address);
         if coordinator.is_ok() {
             break;
@@ -481,9 +491,9 @@ async fn commit_as(
         message: Some(error.to_string()),
     };
     let coordinator = coordinator.map_err(refused)?;
-    let mut connection = Connection::open(&coordinator, deadline).await.map_err(refused)?;
+    let mut connection = shared.security.connect(&coordinator, deadline).await.map_err(refused)?;
     let commit = GroupCommit {
-        group: GROUP,
+        group: name(&shared.plan),
         member: &former.identity.member,
         generation: former.identity.generation.unwrap_or(-1),
         topic: &shared.plan.topic.topic,

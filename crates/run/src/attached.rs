@@ -1,0 +1,199 @@
+//! The topic of a run on a running cluster, whose own settings are under test.
+
+use crate::plan::RunPlan;
+use perjury_cluster::probe::{
+    ClusterMetadata, Connection, NewTopic, Origin, ProbeError, Security, SettingsOf,
+};
+use perjury_cluster::{Driver, NodeId};
+use perjury_history::Configuration;
+use perjury_worker::plan::{Inherited, TopicSettings, Workload};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a broker may take for all questions before a run.
+pub(crate) const LIMIT: Duration = Duration::from_secs(20);
+const POLICY_VIOLATION: i16 = 44;
+
+/// A connection to the first node that accepts one.
+pub(crate) async fn connect(
+    driver: &dyn Driver,
+    security: &Security,
+) -> Result<(NodeId, Connection), String> {
+    let mut why = "the cluster has no node".to_owned();
+    for node in driver.nodes() {
+        let address = driver.address(node).unwrap_or_default();
+        match security.connect(&address, Instant::now() + LIMIT).await {
+            Ok(connection) => return Ok((node, connection)),
+            Err(error) => why = error.to_string(),
+        }
+    }
+    Err(why)
+}
+
+/// Completes a plan with what it leaves to an attached cluster.
+///
+/// # Errors
+/// A sentence, if the topic to copy cannot be read or does not suit the workload.
+pub async fn adapt(plan: &mut RunPlan, driver: &dyn Driver) -> Result<(), String> {
+    let (workload, topic) = (plan.worker.workload, &mut plan.worker.topic);
+    if topic.inherited.is_empty() && topic.like.is_none() {
+        return Ok(());
+    }
+    let security = perjury_worker::properties::security(&plan.worker.client.properties)?;
+    // The driver's own preflight names a node that does not answer.
+    let Ok((node, mut connection)) = connect(driver, &security).await else { return Ok(()) };
+    let deadline = Instant::now() + LIMIT;
+    let replicas = match topic.like.clone() {
+        Some(like) => {
+            let read = original(&mut connection, &like, deadline).await;
+            let (replicas, settings) = read.map_err(|why| format!("--like-topic {like}: {why}"))?;
+            copy(topic, workload, settings).map_err(|why| format!("--like-topic {like}: {why}"))?;
+            replicas
+        }
+        None => {
+            let of_broker = connection.settings(SettingsOf::Broker(node), deadline).await;
+            // Kafka's own default of one replica is nobody's choice: people state the number when they create a topic.
+            let chosen = of_broker.unwrap_or_default().remove("default.replication.factor");
+            let chosen =
+                chosen.filter(|(_, origin)| matches!(origin, Origin::Dynamic | Origin::Static));
+            chosen.and_then(|(value, _)| value.parse().ok()).unwrap_or(driver.nodes().len().min(3))
+        }
+    };
+    if topic.inherited.remove(&Inherited::ReplicationFactor) {
+        topic.replication_factor = i32::try_from(replicas).unwrap_or(i32::MAX);
+    }
+    plan.validate()
+}
+
+/// A real topic's number of replicas, and its settings.
+async fn original(
+    connection: &mut Connection,
+    topic: &str,
+    deadline: Instant,
+) -> Result<(usize, BTreeMap<String, (String, Origin)>), String> {
+    let said = |error: ProbeError| error.to_string();
+    let settings = connection.settings(SettingsOf::Topic(topic), deadline).await.map_err(said)?;
+    let ClusterMetadata { partitions, .. } =
+        connection.metadata(Some(&[topic.to_owned()]), deadline).await.map_err(said)?;
+    // A partition that is being reassigned has more.
+    let replicas = partitions.iter().map(|one| one.replicas.len()).min();
+    Ok((replicas.ok_or("the cluster does not list its partitions")?, settings))
+}
+
+/// Copies what is set for a real topic, except what the run sets.
+fn copy(
+    topic: &mut TopicSettings,
+    workload: Workload,
+    settings: BTreeMap<String, (String, Origin)>,
+) -> Result<(), String> {
+    let policy = settings.get("cleanup.policy").map_or("delete", |(policy, _)| policy);
+    match (policy.contains("compact"), workload == Workload::Compacted) {
+        (true, false) => {
+            return Err(
+                "it is compacted, so its records need keys: give --workload compacted".into()
+            );
+        }
+        (false, true) => return Err("it is not compacted: choose another --workload".into()),
+        _ => {}
+    }
+    let own = topic.request().configs;
+    for (name, (value, origin)) in settings {
+        // Throttles name the replicas of that topic's reassignment.
+        if origin == Origin::Topic
+            && !own.contains_key(&name)
+            && !name.ends_with(".throttled.replicas")
+        {
+            topic.configs.insert(name, value);
+        }
+    }
+    Ok(())
+}
+
+/// The request to try after a create-topic policy has refused this one: without the settings that only hasten compaction.
+pub(crate) fn plainer(
+    refused: &NewTopic,
+    asked: &TopicSettings,
+    error: &ProbeError,
+) -> Option<NewTopic> {
+    let (mut plain, asked) = (refused.clone(), asked.request().configs);
+    plain.configs.retain(|name, _| name == "cleanup.policy" || asked.contains_key(name));
+    let is_policy = matches!(error, ProbeError::Refused { code: POLICY_VIOLATION, .. });
+    (is_policy && plain != *refused).then_some(plain)
+}
+
+/// What the settings in force risk, as far as they were left to the cluster.
+pub(crate) fn risks(topic: &TopicSettings, config: &Configuration) -> Vec<String> {
+    let (replicas, in_sync) = (config.replication_factor.unwrap_or(0), config.min_insync_replicas);
+    let (has_in_sync, has_unclean) =
+        (!topic.sets(Inherited::MinInsyncReplicas), !topic.sets(Inherited::UncleanLeaderElection));
+    let is_unknown = (has_in_sync && in_sync.is_none())
+        || (has_unclean && config.unclean_leader_election.is_none());
+    let all = [
+        (
+            is_unknown,
+            "The cluster did not describe the topic, so its min.insync.replicas and unclean.leader.election.enable are not known. Allow DescribeConfigs on it.",
+        ),
+        (
+            has_in_sync && replicas == 1,
+            "The topic has one replica: its records are unavailable while that broker is down, and lost with its disk.",
+        ),
+        (
+            has_in_sync && replicas > 1 && in_sync == Some(1),
+            "The cluster gives the topic min.insync.replicas=1: once its followers lag, acks=all waits for the leader alone.",
+        ),
+        (
+            has_in_sync && replicas > 1 && in_sync >= Some(replicas),
+            "The cluster's min.insync.replicas asks for all replicas of the topic: writes with acks=all stop while any of them is down.",
+        ),
+        (
+            has_unclean && config.unclean_leader_election == Some(true),
+            "The cluster gives the topic unclean.leader.election.enable=true: a replica that lacks acknowledged records may become leader, and they are lost.",
+        ),
+    ];
+    all.into_iter().filter(|(applies, _)| *applies).map(|(_, risk)| risk.to_owned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn inheriting() -> TopicSettings {
+        let inherited = [Inherited::MinInsyncReplicas, Inherited::UncleanLeaderElection].into();
+        TopicSettings { inherited, ..TopicSettings::default() }
+    }
+
+    #[test]
+    fn only_what_is_set_for_the_original_and_not_for_the_run_is_copied() {
+        let settings = [
+            ("min.insync.replicas", "1", Origin::Topic),
+            ("unclean.leader.election.enable", "true", Origin::Topic),
+            ("leader.replication.throttled.replicas", "0:1", Origin::Topic),
+            ("cleanup.policy", "delete", Origin::Default),
+        ];
+        let settings =
+            BTreeMap::from(settings.map(|(name, value, by)| (name.into(), (value.into(), by))));
+        let mut topic = inheriting();
+        topic.inherited.remove(&Inherited::MinInsyncReplicas);
+        copy(&mut topic, Workload::Queue, settings.clone()).unwrap();
+        assert_eq!(Vec::from_iter(topic.request().configs.into_values()), ["2", "true"]);
+        assert!(
+            copy(&mut topic, Workload::Compacted, settings).unwrap_err().contains("not compacted")
+        );
+    }
+
+    #[test]
+    fn after_a_policy_only_perjurys_own_tuning_is_dropped() {
+        let mut asked = inheriting();
+        asked.configs.insert("segment.ms".into(), "600000".into());
+        let mut refused = asked.request();
+        refused.configs.extend(
+            ["cleanup.policy", "min.cleanable.dirty.ratio"].map(|name| (name.into(), "x".into())),
+        );
+        let error = |code| ProbeError::Refused { address: String::new(), code, message: None };
+        let plain = plainer(&refused, &asked, &error(POLICY_VIOLATION)).unwrap();
+        assert_eq!(Vec::from_iter(plain.configs.keys()), ["cleanup.policy", "segment.ms"]);
+        assert_eq!(plainer(&plain, &asked, &error(POLICY_VIOLATION)), None);
+        assert_eq!(plainer(&refused, &asked, &error(29)), None);
+    }
+}

@@ -1,0 +1,177 @@
+//! Tokens for OAUTHBEARER: from a token endpoint for client credentials (RFC 6749, section 4.4), or from a command.
+
+use super::resolve;
+use openssl::base64::{decode_block, encode_block};
+use parking_lot::Mutex;
+use rdkafka::client::OAuthToken;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::process::Stdio;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use ureq::tls::{Certificate, TlsConfig};
+
+const COMMAND: &str = "sasl.oauthbearer.token.command";
+const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
+const ID: &str = "sasl.oauthbearer.client.id";
+const SECRET: &str = "sasl.oauthbearer.client.secret";
+const SCOPE: &str = "sasl.oauthbearer.scope";
+
+/// How long an endpoint or a command may take.
+const LIMIT: Duration = Duration::from_secs(10);
+/// How long a token is taken to last that does not say.
+const USUAL_LIFE: Duration = Duration::from_secs(300);
+
+/// The newest token of each source. Clients come and go with every fault, and issuers limit their rate.
+static TOKENS: Mutex<BTreeMap<Source, Token>> = Mutex::new(BTreeMap::new());
+
+/// The properties that say where tokens come from. Secrets are references.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Source(BTreeMap<String, String>);
+
+/// A token, with times since 1970.
+#[derive(Clone)]
+pub(super) struct Token {
+    pub(super) text: String,
+    renewed_at: Duration,
+    expires_at: Duration,
+}
+
+/// Answers librdkafka's request for a token. `config` is its `sasl.oauthbearer.config`.
+pub(crate) fn for_librdkafka(
+    config: Option<&str>,
+) -> Result<OAuthToken, Box<dyn std::error::Error>> {
+    let token = serde_json::from_str::<Source>(config.unwrap_or_default())?.token()?;
+    let lifetime_ms = i64::try_from(token.expires_at.as_millis())?;
+    // Only the broker derives the principal; librdkafka merely wants one.
+    Ok(OAuthToken { token: token.text, principal_name: "perjury".into(), lifetime_ms })
+}
+
+impl Source {
+    /// The source that these properties name.
+    pub(super) fn of(properties: &BTreeMap<String, String>) -> Result<Source, String> {
+        let has = |name: &str| properties.contains_key(name);
+        if !has(COMMAND) && ![ENDPOINT, ID, SECRET].into_iter().all(has) {
+            return Err(format!(
+                "OAUTHBEARER needs {ENDPOINT} with {ID} and {SECRET}, or {COMMAND}"
+            ));
+        }
+        let own = properties.iter().filter(|(name, _)| name.starts_with("sasl.oauthbearer."));
+        Ok(Source(own.map(|(name, value)| (name.clone(), value.clone())).collect()))
+    }
+
+    /// A token with at least half of its life left. Blocks.
+    pub(super) fn token(&self) -> Result<Token, String> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let mut known = TOKENS.lock();
+        if let Some(token) = known.get(self).filter(|token| now < token.renewed_at) {
+            return Ok(token.clone());
+        }
+        let (text, life) = match self.get(COMMAND)? {
+            Some(command) => {
+                (printed_by(&command).map_err(|why| format!("{COMMAND} {why}"))?, None)
+            }
+            None => self.request()?,
+        };
+        let life = life.or_else(|| expiry(&text)?.checked_sub(now)).unwrap_or(USUAL_LIFE);
+        let life = life.min(Duration::from_secs(86_400));
+        let token = Token { text, renewed_at: now + life / 2, expires_at: now + life };
+        known.insert(self.clone(), token.clone());
+        Ok(token)
+    }
+
+    fn get(&self, name: &str) -> Result<Option<String>, String> {
+        self.0.get(name).map(|value| resolve(name, value)).transpose()
+    }
+
+    /// Asks the endpoint for a token, and how long it lasts.
+    fn request(&self) -> Result<(String, Option<Duration>), String> {
+        let [url, id, secret] =
+            [ENDPOINT, ID, SECRET].map(|name| self.get(name).map(Option::unwrap_or_default));
+        let (url, login) = (url?, encode_block(format!("{}:{}", id?, secret?).as_bytes()));
+        let failed =
+            |why: &dyn std::fmt::Display| format!("the token endpoint gives no token: {why}");
+        let roots = rustls_native_certs::load_native_certs().certs;
+        let roots = roots.iter().map(|root| Certificate::from_der(root).to_owned());
+        let agent = ureq::Agent::config_builder()
+            .tls_config(TlsConfig::builder().root_certs(roots.into()).build())
+            .timeout_global(Some(LIMIT))
+            .http_status_as_error(false)
+            .max_redirects(0);
+        let mut form = vec![("grant_type", "client_credentials".to_owned())];
+        form.extend(self.get(SCOPE)?.map(|scope| ("scope", scope)));
+        let request =
+            agent.build().new_agent().post(&url).header("Authorization", format!("Basic {login}"));
+        let mut response = request.send_form(form).map_err(|error| failed(&error))?;
+        let body = response.body_mut().read_to_string().map_err(|error| failed(&error))?;
+        let answer: Value = serde_json::from_str(&body).unwrap_or_default();
+        let Some(token) = answer["access_token"].as_str() else {
+            let error = answer["error"].as_str().unwrap_or("no access_token");
+            return Err(failed(&format!("{}, {error}", response.status())));
+        };
+        Ok((token.to_owned(), answer["expires_in"].as_u64().map(Duration::from_secs)))
+    }
+}
+
+/// When a JSON Web Token expires.
+fn expiry(token: &str) -> Option<Duration> {
+    let claims = token.split('.').nth(1)?.replace('-', "+").replace('_', "/");
+    let padded = format!("{claims:=<0$}", claims.len().next_multiple_of(4));
+    let claims: Value = serde_json::from_slice(&decode_block(&padded).ok()?).ok()?;
+    Duration::try_from_secs_f64(claims["exp"].as_f64()?).ok()
+}
+
+/// The one word that a command prints. Its own errors go to stderr.
+fn printed_by(command: &str) -> Result<String, String> {
+    let run = async {
+        let mut shell = tokio::process::Command::new("sh");
+        shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
+        let child = shell.spawn().map_err(|error| format!("cannot start: {error}"))?;
+        let ended = tokio::time::timeout(LIMIT, child.wait_with_output()).await;
+        ended
+            .map_err(|_| format!("took more than {LIMIT:?}"))?
+            .map_err(|error| format!("failed: {error}"))
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let output = runtime.map_err(|error| format!("cannot start: {error}"))?.block_on(run)?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    match text.split_whitespace().collect::<Vec<_>>()[..] {
+        _ if !output.status.success() => Err(format!("failed with {}", output.status)),
+        [token] => Ok(token.to_owned()),
+        _ => Err("must print the token and nothing else".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_command(command: &str) -> Result<Token, String> {
+        Source::of(&BTreeMap::from([(COMMAND.into(), command.into())]))?.token()
+    }
+
+    #[test]
+    fn a_command_runs_once_for_as_long_as_its_token_lasts() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let command = format!("echo ran >> {}; echo abc", file.path().display());
+        assert_eq!(
+            [of_command(&command).unwrap().text, of_command(&command).unwrap().text],
+            ["abc", "abc"]
+        );
+        assert_eq!(std::fs::read_to_string(file.path()).unwrap(), "ran\n");
+    }
+
+    #[test]
+    fn a_command_that_prints_no_token_is_an_error_without_its_output() {
+        assert!(of_command("exit 3").err().unwrap().contains("exit status: 3"));
+        let error = of_command("echo your token: hunter2").err().unwrap();
+        assert!(error.contains("nothing else") && !error.contains("hunter2"), "{error}");
+    }
+
+    #[test]
+    fn a_web_token_says_when_it_expires() {
+        let claims = encode_block(br#"{"exp":1700,"a":"?>"}"#).replace('=', "").replace('/', "_");
+        assert_eq!(expiry(&format!("e30.{claims}.")), Some(Duration::from_secs(1700)));
+        assert_eq!(expiry("opaque"), None);
+    }
+}
