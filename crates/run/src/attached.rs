@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 /// How long a broker may take for all questions before a run.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
+const UNKNOWN_TOPIC: i16 = 3;
 const POLICY_VIOLATION: i16 = 44;
 
 /// A connection to the first node that accepts one.
@@ -72,7 +73,10 @@ async fn original(
     topic: &str,
     deadline: Instant,
 ) -> Result<(usize, BTreeMap<String, (String, Origin)>), String> {
-    let said = |error: ProbeError| error.to_string();
+    let said = |error: ProbeError| match error {
+        ProbeError::Refused { code: UNKNOWN_TOPIC, .. } => "there is no such topic".to_owned(),
+        error => error.to_string(),
+    };
     let settings = connection.settings(SettingsOf::Topic(topic), deadline).await.map_err(said)?;
     let ClusterMetadata { partitions, .. } =
         connection.metadata(Some(&[topic.to_owned()]), deadline).await.map_err(said)?;

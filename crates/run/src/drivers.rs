@@ -11,6 +11,7 @@ use perjury_cluster::drivers::command::CommandLayout;
 use perjury_cluster::drivers::kafka::{self, Kafka, KafkaOptions};
 use perjury_cluster::drivers::tansu::Tansu;
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
+use perjury_cluster::probe::Login;
 use perjury_cluster::{ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext};
 use perjury_secrets::is_secret_name;
 use perjury_testbed::BrokerProperties;
@@ -84,7 +85,11 @@ pub async fn driver(
     this: &Path,
     mut context: RunContext,
 ) -> Result<Arc<dyn Driver>, RunError> {
-    properties::security(&clients.properties).map_err(RunError::Preflight)?;
+    let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
+    // The first token may take longer than a probe waits.
+    if let Some(Login::Token(source)) = security.login {
+        tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
+    }
     context.probe = probe(clients);
     let named = clients.properties.iter().chain(&plan.settings);
     context.withheld = properties::secret_variables(named).collect();

@@ -159,6 +159,7 @@ fn a_running_cluster_is_attached_to_and_left_as_it_was() {
     for (args, remedy) in [
         (["--nemesis", "kill"], "--i-own-this-cluster"),
         (["--replication-factor", "3"], "--replication-factor 1"),
+        (["--like-topic", "nowhere"], "--like-topic nowhere: there is no such topic"),
     ] {
         let run = ["run", "--store", store.path().to_str().unwrap(), "-b", &foreign.address];
         let refused = ended(binary().args(run).args(args));
@@ -263,7 +264,7 @@ fn commands_of_the_users_own_break_a_cluster_and_their_effect_is_witnessed() {
     std::fs::write(&layout, text).unwrap();
     let faults = ["--nemesis", "pause", "--target", "all", "--nemesis-interval", "3s"];
     let mut args = vec!["--cluster", "command", "--layout", layout.to_str().unwrap()];
-    args.extend(faults.into_iter().chain(["--fault-duration", "2s"]));
+    args.extend(faults.into_iter().chain(["--fault-duration", "2s", "--replication-factor", "1"]));
     let (report, _) = attached(store.path(), &foreign, &args);
     assert!(report["coverage"]["faults_witnessed"].as_u64().unwrap() >= 1, "{report:#}");
     let why = report["availability"]["faults"][0]["why"].as_str().unwrap();

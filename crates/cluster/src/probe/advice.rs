@@ -23,7 +23,7 @@ pub(crate) fn explain(error: &ProbeError, security: &Security) -> String {
             "check sasl.mechanism and where the token comes from"
         }
         ProbeError::Authentication { .. } => {
-            "check sasl.username, sasl.password and sasl.mechanism"
+            "check sasl.username, sasl.password, sasl.mechanism and security.protocol"
         }
         ProbeError::Closed { .. } if security.tls.is_some() && security.login.is_none() => {
             "it may require a login (security.protocol=SASL_SSL), or a client certificate (ssl.keystore.location)"

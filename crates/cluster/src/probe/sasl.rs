@@ -52,7 +52,8 @@ impl Connection {
     async fn authenticate(&mut self, login: &Login, deadline: Instant) -> Result<(), Failure> {
         let mechanism = StrBytes::from_static_str(login.mechanism());
         let request = SaslHandshakeRequest::default().with_mechanism(mechanism);
-        let version = self.version::<SaslHandshakeRequest>(1, 1)?;
+        let version = self.version::<SaslHandshakeRequest>(1, 1);
+        let version = version.map_err(|_| Failure::Login("the listener has no SASL".into()))?;
         let answer = self.request(&request, version, deadline).await?;
         if answer.error_code != 0 {
             let offered: Vec<&str> = answer.mechanisms.iter().map(StrBytes::as_str).collect();

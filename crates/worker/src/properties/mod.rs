@@ -52,7 +52,7 @@ pub fn gather(given: &[(String, String)], file: Option<&Path>) -> Result<Gathere
     all.properties.extend(more.properties);
     all.bootstrap = more.bootstrap.or(all.bootstrap);
     all.skipped.extend(more.skipped);
-    security(&all.properties)?;
+    security::check(&all.properties)?;
     Ok(all)
 }
 

@@ -87,6 +87,13 @@ pub fn uses_tokens(properties: &BTreeMap<String, String>) -> bool {
 /// A sentence that names the property that cannot be used.
 pub fn security(properties: &BTreeMap<String, String>) -> Result<Security, String> {
     let resolved = Resolved::of(properties)?;
+    let tls = resolved.uses("SSL").then(|| resolved.tls()).transpose()?;
+    Ok(Security { tls, login: resolved.uses("SASL").then(|| resolved.login()).transpose()? })
+}
+
+/// Finds mistakes in the protocol, the stores and the login, without the time that loading the system's authorities takes.
+pub(super) fn check(properties: &BTreeMap<String, String>) -> Result<(), String> {
+    let resolved = Resolved::of(properties)?;
     let protocol = resolved.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
     if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&&*protocol) {
         return Err(unsupported(
@@ -94,8 +101,10 @@ pub fn security(properties: &BTreeMap<String, String>) -> Result<Security, Strin
             "it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
         ));
     }
-    let tls = resolved.uses("SSL").then(|| resolved.tls()).transpose()?;
-    Ok(Security { tls, login: resolved.uses("SASL").then(|| resolved.login()).transpose()? })
+    if resolved.uses("SSL") {
+        resolved.trusted().and_then(|_| resolved.identity())?;
+    }
+    resolved.uses("SASL").then(|| resolved.login()).transpose().map(drop)
 }
 
 impl<'a> Resolved<'a> {
