@@ -50,6 +50,10 @@ fn pack(program: Option<&Path>, out: &Path) -> Result<PathBuf> {
     }
     let mut name = Command::new(bin.join("auditwheel"));
     name.args(["repair", "--patcher", "none", "--wheel-dir"]).args([out, &only_file(&any)?]);
+    // Only the program that the package compiles for itself has its own OpenSSL.
+    if program.is_some() {
+        name.args(["--exclude", "libssl.so.*", "--exclude", "libcrypto.so.*"]);
+    }
     step(&mut name)?;
     only_file(out)
 }
