@@ -17,12 +17,11 @@ fn refuse(mut client: TcpStream) -> io::Result<()> {
         let mut request = vec![0; u32::from_be_bytes(size) as usize];
         client.read_exact(&mut request)?;
         let body = match request[1] {
-            // Version 3: no error, two APIs with their lowest and highest version, no throttling.
+            // Version 0: no error, and two APIs with their lowest and highest version.
             API_VERSIONS => [
-                &[0, 0, 3][..],
-                &[0, SASL_HANDSHAKE, 0, 0, 0, 1, 0],
-                &[0, SASL_AUTHENTICATE, 0, 0, 0, 0, 0],
-                &[0; 5],
+                &[0, 0, 0, 0, 0, 2][..],
+                &[0, SASL_HANDSHAKE, 0, 0, 0, 1],
+                &[0, SASL_AUTHENTICATE, 0, 0, 0, 0],
             ]
             .concat(),
             SASL_HANDSHAKE => [&[0, 0, 0, 0, 0, 1, 0, 5][..], b"PLAIN"].concat(),
