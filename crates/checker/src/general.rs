@@ -2,7 +2,7 @@
 
 use crate::catalogue;
 use crate::judgement::Judge;
-use crate::observations::{FaultTimeline, Op, Recorder, Recording, has_failed, is_client};
+use crate::observations::{FaultTimeline, Op, Recorder, Recording, has_failed};
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
 use crate::words;
@@ -65,8 +65,13 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
     }
     let mut names: Vec<&str> = Vec::new();
     let mut first = None;
+    // In Kafka's model the name alone decides, so most rows need no look.
+    let goes_by_name = model == Model::Kafka && history.mops_len() > 0;
+    let mut rows =
+        history.client_ops(|op| !(goes_by_name && op.is_followed()), |_| true).peekable();
+    rows.peek()?;
     let is_remark = wellformed::remarks(history);
-    for i in (0..history.len()).filter(|i| is_client(history, *i) && !is_remark(*i)) {
+    for i in rows.filter(|i| !is_remark(*i)) {
         let ended = history.pair(i).filter(|_| history.kind(i) == Kind::Invoke).unwrap_or(i);
         if history.kind(ended) == Kind::Fail {
             continue;

@@ -249,12 +249,12 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
     per_key.into_iter().flatten().collect()
 }
 
-/// How many records were read by nobody, and are lost unless a consumer started beyond them, which the history leaves open.
-pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
+/// By topic-partition, how many records were read by nobody, and are lost unless a consumer started beyond them, which the history leaves open.
+pub(crate) fn before_starts(ctx: &Context<'_>) -> Vec<(KeyId, u64)> {
     let from_beginning = ctx.promises.config.from_beginning;
     // What Kafka's tools print may begin anywhere.
     if from_beginning == Some(false) || ctx.history.recorder == Recorder::Printed {
-        return 0;
+        return Vec::new();
     }
     let says_where = |row: usize| {
         ctx.history.says_at(row, Field::Group) || ctx.history.says_at(row, Field::Start)
@@ -268,7 +268,7 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
     };
     // By default it starts at the end of the log, beyond what was sent before its assignment.
     let owed_from = |start: &Start| start.assigned.filter(|_| from_beginning.is_none());
-    let mut count = 0;
+    let mut all = Vec::new();
     for (id, key) in ctx.index.keys() {
         let starts = ctx.walk.starts.get(id.index()).into_iter().flatten();
         let mut starts: Vec<&Start> = starts.filter(is_open).collect();
@@ -278,12 +278,6 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
         starts.sort_by_key(|start| owed_from(start));
         let numbered = (0..).zip(&starts).map(|(row, start)| Gap { row, ..start.gap });
         let passed_by = cover(key.len(), numbered);
-        // A consumer that is assigned a partition again keeps the position that it sought.
-        let has_sought = |start: &Start| {
-            let (name, row) = (&ctx.history.key(id).to_string(), start.gap.row as usize);
-            let own = ctx.moving(ctx.history.process(row), 0..row);
-            ctx.seeks().any(name, 0..row) && own.iter().any(|at| ctx.seeks().any(name, *at..at + 1))
-        };
         let is_doubtful = |slot: &Slot| {
             let Some(((_, last), writer)) = key.first_and_last(*slot).zip(key.writer(*slot)) else {
                 return false;
@@ -294,12 +288,12 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> u64 {
                     && ctx.promises.durable(ctx.acks(writer))
                     && !ctx.may_be_gone(id, *slot, Some(start.gap.row as usize))
                     && ctx.lost().binary_search_by_key(&(id, *slot), |l| (l.key, l.slot)).is_err()
-                    && !has_sought(start)
             })
         };
-        count += key.slots_with(Sign::Unread).filter(is_doubtful).count() as u64;
+        let count = key.slots_with(Sign::Unread).filter(is_doubtful).count() as u64;
+        all.extend((count > 0).then_some((id, count)));
     }
-    count
+    all
 }
 
 /// What the final read showed of one topic-partition.

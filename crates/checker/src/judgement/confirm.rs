@@ -11,11 +11,11 @@ use crate::facts::Context;
 use crate::facts::tally::{Excuse, Need, Standing};
 use crate::facts::trace::{Reading, traces};
 use crate::names;
-use crate::observations::{Field, Op, Recorder, Recording};
+use crate::observations::{Field, Op, Recorder, Recording, reads_count};
 use crate::options::Contract;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
-use perjury_history::{Claim, KeyId};
+use perjury_history::{Claim, KeyId, Kind};
 use perjury_spec::moves::OLDER_RECORD;
 use perjury_spec::trace::Request;
 use perjury_spec::{Decision, Move, Trace};
@@ -49,9 +49,9 @@ const SPECIFIED: [&str; 23] = [
     names::REDELIVERY_OUTSIDE_WINDOW,
 ];
 
-/// Larger histories are not confirmed: a trace takes several times the memory of its rows, and holds a record once for each poll of it.
-const EVENTS_MAX: usize = 1_000_000;
-const POLLED_MAX: usize = 5_000_000;
+/// How many records the topic-partitions that are searched together may have. A trace takes several times the memory of its rows, and holds a
+/// record once for its send and once for each poll of it.
+const RECORDS_MAX: usize = 6_000_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
 pub(super) const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
@@ -144,6 +144,40 @@ fn is_beyond(history: &Recording<'_>, entry: &Entry, row: usize) -> bool {
     history.op(row) == Op::Peek || (is_of_sends && is_unordered())
 }
 
+/// As many of these topic-partitions as may be searched together, the smallest first. All shards return the same.
+fn within_limit(ctx: &Context<'_>, keys: &BTreeSet<KeyId>) -> Vec<KeyId> {
+    let history = ctx.history;
+    // These are part of every trace.
+    let is_common = |op: Op| matches!(op, Op::Subscribe | Op::Crash | Op::Restart);
+    let common = history.client_ops(is_common, Kind::is_completion).count();
+    let own = keys.iter().filter(|id| ctx.index.owns(**id));
+    let mut sizes: BTreeMap<u32, usize> =
+        own.map(|id| (id.0, common + ctx.index.key(*id).slots().len())).collect();
+    let polls = history.client_rows(reads_count, Kind::is_completion);
+    for group in polls.flat_map(|row| history.polled(row)) {
+        sizes.entry(group.key.0).and_modify(|size| *size += group.len());
+    }
+    let mut all: Vec<(u32, usize)> = ctx.peers.union(sizes.into_iter().collect()).collect();
+    all.sort_unstable_by_key(|(id, size)| (*size, *id));
+    let mut total = 0;
+    let fit = all.into_iter().take_while(|(_, size)| {
+        total += size;
+        total <= RECORDS_MAX
+    });
+    fit.map(|(id, _)| KeyId(id)).collect()
+}
+
+/// The ids of those topic-partitions that have an execution even if what the history leaves open permits least. All shards return the same.
+pub(super) fn legal_anyway(ctx: &Context<'_>, keys: BTreeSet<KeyId>) -> BTreeSet<u32> {
+    if keys.is_empty() {
+        return BTreeSet::new();
+    }
+    let own = within_limit(ctx, &keys).into_iter().filter(|id| ctx.index.owns(*id));
+    let all = traces(ctx, Reading::Strict, own).into_iter();
+    let legal = all.filter(|(_, trace)| matches!(decide(trace), Decision::Legal(_)));
+    ctx.peers.union(legal.map(|(id, _)| id.0).collect()).collect()
+}
+
 impl Confirmation {
     /// The same cases, but those on topic-partitions that the specification explains no longer count as violations.
     pub(crate) fn of(
@@ -161,7 +195,6 @@ impl Confirmation {
             && SPECIFIED.contains(&entry.name)
             && judge.rule_for(entry, found.was_read).judgement == Judgement::Violation
             && (entry.name != names::PHANTOM_COMMIT || ctx.observed().removals.is_empty())
-            && history.len() <= EVENTS_MAX
             && !history.is_shrunk();
         if !applies {
             return found;
@@ -180,11 +213,11 @@ impl Confirmation {
         let is_all_listed = listed as u64 == found.sound;
         let spots = found.spots.of(true).filter(|_| !is_all_listed);
         let others: Vec<(KeyId, u64)> = spots.map(|(id, count, _)| (id, count)).collect();
-        self.ask(ctx, keys.iter().flatten().copied().chain(others.iter().map(|(id, _)| *id)), gate);
-        let excuse = |id: Option<KeyId>| match self.0.get(&id?.0) {
-            Some(Opinion::Explained(excuse)) => Some(excuse),
-            _ => None,
-        };
+        self.ask(ctx, keys.iter().flatten().copied(), gate);
+        if !is_all_listed && keys.iter().all(|id| self.excuse(*id).is_some()) {
+            self.ask(ctx, others.iter().map(|(id, _)| *id), gate);
+        }
+        let excuse = |id: Option<KeyId>| self.excuse(id);
         let all_fall = others.iter().map(|(_, count)| count).sum::<u64>() >= found.sound
             && others.iter().all(|(id, _)| excuse(Some(*id)).is_some())
             && keys.iter().all(|id| excuse(*id).is_some());
@@ -210,6 +243,13 @@ impl Confirmation {
         found
     }
 
+    fn excuse(&self, id: Option<KeyId>) -> Option<&Excuse> {
+        match self.0.get(&id?.0) {
+            Some(Opinion::Explained(excuse)) => Some(excuse),
+            _ => None,
+        }
+    }
+
     /// Lets the shard that has each of these topic-partitions search it, unless that was done.
     fn ask(
         &mut self,
@@ -221,11 +261,10 @@ impl Confirmation {
         if new.is_empty() {
             return;
         }
-        self.0.extend(new.iter().map(|id| (id.0, Opinion::None)));
-        if ctx.peers.gather(ctx.history.records_len()).into_iter().sum::<usize>() > POLLED_MAX {
-            return;
-        }
-        let own = opinions(ctx, new.into_iter().filter(|id| ctx.index.owns(*id)));
+        self.0.extend(new.iter().map(|id| (id.0, Opinion::Undecided)));
+        let chosen = within_limit(ctx, &new);
+        self.0.extend(chosen.iter().map(|id| (id.0, Opinion::None)));
+        let own = opinions(ctx, chosen.into_iter().filter(|id| ctx.index.owns(*id)));
         self.0.extend(ctx.peers.gather(own).into_iter().flatten());
         let is_undecided = self.0.values().any(|opinion| matches!(opinion, Opinion::Undecided));
         if is_undecided && !gate.notes.iter().any(|note| note == UNDECIDED) {

@@ -19,6 +19,7 @@
 //! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
 //! violation still beats unknown, because analyses use the order of rows.
 
+use super::confirm;
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::index::Slot;
@@ -29,7 +30,7 @@ use crate::observations::{FaultTimeline, Recording, is_used, reads_count};
 use crate::options::{Contract, Options};
 use crate::report::{Coverage, ReasonDetail};
 use crate::words;
-use perjury_history::{Kind, Problem, ProblemKind, wellformed};
+use perjury_history::{KeyId, Kind, Problem, ProblemKind, wellformed};
 use std::collections::BTreeMap;
 
 /// How many writes must be acknowledged during witnessed faults or shortly before.
@@ -379,7 +380,11 @@ pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
     if !is_asked || ctx.history.is_run() {
         return None;
     }
-    let count: u64 = ctx.peers.gather(losses::before_starts(ctx)).into_iter().sum();
+    let own = losses::before_starts(ctx).into_iter().map(|(id, count)| (id.0, count));
+    let doubtful: BTreeMap<u32, u64> = ctx.peers.union(own.collect()).collect();
+    let legal = confirm::legal_anyway(ctx, doubtful.keys().map(|id| KeyId(*id)).collect());
+    let open = doubtful.iter().filter(|(id, _)| !legal.contains(id));
+    let count: u64 = open.map(|(_, count)| count).sum();
     let remedy = match ctx.promises.config.from_beginning {
         None => "Say where consumers start: --config auto.offset.reset=earliest, or latest",
         Some(_) => "Record where it started: give its assign seek_to_beginning, or an offset",

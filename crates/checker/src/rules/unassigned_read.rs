@@ -27,7 +27,7 @@ const UNRECORDED: &str =
 #[derive(Debug)]
 enum Holding {
     /// What the assign in this row lists.
-    Listed(usize),
+    Listed(usize, Newest),
     /// What its group gave it.
     Member {
         /// By topic-partition the row of its last move, and whether the member has had it since.
@@ -37,6 +37,30 @@ enum Holding {
     },
     /// Anything.
     Unknown,
+}
+
+/// Those of a list of topic-partitions whose ids are near the highest, as bits. Every poll asks, and a search of the list costs more than all
+/// else in this rule.
+#[derive(Debug, Clone, Copy)]
+struct Newest {
+    highest: u32,
+    bits: u128,
+}
+
+impl Newest {
+    fn of(ascending: &[KeyId]) -> Self {
+        let mut all = Newest { highest: ascending.last().map_or(0, |id| id.0), bits: 0 };
+        ascending.iter().for_each(|id| all.bits |= all.bit(*id));
+        all
+    }
+
+    fn bit(self, id: KeyId) -> u128 {
+        1u128.checked_shl(self.highest.wrapping_sub(id.0)).unwrap_or(0)
+    }
+
+    fn has(self, id: KeyId) -> bool {
+        self.bits & self.bit(id) != 0
+    }
 }
 
 #[derive(Debug)]
@@ -60,7 +84,8 @@ impl Holding {
     /// The row that shows that the consumer lacks the topic-partition, and what it says of it.
     fn lacks(&self, ctx: &Context<'_>, id: KeyId) -> Option<(usize, &'static str)> {
         match self {
-            Holding::Listed(row) => {
+            Holding::Listed(_, newest) if newest.has(id) => None,
+            Holding::Listed(row, _) => {
                 leaves_out(ctx, *row, id).then_some((*row, "assigned partitions without"))
             }
             Holding::Member { moved, assigned } => {
@@ -124,7 +149,9 @@ impl Client {
         let (op, kind) = (ctx.history.op(row), ctx.history.kind(row));
         let is_member = matches!(self.holding, Holding::Member { .. });
         match (op, kind) {
-            (Op::Assign, Kind::Ok) => self.holding = Holding::Listed(row),
+            (Op::Assign, Kind::Ok) => {
+                self.holding = Holding::Listed(row, Newest::of(ctx.index.named(row)))
+            }
             (Op::Subscribe, Kind::Invoke | Kind::Ok) if is_member => {}
             (Op::Assign | Op::Subscribe | Op::Crash | Op::Restart | Op::Close, _) => {
                 self.holding = Holding::Unknown;
@@ -154,10 +181,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut clients: FxHashMap<Process, Client> = FxHashMap::default();
     let mut seen = FxHashSet::default();
     for row in history.client_ops(|op| has_logs || op != Op::Send, |_| true) {
-        let (Some(process), op) = (history.process(row), history.op(row)) else { continue };
+        let op = history.op(row);
         if history.kind(row) == Kind::Invoke && matches!(op, Op::Poll | Op::Txn | Op::Send) {
             continue;
         }
+        let Some(process) = history.process(row) else { continue };
         let has_moves = op.is_rebalance() || (has_logs && has_rebalance_log(history, row));
         if !(has_moves
             || matches!(op, Op::Assign | Op::Subscribe)

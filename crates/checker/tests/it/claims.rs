@@ -101,3 +101,19 @@ fn an_open_case_counts_although_it_is_not_the_first() {
     assert_eq!(report.anomalies["phantom-read"].count, 2);
     assert_eq!(report.reasons, ["claim-missing"]);
 }
+
+#[test]
+fn accusations_are_confirmed_in_a_history_of_more_than_a_million_events() {
+    let small = history("valid/back-in-every-partition-after-an-abort");
+    let row =
+        json!({"index": 0, "time": 120_000_000, "process": "nemesis", "type": "info", "f": "kill"});
+    let filler: Event = serde_json::from_value(row).expect("an event");
+    let mut builder = perjury_history::HistoryBuilder::new(small.header.clone());
+    for event in small.events().chain(std::iter::repeat_n(filler, 1_000_000)) {
+        builder.push(&event);
+    }
+    let report = check(&builder.finish(), &Options::default());
+    let back = &report.anomalies["nonmonotonic-poll"];
+    assert_eq!(back.judgement, Judgement::Allowed);
+    assert!(back.rule.starts_with("An execution of Kafka"), "{}", back.rule);
+}
