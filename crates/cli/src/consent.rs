@@ -2,6 +2,8 @@
 
 use crate::exit::usage;
 use anyhow::Result;
+use perjury_cluster::drivers::containers;
+use perjury_cluster::{FaultDomain, FaultKind};
 use perjury_run::{Access, Clusters, RunPlan};
 use std::collections::BTreeSet;
 use std::io::{BufRead, IsTerminal};
@@ -29,11 +31,45 @@ pub(crate) fn agreed<'a>(
             "the plan would use, on this machine:{list}\nNothing was started. Give --yes if that is what you want."
         )));
     }
-    eprint!("The plan would use, on this machine:{list}\nContinue? [y/N] ");
+    ask(&format!("The plan would use, on this machine:{list}")).map(|()| all)
+}
+
+/// Lets the user allow the faults of a plan in containers that were running before.
+///
+/// # Errors
+/// When the user does not agree, or cannot be asked.
+pub(crate) fn to_break_containers(plan: &mut RunPlan) -> Result<()> {
+    let breaks = |fault: &FaultKind| {
+        fault.injection().is_some_and(|fault| fault.domain() != FaultDomain::Frames)
+    };
+    let faults: Vec<&str> =
+        plan.worker.fault_kinds().into_iter().filter(breaks).map(FaultKind::as_str).collect();
+    if plan.cluster.containers.is_empty() || plan.cluster.own || faults.is_empty() {
+        return Ok(());
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let names = runtime.block_on(containers::names(&plan.cluster.containers)).map_err(usage)?;
+    let question = format!(
+        "Perjury would break ({}) the brokers among these containers, which it did not start: {}.",
+        faults.join(", "),
+        names.join(", ")
+    );
+    if !std::io::stdin().is_terminal() {
+        return Err(usage(format!(
+            "{question}\nNothing was touched. Give --i-own-this-cluster if you may break them, or --nemesis none."
+        )));
+    }
+    ask(&question)?;
+    plan.cluster.own = true;
+    Ok(())
+}
+
+fn ask(question: &str) -> Result<()> {
+    eprint!("{question}\nContinue? [y/N] ");
     let mut answer = String::new();
     std::io::stdin().lock().read_line(&mut answer)?;
     if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
-        Ok(all)
+        Ok(())
     } else {
         Err(usage("nothing was started"))
     }

@@ -130,6 +130,12 @@ impl Cluster {
         &self.driver
     }
 
+    /// How connections to the nodes are secured.
+    #[must_use]
+    pub fn security(&self) -> probe::Security {
+        self.options.probe.security()
+    }
+
     /// All events from now on. Subscribe before [`Cluster::form`] to see everything.
     #[must_use]
     pub fn events(&self) -> mpsc::Receiver<ClusterNote> {
@@ -346,7 +352,16 @@ impl Cluster {
                 let state = witness.after.and_then(|after| after.stat()).map(|stat| stat.state);
                 witness.state_after = state.filter(|_| ended.is_none());
                 witness.after_ns = Some(at_ns);
-                return witness.judge();
+                if self.driver.local_nodes().is_some() {
+                    return witness.judge();
+                }
+                // Of a node that runs elsewhere, the answer is all that can be seen.
+                let how = if answered == Some(true) { "answers" } else { "does not answer" };
+                return FaultWitness {
+                    witnessed: answered == Some(true),
+                    why: format!("it {how}"),
+                    ..witness
+                };
             }
             tokio::time::sleep(READY_POLL).await;
         }

@@ -96,6 +96,11 @@ pub trait Driver: Send + Sync {
         addresses.join(",")
     }
 
+    /// The addresses of a proxy that clients are to use instead, if it speaks TLS to the nodes on their behalf: clients then speak none.
+    fn proxy_servers(&self) -> Option<String> {
+        None
+    }
+
     /// The TCP ports that a node is configured to listen on. Empty before [`Driver::prepare`].
     fn ports(&self, node: NodeId) -> Vec<u16>;
 

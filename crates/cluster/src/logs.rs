@@ -170,6 +170,24 @@ pub enum LogFact {
     TopicDiscarded(String),
 }
 
+impl LogFact {
+    /// The observation of this fact in its line.
+    #[must_use]
+    pub fn seen_in(self, line: &str) -> Observation {
+        let line = line[..line.floor_char_boundary(MAX_EVENT_BYTES)].to_owned();
+        match self {
+            LogFact::Milestone(what) if what.starts_with("raft-") => {
+                Observation::RaftState { state: what.into(), line }
+            }
+            LogFact::Milestone(what) => Observation::Milestone { what: what.into(), line },
+            LogFact::TopicDiscarded(topic) => Observation::TopicDiscarded { topic, line },
+            LogFact::Replica(topic, partition, step) => {
+                Observation::Replica(ReplicaNote { topic, partition, step, line })
+            }
+        }
+    }
+}
+
 /// Extracts facts from the log of one kind of server: a line without colour codes → what it says.
 pub type LineReader = fn(&str) -> Option<LogFact>;
 
@@ -261,23 +279,25 @@ impl LogCapture {
         }
     }
 
+    /// Reads both streams of a process until they end.
+    pub(crate) async fn pump_both(&self, child: &mut tokio::process::Child) -> io::Result<()> {
+        let (Some(out), Some(err)) = (child.stdout.take(), child.stderr.take()) else {
+            return Ok(());
+        };
+        tokio::join!(
+            self.clone().pump(LogStream::Stdout, out, self.open(LogStream::Stdout)?),
+            self.clone().pump(LogStream::Stderr, err, self.open(LogStream::Stderr)?),
+        );
+        Ok(())
+    }
+
     fn keep(&self, stream: LogStream, text: &str) {
         let plain = without_colour(text);
         if let Some(level) = log_level(&plain) {
             self.emit(level, stream, &plain);
         }
         if let Some(fact) = self.reader.and_then(|read| read(&plain)) {
-            let line = plain[..plain.floor_char_boundary(MAX_EVENT_BYTES)].to_owned();
-            self.announce(match fact {
-                LogFact::Milestone(what) if what.starts_with("raft-") => {
-                    Observation::RaftState { state: what.into(), line }
-                }
-                LogFact::Milestone(what) => Observation::Milestone { what: what.into(), line },
-                LogFact::TopicDiscarded(topic) => Observation::TopicDiscarded { topic, line },
-                LogFact::Replica(topic, partition, step) => {
-                    Observation::Replica(ReplicaNote { topic, partition, step, line })
-                }
-            });
+            self.announce(fact.seen_in(&plain));
         }
         self.ring.push(plain);
     }

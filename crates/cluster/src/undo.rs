@@ -301,19 +301,27 @@ impl UndoLog {
     /// Undoes the newest action that equals `action`, if there is one. If that fails, it stays in the journal for the next
     /// replay.
     pub(crate) fn undo(&self, action: &UndoAction) {
-        let found = {
-            let mut open = self.open.lock();
-            let at = open.iter().rposition(|(_, other)| other == action);
-            at.map(|at| open.remove(at))
-        };
-        let Some((seq, action)) = found else { return };
+        let Some(seq) = self.take(action) else { return };
         match action.undo_resource() {
-            Ok(_) => {
-                if let Err(error) = self.journal.undone(seq) {
-                    tracing::error!(%error, "cannot mark an undo journal entry as undone");
-                }
-            }
+            Ok(_) => self.mark(seq),
             Err(error) => tracing::error!(%action, %error, "cannot undo an action"),
+        }
+    }
+
+    /// Marks the newest action that equals `action` as undone by the caller.
+    pub(crate) fn forget(&self, action: &UndoAction) {
+        self.take(action).into_iter().for_each(|seq| self.mark(seq));
+    }
+
+    fn take(&self, action: &UndoAction) -> Option<u64> {
+        let mut open = self.open.lock();
+        let at = open.iter().rposition(|(_, other)| other == action)?;
+        Some(open.remove(at).0)
+    }
+
+    fn mark(&self, seq: u64) {
+        if let Err(error) = self.journal.undone(seq) {
+            tracing::error!(%error, "cannot mark an undo journal entry as undone");
         }
     }
 
@@ -327,7 +335,8 @@ impl UndoLog {
 }
 
 fn undo_entry(entry: &UndoEntry, journal: &UndoJournal) -> UndoOutcome {
-    if entry.boot != journal.boot {
+    // Containers outlast a restart of the machine.
+    if entry.boot != journal.boot && !matches!(entry.action, UndoAction::Containers { .. }) {
         return UndoOutcome::NothingLeft;
     }
     let (process, signal, done) = match &entry.action {

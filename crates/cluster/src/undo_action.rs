@@ -1,5 +1,6 @@
 //! The kinds of changes to the machine, and how each is undone.
 
+use crate::engine::ContainerChange;
 use crate::error::about;
 use crate::procfs::ProcessIdentity;
 use crate::tool;
@@ -35,6 +36,13 @@ pub enum UndoAction {
     Started {
         /// The process.
         process: ProcessIdentity,
+    },
+    /// Containers were changed or made through the Docker API.
+    Containers {
+        /// The engine's address, as `DOCKER_HOST` takes it.
+        engine: String,
+        /// What was done.
+        change: ContainerChange,
     },
     /// Packet rules were set within a namespace; deleting their table undoes it.
     Rules {
@@ -92,6 +100,7 @@ impl UndoAction {
     pub(crate) fn undo_resource(&self) -> io::Result<bool> {
         match self {
             Self::Stopped { .. } | Self::Started { .. } => Ok(false),
+            Self::Containers { engine, change } => change.undo(engine),
             Self::Frozen { path } if !is_mounted(path) => Ok(false),
             // A file system that is not frozen cannot be thawed: then nothing is left of the action.
             Self::Frozen { path } => {
@@ -149,6 +158,7 @@ impl fmt::Display for UndoAction {
             Self::Stopped { process } => write!(f, "{process} was stopped"),
             Self::Frozen { path } => write!(f, "the disk at {} was frozen", path.display()),
             Self::Started { process } => write!(f, "{process} was started"),
+            Self::Containers { change, .. } => change.fmt(f),
             Self::Rules { namespace } => write!(f, "packet rules were set in {namespace}"),
             Self::Shaped { device, .. } => write!(f, "the bandwidth of {device} was limited"),
             Self::Mounted { path } => write!(f, "a disk was mounted at {}", path.display()),

@@ -91,6 +91,8 @@ impl Settings {
         let Settings {
             binary,
             layout,
+            compose,
+            containers,
             command_config,
             bootstrap_server,
             i_own_this_cluster,
@@ -145,6 +147,8 @@ impl Settings {
         let mut all = BTreeSet::new();
         all.extend(binary.as_deref().map(Access::program));
         all.extend(path("file of commands and programs", layout));
+        all.extend(path("compose file", compose));
+        all.extend(containers.iter().flatten().map(|word| access("container", word)));
         all.extend(path("file of client properties", command_config));
         all.extend(bootstrap_server.as_ref().map(|servers| access("cluster at", servers)));
         if *i_own_this_cluster == Some(true) {
@@ -185,6 +189,8 @@ impl RunPlan {
             settings,
             bootstrap,
             layout,
+            compose,
+            containers,
             own,
             described_as: _,
             nodes: _,
@@ -198,6 +204,8 @@ impl RunPlan {
         let settings = Settings {
             binary: binary.clone(),
             layout: layout.clone(),
+            compose: compose.clone(),
+            containers: Some(containers.clone()),
             bootstrap_server: bootstrap.clone(),
             i_own_this_cluster: Some(*own),
             cluster_set: Some(Pair::all(settings)),
@@ -280,6 +288,8 @@ mod tests {
             ("kafka", "cluster_set = { \"authorizer.class.name\" = \"x\" }", "authorizer"),
             ("attach", "bootstrap_server = \"10.0.0.1:22\"", "10.0.0.1:22"),
             ("attach", "i_own_this_cluster = true", "faults"),
+            ("containers", "compose = \"/tmp/any.yaml\"", "/tmp/any.yaml"),
+            ("containers", "containers = [\"database\"]", "database"),
             ("testbed", "command_config = \"/etc/shadow\"", "/etc/shadow"),
             ("testbed", "properties = { \"client.id\" = \"env:HOME\" }", "env:HOME"),
             ("testbed", "properties = { \"plugin.library.paths\" = \"x\" }", "plugin"),

@@ -107,8 +107,12 @@ impl Clusters {
                 )));
             }
             settings.cluster = Some(driver);
-            for named in [&mut settings.binary, &mut settings.layout, &mut settings.command_config]
-            {
+            for named in [
+                &mut settings.binary,
+                &mut settings.layout,
+                &mut settings.compose,
+                &mut settings.command_config,
+            ] {
                 *named = named.take().map(|file| folder.join(file));
             }
         }

@@ -85,6 +85,8 @@ fn settings_of(plan: &RunPlan) -> Settings {
         bootstrap_server: cluster.bootstrap.clone(),
         properties: Some(Pair::all(&client.properties)),
         layout: cluster.layout.clone(),
+        compose: cluster.compose.clone(),
+        containers: (!cluster.containers.is_empty()).then(|| cluster.containers.clone()),
         i_own_this_cluster: Some(cluster.own),
         topic_prefix: cluster.topic_prefix.clone(),
         formation_time_limit: span(cluster.formation_limit_ms),

@@ -1,7 +1,7 @@
 //! Defaults that depend on the kind of cluster and on the faults.
 
-use perjury_cluster::Placement;
 use perjury_cluster::privileges::namespaces;
+use perjury_cluster::{FaultDomain, Placement};
 use perjury_worker::plan::FaultKind;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ impl Timing {
         let seconds = Duration::from_secs;
         let last_reads = seconds(60);
         match driver {
-            "kafka" | "command" | "attach" => Timing {
+            "kafka" | "command" | "attach" | "containers" => Timing {
                 interval: seconds(12),
                 fault: seconds(10),
                 recovery: seconds(60),
@@ -61,6 +61,13 @@ impl Timing {
 #[must_use]
 pub(crate) fn placement(driver: &str, nemesis: &[FaultKind]) -> Placement {
     let kinds: Vec<_> = nemesis.iter().filter_map(|fault| fault.injection()).collect();
+    if matches!(driver, "attach" | "command" | "containers") {
+        // Their nodes are cut off where they run.
+        return Placement {
+            proxy: kinds.iter().any(|kind| kind.domain() == FaultDomain::Frames),
+            ..Placement::default()
+        };
+    }
     // Asking tries it out, so it is asked only where it matters.
     let root = Placement::for_faults(&kinds, true).namespaces && namespaces().is_ok();
     let mut placement = Placement::for_faults(&kinds, root);

@@ -8,10 +8,11 @@ use perjury_cluster::drivers::LocalDriver;
 use perjury_cluster::drivers::attach::ExternalDriver;
 use perjury_cluster::drivers::chronik::{Chronik, ChronikOptions, Layout, Profile};
 use perjury_cluster::drivers::command::CommandLayout;
+use perjury_cluster::drivers::containers::Selection;
 use perjury_cluster::drivers::kafka::{self, Kafka, KafkaOptions};
 use perjury_cluster::drivers::tansu::Tansu;
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
-use perjury_cluster::probe::Login;
+use perjury_cluster::probe::{Login, Security};
 use perjury_cluster::{ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext};
 use perjury_secrets::is_secret_name;
 use perjury_testbed::BrokerProperties;
@@ -41,6 +42,12 @@ pub async fn fetch(plan: &ClusterPlan, console: &dyn Console) -> Result<(), RunE
             .await
             .map_err(|e| RunError::Preflight(e.to_string()))?;
     }
+    if let Some(file) = &plan.compose {
+        console.print(&format!(
+            "compose {}: starting its containers, and waiting for their brokers",
+            file.display()
+        ));
+    }
     Ok(())
 }
 
@@ -51,10 +58,21 @@ pub async fn fetch(plan: &ClusterPlan, console: &dyn Console) -> Result<(), RunE
 pub fn check_files(plan: &ClusterPlan) -> Result<(), RunError> {
     settings(plan)?;
     check_layout(plan)?;
+    check_compose(plan)?;
     match plan.binary.as_deref().and_then(check_program) {
         Some(found) => Err(RunError::Preflight(format!("{}; to fix: {}", found.what, found.fix))),
         None => Ok(()),
     }
+}
+
+fn check_compose(plan: &ClusterPlan) -> Result<(), RunError> {
+    let Some(file) = &plan.compose else { return Ok(()) };
+    let why = match file.metadata() {
+        Ok(meta) if !meta.is_dir() => return Ok(()),
+        Ok(_) => "it is a directory".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(RunError::Preflight(format!("the compose file {} cannot be used: {why}", file.display())))
 }
 
 fn check_layout(plan: &ClusterPlan) -> Result<(), RunError> {
@@ -73,7 +91,8 @@ fn check_layout(plan: &ClusterPlan) -> Result<(), RunError> {
     read.map_err(|error| RunError::Preflight(error.to_string()))
 }
 
-/// Creates the driver of a plan. Nothing is started, and nothing is [`fetch`]ed.
+/// Creates the driver of a plan. Nothing is [`fetch`]ed, and nothing is started but the containers of a compose file, which
+/// end with the driver.
 ///
 /// `this` is the running `perjury`, which is also the testbed's node.
 ///
@@ -87,10 +106,10 @@ pub async fn driver(
 ) -> Result<Arc<dyn Driver>, RunError> {
     let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
     // The first token may take longer than a probe waits.
-    if let Some(Login::Token(source)) = security.login {
+    if let Some(Login::Token(source)) = security.login.clone() {
         tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
     }
-    context.probe = probe(clients);
+    context.probe = probe(security);
     let named = clients.properties.iter().chain(&plan.settings);
     context.withheld = properties::secret_variables(named).collect();
     let settings = settings(plan)?;
@@ -126,19 +145,9 @@ pub async fn driver(
             let tansu = Tansu { program: program(plan)?, storage };
             Ok(Arc::new(LocalDriver::new(Arc::new(tansu), context)))
         }
-        "attach" => {
-            let layout = plan.layout.as_deref().map(CommandLayout::read).transpose();
-            let layout = layout.map_err(|e| missing(&e))?;
-            let bootstrap = plan.bootstrap.as_deref().unwrap_or_default();
-            let found = ExternalDriver::attach(bootstrap, layout.as_ref(), plan.own, context).await;
-            Ok(Arc::new(found.map_err(|e| missing(&e))?))
-        }
-        "command" => {
-            let path = plan.layout.as_deref().unwrap_or(Path::new(""));
-            let layout = CommandLayout::read(path).map_err(|e| missing(&e))?;
-            let driver =
-                ExternalDriver::with_commands(&layout, context).map_err(|e| missing(&e))?;
-            Ok(Arc::new(driver))
+        "attach" | "command" | "containers" => {
+            check_compose(plan)?;
+            Ok(Arc::new(external(plan, context).await.map_err(|e| missing(&e))?))
         }
         "testbed" => {
             Ok(Arc::new(testbed::driver(options_of_testbed(plan, settings, this), context)))
@@ -147,10 +156,31 @@ pub async fn driver(
     }
 }
 
+async fn external(plan: &ClusterPlan, context: RunContext) -> Result<ExternalDriver, DriverError> {
+    let layout = plan.layout.as_deref().map(CommandLayout::read).transpose()?;
+    let bootstrap = plan.bootstrap.as_deref();
+    match plan.driver.as_str() {
+        "attach" => {
+            ExternalDriver::attach(
+                bootstrap.unwrap_or_default(),
+                layout.as_ref(),
+                plan.own,
+                context,
+            )
+            .await
+        }
+        "command" => ExternalDriver::with_commands(&layout.unwrap_or_default(), context),
+        _ => {
+            let running = || Selection::Running(plan.containers.clone());
+            let selection = plan.compose.clone().map_or_else(running, Selection::Compose);
+            let limit = Duration::from_millis(plan.formation_limit_ms);
+            ExternalDriver::in_containers(&selection, (bootstrap, limit), plan.own, context).await
+        }
+    }
+}
+
 /// Asks nodes for metadata, with the clients' security.
-pub(crate) fn probe(clients: &ClientSettings) -> Arc<dyn MetadataProbe> {
-    // [`driver`] reports properties that cannot be used.
-    let security = properties::security(&clients.properties).unwrap_or_default();
+fn probe(security: Security) -> Arc<dyn MetadataProbe> {
     let limit = if security.is_plain() { PROBE_LIMIT } else { SECURED_PROBE_LIMIT };
     Arc::new(KafkaProbe::secured(limit, security))
 }
@@ -193,11 +223,14 @@ fn options_of_testbed(
 }
 
 /// How a cluster of this plan is watched.
-#[must_use]
-pub fn options(plan: &ClusterPlan, clients: &ClientSettings) -> ClusterOptions {
-    let mut options = ClusterOptions { probe: probe(clients), ..ClusterOptions::default() };
-    if matches!(plan.driver.as_str(), "kafka" | "command") {
+///
+/// # Errors
+/// [`RunError::Preflight`] when the clients' security cannot be used.
+pub fn options(plan: &ClusterPlan, clients: &ClientSettings) -> Result<ClusterOptions, RunError> {
+    let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
+    let mut options = ClusterOptions { probe: probe(security), ..ClusterOptions::default() };
+    if matches!(plan.driver.as_str(), "kafka" | "command" | "containers") {
         options.ready_timeout = SLOW_START;
     }
-    options
+    Ok(options)
 }

@@ -5,7 +5,6 @@ use crate::check_memory;
 use crate::clusters::Clusters;
 use crate::command_line::command_line;
 use crate::console::{Console, Phase, showing};
-use crate::drivers;
 use crate::failover;
 use crate::forming;
 use crate::hidden_bugs::hidden_bugs;
@@ -156,8 +155,13 @@ async fn execute(
     let context = RunContext::new(dir.path().into(), origin)
         .with_guard(GuardCommand { program: this.into(), args: vec!["guard".into()] })
         .with_placement(plan.cluster.placement);
-    let driver = match prepare(&mut plan, this, context, console).await {
-        Ok(driver) => driver,
+    let prepared = tokio::select! {
+        biased;
+        prepared = prepare(&mut plan, this, context, console) => prepared,
+        () = stop.early.cancelled() => Err(RunError::Preflight("it was interrupted before the cluster was found".into())),
+    };
+    let (driver, options) = match prepared {
+        Ok(prepared) => prepared,
         Err(error) => {
             dir.mark_interrupted(Utc::now(), &error.to_string().replace('\n', "; "))?;
             return Err(error);
@@ -169,8 +173,8 @@ async fn execute(
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
     let recorder = recorder.with_threads(plan.worker.concurrency);
     let recorder = Arc::new(recorder.with_segments(segment_bytes()));
-    let cluster =
-        Arc::new(Cluster::new(driver, drivers::options(&plan.cluster, &plan.worker.client)));
+    let probe = Arc::clone(&options.probe);
+    let cluster = Arc::new(Cluster::new(driver, options));
     let first = First { ends_the_run: plan.fail_fast, ..First::default() };
     let history = dir.history_path();
     let cut = tokio::select! {
@@ -187,7 +191,14 @@ async fn execute(
     let recorded_ms = origin.elapsed().as_millis();
     close(&recorder, console).await?;
     let finished = finish(plan, dir, cut, check_config, recorded_ms, console).await?;
-    topics::clear(plan, &finished.dir, &bootstrap, finished.report.verdict, console).await;
+    topics::clear(
+        plan,
+        &finished.dir,
+        (&bootstrap, probe.as_ref()),
+        finished.report.verdict,
+        console,
+    )
+    .await;
     Ok(finished)
 }
 
@@ -386,8 +397,7 @@ async fn phases(
     ));
     recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;
     create_topics(plan, cluster, console).await?;
-    let (bootstrap, progress) = (cluster.driver().bootstrap_servers(), Arc::default());
-    let shared = Arc::new(Shared::new(plan.worker.clone(), bootstrap, recorder.clone(), progress));
+    let shared = Arc::new(shared(plan, cluster, recorder, console));
     let mut in_force = InForce::new(&shared);
     in_force.record(console).await?;
     let (ended, is_cut) = tokio::select! {
@@ -401,6 +411,25 @@ async fn phases(
         console.print(&format!("the final reads did not complete: {reason}"));
     }
     if is_cut || stop.now.is_cancelled() { Err(Interruption::Interrupted) } else { Ok(()) }
+}
+
+/// What the clients share. Behind a proxy that speaks TLS for them, they keep only their login.
+fn shared(
+    plan: &RunPlan,
+    cluster: &Cluster,
+    recorder: &Arc<Recorder>,
+    console: &dyn Console,
+) -> Shared {
+    let (mut worker, mut security) = (plan.worker.clone(), cluster.security());
+    let proxy = cluster.driver().proxy_servers();
+    if let Some(links) = &proxy {
+        console.print(&format!("proxy   {links}"));
+        security.tls = None;
+        let protocol = if security.login.is_some() { "SASL_PLAINTEXT" } else { "PLAINTEXT" };
+        worker.client.properties.insert("security.protocol".into(), protocol.into());
+    }
+    let bootstrap = proxy.unwrap_or_else(|| cluster.driver().bootstrap_servers());
+    Shared { security, ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default()) }
 }
 
 /// The main phase and the final reads. Returns how those ended, and whether somebody cut the main phase short.

@@ -89,8 +89,7 @@ fn once(shared: &Shared, fault: u32, f: FaultKind, duration_ms: u64) -> Shared {
         pick: 0,
         with: std::collections::BTreeMap::new(),
     }];
-    let (bootstrap, recorder) = (shared.bootstrap.clone(), shared.recorder.clone());
-    Shared::new(plan, bootstrap, recorder, shared.progress.clone())
+    shared.with_plan(plan, shared.progress.clone())
 }
 
 fn leader_of(cluster: &Cluster, shared: &Shared) -> Option<NodeId> {

@@ -6,6 +6,7 @@
 
 mod access;
 mod attached;
+mod broker_logs;
 mod check_memory;
 mod clusters;
 mod command_line;
@@ -37,6 +38,7 @@ mod values;
 
 pub use access::Access;
 pub use attached::adapt;
+pub use broker_logs::{BrokerLogError, with_broker_logs};
 pub use clusters::{Author, Clusters, ClustersError, ResolveContext};
 pub use command_line::{command_line, quoted};
 pub use console::{Console, Phase};

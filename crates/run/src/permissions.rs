@@ -54,7 +54,7 @@ fn command(
 /// What an attached cluster denies to a run. It is an error if the workload cannot do without it. Nothing in the cluster changes.
 pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
     let security = perjury_worker::properties::security(&plan.worker.client.properties);
-    let Some(security) = security.ok().filter(|_| plan.cluster.driver == "attach") else {
+    let Some(security) = security.ok().filter(|_| plan.cluster.is_found()) else {
         return Vec::new();
     };
     let Ok((_, mut connection)) = connect(driver, &security).await else { return Vec::new() };

@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The drivers that exist.
-pub const DRIVERS: [&str; 6] = ["testbed", "kafka", "chronik", "tansu", "attach", "command"];
+pub const DRIVERS: [&str; 7] =
+    ["testbed", "kafka", "chronik", "tansu", "attach", "command", "containers"];
 
 /// The cluster under test.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -40,6 +41,12 @@ pub struct ClusterPlan {
     /// A file that describes the nodes: their commands, or their configuration as it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<PathBuf>,
+    /// The compose file whose containers are started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<PathBuf>,
+    /// Running containers, by names or by labels as `KEY=VALUE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<String>,
     /// Whether faults may be injected into a cluster that was not started here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub own: bool,
@@ -73,7 +80,7 @@ impl ClusterPlan {
     #[must_use]
     pub fn formation_limit_ms(driver: &str) -> u64 {
         match driver {
-            "kafka" | "command" => 120_000,
+            "kafka" | "command" | "containers" => 120_000,
             "attach" => 15_000,
             _ => 30_000,
         }
@@ -82,7 +89,13 @@ impl ClusterPlan {
     /// Whether the cluster was there before the run and stays after it, with all of its topics.
     #[must_use]
     pub fn outlives_runs(&self) -> bool {
-        matches!(self.driver.as_str(), "attach" | "command")
+        matches!(self.driver.as_str(), "attach" | "command") || !self.containers.is_empty()
+    }
+
+    /// Whether the cluster tells its own size, and its own settings are under test.
+    #[must_use]
+    pub fn is_found(&self) -> bool {
+        matches!(self.driver.as_str(), "attach" | "containers")
     }
 
     /// Whether a record is on the disk before it is acknowledged. Apache Kafka leaves it to the kernel (its
@@ -126,6 +139,22 @@ impl ClusterPlan {
         if self.driver == "tansu" && self.nodes != 1 {
             return Err("Tansu runs as one node here: give --nodes 1".to_owned());
         }
+        let selections =
+            usize::from(self.compose.is_some()) + usize::from(!self.containers.is_empty());
+        match (self.driver == "containers", selections) {
+            (true, 1) => return self.validate_containers(),
+            (true, _) => {
+                return Err(
+                    "for containers give either --compose FILE or --container NAME".to_owned()
+                );
+            }
+            (false, 0) => {}
+            (false, _) => {
+                return Err(
+                    "--compose and --container work only with --cluster containers".to_owned()
+                );
+            }
+        }
         let needs_bootstrap = self.driver == "attach";
         match (&self.bootstrap, needs_bootstrap) {
             (None, true) => {
@@ -136,6 +165,30 @@ impl ClusterPlan {
                 Err("--cluster command needs the nodes' commands: --layout FILE".to_owned())
             }
             _ => Ok(()),
+        }
+    }
+
+    fn validate_containers(&self) -> Result<(), String> {
+        // A name becomes part of a URL, and an empty label selects every container.
+        let is_name = |word: &str| {
+            !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
+        };
+        let is_label = |word: &str| {
+            word.split_once('=').is_some_and(|(key, value)| !key.is_empty() && !value.is_empty())
+        };
+        if let Some(word) = self.containers.iter().find(|word| !is_name(word) && !is_label(word)) {
+            return Err(format!("--container takes a name, or a label as KEY=VALUE, not {word:?}"));
+        }
+        let unused = [
+            ("--layout", self.layout.is_some()),
+            ("--cluster-set", !self.settings.is_empty()),
+            ("--cluster-version", self.version.is_some()),
+        ];
+        match unused.into_iter().find(|(_, is_given)| *is_given) {
+            Some((option, _)) => Err(format!(
+                "{option} does not work with containers, which have their own configuration"
+            )),
+            None => Ok(()),
         }
     }
 }
@@ -213,7 +266,7 @@ impl RunPlan {
     /// fault and read to the end.
     pub fn expected_ms(&self) -> u64 {
         let besides = match self.cluster.driver.as_str() {
-            "kafka" | "command" => 60_000,
+            "kafka" | "command" | "containers" => 60_000,
             "attach" => 10_000,
             _ => 8_000,
         };
@@ -236,7 +289,7 @@ impl RunPlan {
         if let Some(name) = self.budgets.keys().find(|name| !BUDGETS.contains(&name.as_str())) {
             return Err(format!("there is no budget {name:?}; they are: {}", BUDGETS.join(", ")));
         }
-        if self.cluster.driver != "attach"
+        if !self.cluster.is_found()
             && i64::from(self.worker.topic.replication_factor) > i64::from(self.cluster.nodes)
         {
             return Err(format!(

@@ -8,7 +8,7 @@ use crate::{attached, drivers, permissions};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::privileges::privileges;
-use perjury_cluster::{Driver, LikelyCause, Placement, RunContext};
+use perjury_cluster::{ClusterOptions, Driver, LikelyCause, Placement, RunContext};
 use perjury_worker::plan::FaultKind;
 use perjury_worker::plan::WorkerPlan;
 use std::path::Path;
@@ -31,7 +31,8 @@ pub(crate) async fn prepare(
     this: &Path,
     context: RunContext,
     console: &dyn Console,
-) -> Result<Arc<dyn Driver>, RunError> {
+) -> Result<(Arc<dyn Driver>, ClusterOptions), RunError> {
+    let options = drivers::options(&plan.cluster, &plan.worker.client)?;
     drivers::fetch(&plan.cluster, console).await?;
     let driver = drivers::driver(&plan.cluster, &plan.worker.client, this, context).await?;
     attached::adapt(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
@@ -43,7 +44,11 @@ pub(crate) async fn prepare(
         .chain(refused_faults(plan, driver.as_ref()))
         .chain(few_descriptors(plan))
         .collect();
-    if problems.is_empty() { Ok(driver) } else { Err(RunError::Preflight(problems.join("\n"))) }
+    if problems.is_empty() {
+        Ok((driver, options))
+    } else {
+        Err(RunError::Preflight(problems.join("\n")))
+    }
 }
 
 /// Why faults of the plan cannot be injected: by this driver, or on this machine. Tries what the
@@ -53,7 +58,8 @@ fn refused_faults(plan: &RunPlan, driver: &dyn Driver) -> Vec<String> {
     let nodes = driver.local_nodes().filter(|_| plan.cluster.placement != Placement::default());
     let machine = nodes.map(privileges).unwrap_or_default();
     let mut refused = Vec::new();
-    if plan.cluster.placement.namespaces
+    if nodes.is_some()
+        && plan.cluster.placement.namespaces
         && let Err(why) = perjury_cluster::privileges::namespaces()
     {
         refused.push(format!("nodes cannot have network namespaces: {why}"));
@@ -107,9 +113,9 @@ pub fn warnings(plan: &RunPlan) -> Vec<String> {
     let skipped = &plan.worker.client.skipped;
     let skipped = (!skipped.is_empty())
         .then(|| format!("client properties without effect here: {}", skipped.join(", ")));
-    let is_placed = plan.cluster.placement.proxy || plan.cluster.placement.namespaces;
-    let unplaced = (is_placed && plan.cluster.outlives_runs()).then(|| {
-        "clients reach this cluster directly: the proxy and network namespaces serve only clusters that Perjury starts".to_owned()
+    let is_external = plan.cluster.outlives_runs() || plan.cluster.is_found();
+    let unplaced = (is_external && plan.cluster.placement.namespaces).then(|| {
+        "network namespaces serve only clusters whose processes Perjury starts".to_owned()
     });
     skipped
         .into_iter()

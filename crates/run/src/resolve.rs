@@ -210,11 +210,17 @@ impl Settings {
         plan.profile.clone_from(&self.profile);
         plan.bootstrap.clone_from(&self.bootstrap_server);
         plan.layout.clone_from(&self.layout);
+        plan.compose.clone_from(&self.compose);
+        plan.containers = self.containers.clone().unwrap_or_default();
         plan.own = self.i_own_this_cluster == Some(true);
+        if !plan.containers.is_empty() {
+            plan.formation_limit_ms = ClusterPlan::formation_limit_ms("attach");
+        }
         if let Some(limit) = self.formation_time_limit {
             plan.formation_limit_ms = limit.millis();
         }
-        if plan.outlives_runs() {
+        // A compose file may bring ACLs that demand a prefix.
+        if plan.outlives_runs() || (plan.compose.is_some() && self.topic_prefix.is_some()) {
             plan.topic_prefix =
                 Some(self.topic_prefix.clone().unwrap_or_else(|| "perjury".to_owned()));
         }
@@ -228,6 +234,7 @@ impl Settings {
                 "starts Apache Kafka from its jars; name another release with --cluster-version"
             }
             "attach" => "starts no nodes",
+            "containers" => "runs what its images hold",
             "command" => "starts nodes by the commands of its --layout",
             _ => {
                 let variable = variable_of_program(driver).unwrap_or_default();
@@ -289,7 +296,7 @@ impl Settings {
     }
 
     fn topic(&self, cluster: &ClusterPlan, workload: Workload) -> Result<TopicSettings, String> {
-        let (nodes, is_attached) = (cluster.nodes, cluster.driver == "attach");
+        let (nodes, is_attached) = (cluster.nodes, cluster.is_found());
         if self.like_topic.is_some() && !is_attached {
             return Err("--like-topic works only with a running cluster: -b host:port,…".into());
         }

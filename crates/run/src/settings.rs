@@ -45,10 +45,10 @@ pub struct Settings {
     #[arg(skip)]
     pub label: Option<String>,
 
-    /// The cluster to test [default: testbed, or attach with --bootstrap-server].
+    /// The cluster to test [default: testbed, or what --bootstrap-server, --compose or --container imply].
     ///
     /// testbed is embedded in this program; kafka, chronik and tansu are started for you; attach uses a cluster that
-    /// is already running; command starts and breaks nodes with your own commands. Other names come from this
+    /// is already running; containers finds brokers in Docker or Podman; command starts and breaks nodes with your own commands. Other names come from this
     /// machine's clusters.toml.
     #[arg(long, help_heading = CLUSTER)]
     pub cluster: Option<String>,
@@ -75,6 +75,12 @@ pub struct Settings {
     /// Addresses of a running cluster: host:port,…
     #[arg(short, long, value_name = "ADDRESSES", visible_alias = "bootstrap-servers", help_heading = CLUSTER)]
     pub bootstrap_server: Option<String>,
+    /// Compose file with the brokers. Its containers are started for the run, and removed after it.
+    #[arg(long, value_name = "FILE", help_heading = CLUSTER)]
+    pub compose: Option<PathBuf>,
+    /// Running containers with the brokers, by name or as LABEL=VALUE. Repeatable.
+    #[arg(long = "container", value_name = "NAME", help_heading = CLUSTER)]
+    pub containers: Option<Vec<String>>,
     /// Client property, by librdkafka's or Java's name. Repeatable; give secrets as KEY=env:NAME or KEY=file:PATH.
     #[arg(short = 'X', value_name = "KEY=VALUE", help_heading = CLUSTER)]
     #[serde(with = "table")]
@@ -242,9 +248,15 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The cluster that is meant: the one that is named, else a running one whose address is given, else the embedded one.
+    /// The cluster that is meant: the one that is named, else the one whose containers or address are given, else the embedded one.
     pub(crate) fn cluster_meant(&self) -> &str {
-        let usual = if self.bootstrap_server.is_some() { "attach" } else { "testbed" };
+        let usual = match self {
+            Settings { compose: Some(_), .. } | Settings { containers: Some(_), .. } => {
+                "containers"
+            }
+            Settings { bootstrap_server: Some(_), .. } => "attach",
+            _ => "testbed",
+        };
         self.plan.as_ref().and_then(Overrides::driver).or(self.cluster.as_deref()).unwrap_or(usual)
     }
 

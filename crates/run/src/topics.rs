@@ -1,9 +1,9 @@
 //! The topics that a run leaves in an existing cluster.
 
 use crate::console::Console;
-use crate::drivers;
 use crate::plan::RunPlan;
 use perjury_checker::Verdict;
+use perjury_cluster::MetadataProbe;
 use perjury_store::{RunDir, RunId, Store, StoreError, write_json};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -26,7 +26,7 @@ struct Made {
 
 /// Records which topics a run is going to create, if their cluster outlives it.
 pub(crate) fn note(plan: &RunPlan, dir: &RunDir) -> Result<(), StoreError> {
-    if plan.cluster.topic_prefix.is_none() {
+    if !plan.cluster.outlives_runs() {
         return Ok(());
     }
     let bootstrap = plan.cluster.bootstrap.clone().unwrap_or_else(|| "HOST:PORT".into());
@@ -73,14 +73,13 @@ fn advice(Made { bootstrap, prefix }: &Made, run: &Path) -> Option<String> {
 pub(crate) async fn clear(
     plan: &RunPlan,
     dir: &RunDir,
-    bootstrap: &str,
+    (bootstrap, probe): (&str, &dyn MetadataProbe),
     verdict: Verdict,
     console: &dyn Console,
 ) {
-    if plan.cluster.topic_prefix.is_none() {
+    if !plan.cluster.outlives_runs() {
         return;
     }
-    let probe = drivers::probe(&plan.worker.client);
     let nodes: Vec<&str> = bootstrap.split(',').collect();
     // No other run's topics have this prefix: the name ends with this run's time.
     let own = &plan.worker.topic.topic;

@@ -57,9 +57,14 @@ impl Shared {
         progress: Arc<Progress>,
     ) -> Self {
         let time = PhaseClock::new(Duration::from_millis(plan.time_limit_ms));
-        // It could be read when the plan was made; a request without it fails by itself.
-        let security = crate::properties::security(&plan.client.properties).unwrap_or_default();
-        Shared { plan, bootstrap, security, recorder, progress, time }
+        Shared { plan, bootstrap, security: Security::default(), recorder, progress, time }
+    }
+
+    /// The same cluster and recorder for another plan.
+    #[must_use]
+    pub fn with_plan(&self, plan: WorkerPlan, progress: Arc<Progress>) -> Self {
+        let other = Shared::new(plan, self.bootstrap.clone(), self.recorder.clone(), progress);
+        Shared { security: self.security.clone(), ..other }
     }
 }
 

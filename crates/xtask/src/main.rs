@@ -11,6 +11,7 @@ mod bench;
 mod browser;
 mod demo;
 mod growth;
+mod image;
 mod install;
 mod layers;
 mod lint;
@@ -52,6 +53,8 @@ enum Command {
     Web,
     /// Build the wheel that pip installs: the program, and its checker for Python.
     Wheel,
+    /// Build the OCI image, with Podman or Docker.
+    Image(image::Args),
     /// Install from a git URL with cargo and with pip, and open the demo of each.
     Install,
     /// Run oxlint, ruff and mypy on the files that are not exempt.
@@ -70,6 +73,8 @@ enum Command {
     Specification(specification::Args),
     /// Tests every kind of TLS and login, and every workload under ACLs, on Apache Kafka.
     Secured,
+    /// Test Apache Kafka in containers, the image and the GitHub Action. Needs root.
+    Containers,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -92,6 +97,8 @@ fn run(command: Command) -> Result<()> {
         Command::Test(args) => test::run(&args),
         Command::Web => web::build(),
         Command::Wheel => wheel::build(),
+        Command::Image(args) => image::build(&args),
+        Command::Containers => test::containers(),
         Command::Install => install::run(),
         Command::Lint => lint::run(),
         Command::Tidy => tidy::run(),

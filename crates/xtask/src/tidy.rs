@@ -17,7 +17,7 @@ const CORPUS_BYTES_MAX: u64 = 256 * 1024;
 const FOR_TESTS: [&str; 2] = ["perjury-sim", "perjury-parquet"];
 
 /// The entries allowed at the top level; anything else needs a reason and a line here.
-const TOP: [&str; 15] = [
+const TOP: [&str; 16] = [
     ".cargo",
     ".ci",
     ".clippy.toml",
@@ -28,6 +28,8 @@ const TOP: [&str; 15] = [
     "Cargo.toml",
     "LICENSE",
     "README.md",
+    // GitHub looks for an Action here.
+    "action.yml",
     "crates",
     "histories",
     "rust-toolchain.toml",

@@ -109,6 +109,7 @@ interface ClusterProps {
 const KINDS: Record<string, string> = {
   attach: "already running",
   command: "started by your commands",
+  containers: "in containers",
 };
 
 function Clusters({ wanted, mine, setMine, choices, choose, set }: ClusterProps) {

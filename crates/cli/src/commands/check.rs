@@ -8,12 +8,14 @@ use crate::output::{self, Output};
 use crate::summary::Next;
 use crate::{progress, spark, stores};
 use anyhow::Result;
-use chrono::Utc;
+use chrono::{FixedOffset, Utc};
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, check_shard};
 use perjury_history::formats::{self, Format};
 use perjury_history::{Claim, Header, History, jsonl};
-use perjury_run::{CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen};
+use perjury_run::{
+    CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
+};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroUsize;
@@ -42,6 +44,20 @@ pub(crate) struct Args {
     /// Time that the cluster must not exceed, such as delivery_ms=5000, as for `perjury run`. Repeatable.
     #[arg(long, value_name = "NAME=MS")]
     budget: Vec<String>,
+    /// Log file of an Apache Kafka broker during the run, from which causes are proved. Repeatable.
+    ///
+    /// Give server.log and state-change.log of each broker. ID= names the broker of a file that does not.
+    #[arg(long, value_name = "[ID=]FILE", conflicts_with_all = ["save", "spark", "exchange"])]
+    broker_log: Vec<String>,
+    /// Time zone of the brokers' logs, such as +02:00.
+    #[arg(
+        long,
+        value_name = "OFFSET",
+        default_value = "+00:00",
+        allow_hyphen_values = true,
+        requires = "broker_log"
+    )]
+    broker_log_zone: FixedOffset,
     #[command(flatten)]
     known: KnownArgs,
     #[command(flatten)]
@@ -211,6 +227,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let format = args.format.filter(|_| kept.is_none());
     let read = if args.local_copy { read_local } else { read };
     let (history, path) = progress::during("reading", quiet, || read(paths, format))?;
+    let history = if kept.is_some() { history } else { with_logs(history, args)? };
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
     if args.check_config.threads.is_none() {
@@ -247,10 +264,20 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(code)
 }
 
+fn with_logs(history: History, args: &Args) -> Result<History> {
+    if args.broker_log.is_empty() {
+        return Ok(history);
+    }
+    with_broker_logs(&history, &args.broker_log, args.broker_log_zone)
+        .map_err(|error| usage(error.to_string()))
+}
+
 /// Where to read more about the history at this path.
 fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
     // With other options, the report that a run has is not this one.
-    let is_same = args.save || args.keep.is_some() || check_config.arguments.is_empty();
+    let is_same = args.save
+        || args.keep.is_some()
+        || (check_config.arguments.is_empty() && args.broker_log.is_empty());
     let run = stores::run_at(path).filter(|(_, run)| is_same && run.report_path().is_file());
     match run {
         Some((_, run)) => Next::of_run(run.path(), args.explain),
@@ -265,11 +292,12 @@ fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
 /// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
 fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
     let store = stores::made(&args.store)?;
-    let (mut history, same) = match from_bucket(&args.paths, args.format)? {
+    let (history, same) = match from_bucket(&args.paths, args.format)? {
         Some(history) => (history, None),
         None => with_original(args)?,
     };
-    let same = same.filter(|_| options.is_empty());
+    let same = same.filter(|_| options.is_empty() && args.broker_log.is_empty());
+    let mut history = with_logs(history, args)?;
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;
     let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;

@@ -61,6 +61,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         upload_memory: perjury_server::UPLOAD_MIB,
         webhook: None,
         no_token: false,
+        health: false,
     })
 }
 

@@ -115,6 +115,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return compare_two(left, right, args.json);
     }
     let mut plan = planned(args)?;
+    if args.no_start && plan.cluster.compose.is_some() {
+        return Err(usage(
+            "the brokers of a compose file are known only once it is started: leave out --no-start",
+        ));
+    }
     let this = std::env::current_exe()?;
     let console = Stderr { quiet };
     for note in perjury_run::warnings(&plan) {
@@ -131,7 +136,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         let fetched =
             if args.no_start { Ok(()) } else { perjury_run::fetch(&plan.cluster, &console).await };
         let driver = match fetched {
-            Ok(()) => perjury_run::driver(&plan.cluster, &plan.worker.client, &this, context).await,
+            Ok(()) => tokio::select! {
+                made = perjury_run::driver(&plan.cluster, &plan.worker.client, &this, context) => made,
+                () = stop.cancelled() => Err(RunError::Preflight("it was interrupted before the cluster was found".into())),
+            },
             Err(error) => Err(error),
         };
         let driver = match driver {
@@ -143,7 +151,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         };
         let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
         perjury_run::adapt(&mut plan, driver.as_ref()).await.map_err(usage)?;
-        let options = perjury_run::options(&plan.cluster, &plan.worker.client);
+        let options = perjury_run::options(&plan.cluster, &plan.worker.client)?;
         let so_far = way_in(&plan, driver.as_ref(), &options.probe.security()).await;
         let cluster = Arc::new(Cluster::new(driver, options));
         Ok(examine(&cluster, so_far, limit, args.no_start, &stop, &console).await)
@@ -183,7 +191,7 @@ fn planned(args: &Args) -> Result<RunPlan> {
 async fn way_in(plan: &RunPlan, driver: &dyn Driver, security: &Security) -> Diagnosis {
     let mut diagnosis =
         Diagnosis { findings: perjury_run::denials(plan, driver).await, ..Diagnosis::default() };
-    if plan.cluster.driver == "attach" {
+    if plan.cluster.is_found() {
         let tls = security.tls.as_ref().map_or("not used", |_| "the handshake succeeded");
         let login = security.login.as_ref().map_or_else(
             || "none".to_owned(),
@@ -247,8 +255,19 @@ async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
         let tried = tokio::task::spawn_blocking(move || privileges_anywhere(nodes));
         return tried.await.unwrap_or_default();
     }
-    let signals = [FaultKind::Kill, FaultKind::Stop, FaultKind::Pause, FaultKind::Restart];
-    signals.into_iter().map(|fault| (fault, driver.supports(fault))).collect()
+    let of_nodes = [
+        FaultKind::Kill,
+        FaultKind::Stop,
+        FaultKind::Pause,
+        FaultKind::Restart,
+        FaultKind::Isolate,
+    ];
+    let of_nodes = of_nodes.into_iter().map(|fault| (fault, driver.supports(fault)));
+    // The proxy needs nothing of the cluster or of this machine.
+    let of_proxy = FaultKind::BREAKING
+        .into_iter()
+        .filter(|fault| fault.domain() == perjury_cluster::FaultDomain::Frames);
+    of_nodes.chain(of_proxy.map(|fault| (fault, Ok(())))).collect()
 }
 
 fn compare_two(left: &std::path::Path, right: &std::path::Path, as_json: bool) -> Result<ExitCode> {

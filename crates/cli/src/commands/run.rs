@@ -91,6 +91,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.dry_run {
         return show(&plan);
     }
+    if !plan.cluster.containers.is_empty() {
+        // What a killed run left stopped is one of them.
+        leftovers::undo(&args.store, &Stderr { quiet });
+        consent::to_break_containers(&mut plan)?;
+    }
     let job = Job {
         plan,
         store: &args.store,

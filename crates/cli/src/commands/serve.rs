@@ -10,10 +10,11 @@ use perjury_run::{Clusters, MachineClusters};
 use perjury_server::{Server, UPLOAD_MIB};
 use perjury_store::Retention;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Arguments of `perjury serve`.
 #[derive(clap::Args)]
@@ -39,6 +40,28 @@ pub(crate) struct Args {
     /// Require no token: every user of this machine may do everything. Only on a loopback address.
     #[arg(long)]
     pub(super) no_token: bool,
+    /// Start nothing: exit with 0 if a server is ready at the port of --bind on this machine, otherwise with 1.
+    #[arg(long)]
+    pub(super) health: bool,
+}
+
+/// Asks the server at this address whether it is ready, as a container's health check does.
+fn health(mut at: SocketAddr) -> ExitCode {
+    if at.ip().is_unspecified() {
+        at.set_ip(if at.is_ipv4() {
+            Ipv4Addr::LOCALHOST.into()
+        } else {
+            Ipv6Addr::LOCALHOST.into()
+        });
+    }
+    let request = ureq::get(format!("http://{at}/readyz")).config().proxy(None);
+    match request.timeout_global(Some(Duration::from_secs(5))).build().call() {
+        Ok(_) => ExitCode::SUCCESS,
+        Err(error) => {
+            crate::output::to_stderr(&format!("no server is ready at {at}: {error}"));
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// An address to listen on.
@@ -55,6 +78,9 @@ fn webhook(text: &str) -> Result<String, String> {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {
+    if args.health {
+        return Ok(health(args.bind));
+    }
     stores::made(&args.store)?;
     leftovers::undo(&args.store, &Stderr { quiet: false });
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;

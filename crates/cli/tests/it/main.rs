@@ -7,6 +7,7 @@ mod calibrate;
 mod campaign;
 mod chronik;
 mod consent;
+mod containers;
 mod convert;
 mod deprecated;
 mod drivers;

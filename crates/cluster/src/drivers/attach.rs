@@ -1,24 +1,32 @@
-//! External clusters: found by their addresses, with faults only through user commands.
+//! External clusters: their nodes are broken by the user's commands or as containers, and their clients' traffic by the proxy.
 //!
-//! Faults are refused unless the user declares ownership of the cluster and supplies a command for the fault. A
-//! command's effect is observed only from outside, at the node's Kafka port.
+//! A node is broken only if the user owns the cluster. The effect is observed from outside, at the node's Kafka port.
 
 use crate::diagnosis::LikelyCause;
 use crate::doctor::{Finding, Severity};
 use crate::driver::{Driver, DriverError, Outcomes, to_each};
-use crate::drivers::command::{self, Action, CommandLayout, Commands, ExternalNode};
+use crate::drivers::command::{self, Action, CommandLayout, ExternalNode};
+use crate::drivers::containers::{Containers, Selection};
 use crate::error::about;
 use crate::events::EventBus;
-use crate::fault::{FaultKind, FaultObservation, FaultSpec};
+use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSpec};
 use crate::local::RunContext;
+use crate::logs::LogCapture;
 use crate::node::NodeId;
 use crate::probe::{ProbeError, explain};
 use crate::procfs::ProcessIdentity;
+use crate::proxy::{FrameFaults, Proxy};
+use crate::undo::{self, UndoJournal};
 use crate::witness::{FaultWitness, PortObservation, PortState};
 use async_trait::async_trait;
+use futures::FutureExt;
+use parking_lot::Mutex;
 use perjury_history::note::Exit;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
 
 /// How long the effect of a command is waited for.
 const EFFECT_LIMIT: Duration = Duration::from_secs(20);
@@ -37,6 +45,12 @@ pub struct ExternalDriver {
     /// The clients' configuration, without secrets.
     described: Value,
     context: RunContext,
+    /// What acts on the nodes in place of their commands.
+    containers: Option<Arc<Containers>>,
+    proxy: Option<Proxy>,
+    captures: BTreeMap<NodeId, LogCapture>,
+    /// The tasks that capture logs.
+    followers: Mutex<JoinSet<()>>,
 }
 
 impl std::fmt::Debug for ExternalDriver {
@@ -46,6 +60,48 @@ impl std::fmt::Debug for ExternalDriver {
 }
 
 impl ExternalDriver {
+    fn new(name: &'static str, nodes: Vec<ExternalNode>, own: bool, context: RunContext) -> Self {
+        let capture = |node: &ExternalNode| {
+            let capture =
+                LogCapture::new(node.id, context.node_dir(node.id), context.events.clone());
+            (node.id, capture.with_reader(Some(super::kafka::read_line)))
+        };
+        let (captures, proxy) =
+            (nodes.iter().map(capture).collect(), context.placement.proxy.then(Proxy::new));
+        Self {
+            name,
+            nodes,
+            own,
+            described: json!({}),
+            context,
+            containers: None,
+            proxy,
+            captures,
+            followers: Mutex::default(),
+        }
+    }
+
+    /// A cluster in containers, whose brokers must appear within `limit`. `bootstrap` chooses among their listeners. `own` allows faults in
+    /// containers that were running before.
+    ///
+    /// # Errors
+    /// [`DriverError::Settings`] when there is no engine, a container fails, or no usable listener is found.
+    pub async fn in_containers(
+        selection: &Selection,
+        (bootstrap, limit): (Option<&str>, Duration),
+        own: bool,
+        context: RunContext,
+    ) -> Result<Self, DriverError> {
+        let journal = journal(&context)?;
+        let found = Containers::find(selection, (bootstrap, limit), &context, &journal).await;
+        let (containers, nodes) = found.map_err(DriverError::Settings)?;
+        let own = own || matches!(selection, Selection::Compose(_));
+        Ok(Self {
+            containers: Some(Arc::new(containers)),
+            ..Self::new("containers", nodes, own, context)
+        })
+    }
+
     /// Finds the nodes of a running cluster by the first of `bootstrap` (`host:port,…`) that answers. `layout` supplies
     /// commands for faults. A cluster that has just been started may answer before it knows its brokers, so this waits
     /// for them.
@@ -76,7 +132,7 @@ impl ExternalDriver {
                         };
                         let nodes = metadata.brokers.iter().map(node).collect();
                         let described = json!({ "bootstrap": bootstrap });
-                        return Ok(Self { name: "attach", nodes, own, described, context });
+                        return Ok(Self { described, ..Self::new("attach", nodes, own, context) });
                     }
                     // The other brokers would say the same, and repeated attempts may lock the account.
                     Err(error @ ProbeError::Authentication { .. }) => {
@@ -99,8 +155,7 @@ impl ExternalDriver {
     /// # Errors
     /// [`DriverError::Settings`] when the layout has no usable nodes.
     pub fn with_commands(layout: &CommandLayout, context: RunContext) -> Result<Self, DriverError> {
-        let nodes = layout.addressed()?;
-        Ok(Self { name: "command", nodes, own: true, described: json!({}), context })
+        Ok(Self::new("command", layout.addressed()?, true, context))
     }
 
     fn node(&self, node: NodeId) -> Result<&ExternalNode, DriverError> {
@@ -116,28 +171,76 @@ impl ExternalDriver {
         self.context.events.clock().now_ns()
     }
 
-    /// A node with its command for a fault.
-    fn command(
-        &self,
-        fault: FaultKind,
-        node: NodeId,
-    ) -> Result<(&ExternalNode, &str), DriverError> {
-        let known = self.node(node)?;
-        if fault == FaultKind::Start && known.commands == Commands::default() {
-            return Err(DriverError::NotRunning(node));
+    async fn inject(&self, fault: FaultKind, node: &ExternalNode) -> Result<(), DriverError> {
+        if fault == FaultKind::Start && self.containers.is_none() && node.commands.only_watch() {
+            return Err(DriverError::NotRunning(node.id));
         }
-        let command = self.supports(fault).and_then(|()| known.commands.of(fault));
-        let command = command.map_err(|why| DriverError::Unsupported { fault, why })?;
-        Ok((known, command))
+        let action = self
+            .supports(fault)
+            .and_then(|()| Action::of(fault).ok_or("it is no fault of a node".into()));
+        self.act(fault, node, action.map_err(|why| DriverError::Unsupported { fault, why })?).await
     }
 
-    /// Cuts a node off by its command, and polls until it no longer responds or the others have dropped it.
+    /// Does something to a node's container, or runs its command for that.
+    async fn act(
+        &self,
+        fault: FaultKind,
+        node: &ExternalNode,
+        action: Action,
+    ) -> Result<(), DriverError> {
+        if let Some(containers) = &self.containers {
+            return containers.act(node.id, action).await.map_err(DriverError::Settings);
+        }
+        let command =
+            node.commands.get(action).map_err(|why| DriverError::Unsupported { fault, why })?;
+        command::run(command, node).await.map(drop).map_err(DriverError::Settings)
+    }
+
+    fn frames(&self) -> FrameFaults<'_> {
+        FrameFaults { proxy: self.proxy.as_ref(), clock: self.context.events.clock() }
+    }
+
+    async fn witnessed(
+        &self,
+        fault: &FaultSpec,
+        node: NodeId,
+        sights: impl Future<Output = Result<Vec<FaultObservation>, DriverError>>,
+    ) -> Result<FaultWitness, DriverError> {
+        let witness = FaultWitness::new(fault.kind, node, self.now());
+        Ok(FaultWitness { sights: sights.await?, ..witness }.judge())
+    }
+
+    /// Begins to capture the log of each node that has a container or a command for it.
+    fn follow_logs(&self) -> Result<(), DriverError> {
+        let has_command = self.nodes.iter().any(|node| node.commands.get(Action::Logs).is_ok());
+        let journal = has_command.then(|| journal(&self.context)).transpose()?;
+        let mut followers = JoinSet::new();
+        for node in &self.nodes {
+            let (id, capture) = (node.id, self.captures[&node.id].clone());
+            let following = match &self.containers {
+                Some(containers) => containers.follow(id, capture).map(FutureExt::boxed),
+                None => journal
+                    .clone()
+                    .map(|journal| command::follow(node.clone(), capture, journal).boxed()),
+            };
+            let Some(following) = following else { continue };
+            followers.spawn(async move {
+                if let Err(error) = following.await {
+                    tracing::warn!(%error, "cannot capture the log of node {id}");
+                }
+            });
+        }
+        *self.followers.lock() = followers;
+        Ok(())
+    }
+
+    /// Cuts a node off, and polls until it no longer responds or the others have dropped it.
     async fn cut_off(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
-        let (known, command) = self.command(fault, node)?;
+        let known = self.node(node)?;
         let mut witness = FaultWitness::new(fault, node, self.now());
         let before = self.given_up(known).await;
         witness.signal_ns = Some(self.now());
-        command::run(command, known).await.map_err(DriverError::Settings)?;
+        self.inject(fault, known).await?;
         let deadline = Instant::now() + EFFECT_LIMIT;
         let mut after = self.given_up(known).await;
         while after.is_none() && Instant::now() < deadline {
@@ -155,13 +258,11 @@ impl ExternalDriver {
         Ok(witness.judge())
     }
 
-    /// Runs the command that heals a node, and looks whether it answers.
+    /// Heals a partition of a node, and looks whether it answers.
     async fn heal_one(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
         let known = self.node(node)?;
-        let command = known.commands.get(Action::Heal);
-        let command = command.map_err(|why| DriverError::Unsupported { fault, why })?;
         let mut witness = FaultWitness::new(fault, node, self.now());
-        command::run(command, known).await.map_err(DriverError::Settings)?;
+        self.act(fault, known, Action::Heal).await?;
         let (_, answers) = self.wait_for(&known.address, true).await;
         let after = if answers { "answers" } else { "does not answer" }.to_owned();
         let (what, at_ns) = (known.address.clone(), self.now());
@@ -204,6 +305,16 @@ impl ExternalDriver {
     }
 }
 
+fn make_folder(context: &RunContext) -> std::io::Result<()> {
+    std::fs::create_dir_all(&context.run_dir)
+        .map_err(about(format!("cannot write {}", context.run_dir.display())))
+}
+
+fn journal(context: &RunContext) -> std::io::Result<Arc<UndoJournal>> {
+    make_folder(context)?;
+    UndoJournal::open(&context.run_dir.join(undo::FILE_NAME)).map(Arc::new)
+}
+
 /// Whether the node's answers before and after show the fault.
 fn judge(fault: FaultKind, address: &str, before: bool, after: bool) -> (bool, String) {
     let takes_down = matches!(fault, FaultKind::Stop | FaultKind::Kill | FaultKind::Pause);
@@ -223,7 +334,7 @@ impl Driver for ExternalDriver {
     }
 
     fn version(&self) -> String {
-        "unknown".to_owned()
+        self.containers.as_ref().and_then(|all| all.version()).unwrap_or("unknown").to_owned()
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -232,6 +343,15 @@ impl Driver for ExternalDriver {
 
     fn address(&self, node: NodeId) -> Option<String> {
         self.node(node).ok().map(|node| node.address.clone())
+    }
+
+    fn proxy_servers(&self) -> Option<String> {
+        let proxy = self.proxy.as_ref()?;
+        let links = self
+            .nodes
+            .iter()
+            .filter_map(|node| Some(proxy.of_clients(node.id)?.address().to_string()));
+        Some(links.collect::<Vec<_>>().join(","))
     }
 
     fn ports(&self, _node: NodeId) -> Vec<u16> {
@@ -247,9 +367,16 @@ impl Driver for ExternalDriver {
     }
 
     fn supports(&self, fault: FaultKind) -> Result<(), String> {
+        // These touch nothing but the run's own connections.
+        if fault.domain() == FaultDomain::Frames {
+            return self.context.placement.supports(fault, false);
+        }
         if !self.own {
             let why = "Perjury did not start this cluster: give --i-own-this-cluster if you are allowed to break it";
             return Err(why.to_owned());
+        }
+        if let Some(containers) = &self.containers {
+            return containers.supports(Action::of(fault));
         }
         let commands = |node: &ExternalNode| node.commands.of(fault).map(|_| ());
         self.nodes.iter().try_for_each(commands)
@@ -272,12 +399,17 @@ impl Driver for ExternalDriver {
     }
 
     async fn prepare(&self) -> Result<(), DriverError> {
-        let dir = &self.context.run_dir;
-        let failed = about(format!("cannot write {}", dir.display()));
-        Ok(std::fs::create_dir_all(dir).map_err(failed)?)
+        make_folder(&self.context)?;
+        if let Some(proxy) = &self.proxy {
+            let tls = self.context.probe.security().tls;
+            for node in self.nodes.iter().filter(|node| proxy.of_clients(node.id).is_none()) {
+                proxy.remote_link(node.id, &node.address, tls.clone())?;
+            }
+        }
+        self.follow_logs()
     }
 
-    /// Runs the command for a fault and looks from the outside whether it had its effect.
+    /// Injects a fault and looks from the outside whether it had its effect.
     async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
         let address = self.node(node)?.address.clone();
         let mut witness = FaultWitness::new(fault, node, self.now());
@@ -286,12 +418,10 @@ impl Driver for ExternalDriver {
             witness.why = format!("{address} answered before anything was done");
             return Ok(witness);
         }
-        let (known, command) = self.command(fault, node)?;
         witness.signal_ns = Some(self.now());
-        command::run(command, known).await.map_err(DriverError::Settings)?;
+        self.inject(fault, self.node(node)?).await?;
         if fault == FaultKind::Restart {
-            let (_, start) = self.command(FaultKind::Start, node)?;
-            command::run(start, known).await.map_err(DriverError::Settings)?;
+            self.inject(FaultKind::Start, self.node(node)?).await?;
         }
         let wanted = !matches!(fault, FaultKind::Stop | FaultKind::Kill | FaultKind::Pause);
         let (state, answers) = self.wait_for(&address, wanted).await;
@@ -302,10 +432,20 @@ impl Driver for ExternalDriver {
     }
 
     async fn apply(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
+        if fault.kind.domain() == FaultDomain::Frames {
+            let frames = self.frames();
+            return to_each(nodes, |node| self.witnessed(fault, node, frames.apply(fault, node)))
+                .await;
+        }
         to_each(nodes, |node| self.cut_off(fault.kind, node)).await
     }
 
     async fn heal(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
+        if fault.kind.domain() == FaultDomain::Frames {
+            let frames = self.frames();
+            return to_each(nodes, |node| self.witnessed(fault, node, frames.heal(fault, node)))
+                .await;
+        }
         to_each(nodes, |node| self.heal_one(fault.kind, node)).await
     }
 
@@ -317,23 +457,33 @@ impl Driver for ExternalDriver {
         None
     }
 
-    fn log_tail(&self, _node: NodeId, _lines: usize) -> Vec<String> {
-        Vec::new()
+    fn log_tail(&self, node: NodeId, lines: usize) -> Vec<String> {
+        self.captures.get(&node).map(|capture| capture.ring().tail(lines)).unwrap_or_default()
     }
 
     fn describe(&self) -> Value {
-        json!({ "driver": self.name, "nodes": self.nodes, "clients": self.described })
+        let mut all =
+            json!({ "driver": self.name, "nodes": self.nodes, "clients": self.described });
+        if let Some(containers) = &self.containers {
+            all["containers"] = containers.described();
+        }
+        all
     }
 
-    /// Leaves the cluster as it is: it was there before.
-    async fn shutdown(&self) {}
+    /// Leaves a cluster that was there before.
+    async fn shutdown(&self) {
+        let mut followers = std::mem::take(&mut *self.followers.lock());
+        followers.shutdown().await;
+        if let Some(containers) = self.containers.clone() {
+            let _ = tokio::task::spawn_blocking(move || containers.release()).await;
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::probe::{Broker, ClusterMetadata, MetadataProbe};
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     /// Names its broker from the third question on.

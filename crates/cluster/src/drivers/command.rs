@@ -8,6 +8,7 @@
 //! kill   = "ssh broker-{node} 'kill -9 $(cat /run/kafka.pid)'"
 //! pause  = "ssh broker-{node} 'kill -STOP $(cat /run/kafka.pid)'"
 //! resume = "ssh broker-{node} 'kill -CONT $(cat /run/kafka.pid)'"
+//! logs   = "ssh broker-{node} tail -q -n0 -F /var/log/kafka/server.log /var/log/kafka/state-change.log"
 //!
 //! [[node]]
 //! id = 1
@@ -17,16 +18,23 @@
 
 use crate::driver::DriverError;
 use crate::fault::FaultKind;
+use crate::helper::Helper;
+use crate::logs::LogCapture;
 use crate::node::NodeId;
+use crate::undo::UndoJournal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::process::Command;
 
 /// How long a command may take.
 const COMMAND_LIMIT: Duration = Duration::from_secs(60);
+/// The pause before a command `logs` that has ended is run again.
+const LOGS_AGAIN: Duration = Duration::from_secs(1);
 
 /// What a command does to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -45,6 +53,23 @@ pub(super) enum Action {
     Partition,
     /// Heals a partition.
     Heal,
+    /// Prints the node's log from now on.
+    Logs,
+}
+
+impl Action {
+    /// What injects a fault.
+    pub(super) fn of(fault: FaultKind) -> Option<Action> {
+        Some(match fault {
+            FaultKind::Start => Action::Start,
+            FaultKind::Stop | FaultKind::Restart => Action::Stop,
+            FaultKind::Kill => Action::Kill,
+            FaultKind::Pause => Action::Pause,
+            FaultKind::Resume => Action::Resume,
+            FaultKind::Partition | FaultKind::Isolate => Action::Partition,
+            _ => return None,
+        })
+    }
 }
 
 /// The commands of a node, each a line for `sh -c`.
@@ -70,15 +95,15 @@ impl Commands {
     /// # Errors
     /// As for each action, or that there is no command for such a fault.
     pub fn of(&self, fault: FaultKind) -> Result<&str, String> {
-        self.get(match fault {
-            FaultKind::Start => Action::Start,
-            FaultKind::Stop | FaultKind::Restart => Action::Stop,
-            FaultKind::Kill => Action::Kill,
-            FaultKind::Pause => Action::Pause,
-            FaultKind::Resume => Action::Resume,
-            FaultKind::Partition | FaultKind::Isolate => Action::Partition,
-            other => return Err(format!("there is no command for {other} in a layout")),
-        })
+        self.get(
+            Action::of(fault)
+                .ok_or_else(|| format!("there is no command for {fault} in a layout"))?,
+        )
+    }
+
+    /// Whether none of them acts on the node.
+    pub(super) fn only_watch(&self) -> bool {
+        self.0.keys().all(|action| *action == Action::Logs)
     }
 }
 
@@ -166,14 +191,40 @@ impl CommandLayout {
     }
 }
 
+fn shell(text: &str, node: &ExternalNode) -> Command {
+    let line = text.replace("{node}", &node.id.to_string()).replace("{address}", &node.address);
+    let mut command = Command::new("sh");
+    command.args(["-c", &line]);
+    command
+}
+
+/// Captures what a node's command `logs` prints, for ever. The command is run again when it ends, as it may with its node.
+pub(super) async fn follow(
+    node: ExternalNode,
+    capture: LogCapture,
+    journal: Arc<UndoJournal>,
+) -> io::Result<()> {
+    let Ok(text) = node.commands.get(Action::Logs) else { return Ok(()) };
+    let mut has_warned = false;
+    loop {
+        let mut helper = Helper::start(&mut shell(text, &node), &journal)?;
+        capture.pump_both(&mut helper.child).await?;
+        let status = helper.child.wait().await?;
+        if !status.success() && !std::mem::replace(&mut has_warned, true) {
+            let last = capture.ring().tail(1).concat();
+            tracing::warn!("the command `logs` of node {} failed ({status}): {last}", node.id);
+        }
+        drop(helper);
+        tokio::time::sleep(LOGS_AGAIN).await;
+    }
+}
+
 /// Runs a node's command and returns what it printed, or why it failed.
 ///
 /// # Errors
 /// The command's exit status and its last output.
 pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, String> {
-    let line = text.replace("{node}", &node.id.to_string()).replace("{address}", &node.address);
-    let running =
-        Command::new("sh").args(["-c", &line]).stdin(Stdio::null()).kill_on_drop(true).output();
+    let running = shell(text, node).stdin(Stdio::null()).kill_on_drop(true).output();
     let output = tokio::time::timeout(COMMAND_LIMIT, running)
         .await
         .map_err(|_| format!("the command did not end within {} s", COMMAND_LIMIT.as_secs()))?

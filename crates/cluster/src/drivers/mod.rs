@@ -6,6 +6,7 @@ mod ports;
 pub mod attach;
 pub mod chronik;
 pub mod command;
+pub mod containers;
 pub mod kafka;
 pub mod tansu;
 pub mod testbed;

@@ -6,6 +6,7 @@ use crate::environment::{DISK, FaultEnvironment, files};
 use crate::error::about;
 use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
 use crate::node::NodeId;
+use crate::proxy::FrameFaults;
 use crate::witness::FaultWitness;
 use std::io;
 use std::path::PathBuf;
@@ -45,7 +46,7 @@ impl LocalProcesses {
         match fault.kind.domain() {
             FaultDomain::Files => return self.damage(&environment, fault, node).await,
             FaultDomain::Frames => {
-                witness.sights = self.apply_frames(&environment, fault, node).await?
+                witness.sights = self.frames(&environment).apply(fault, node).await?
             }
             FaultDomain::Disk => {
                 witness.sights = self.apply_disk(&environment, fault.kind, settings, node).await?;
@@ -65,7 +66,7 @@ impl LocalProcesses {
         let environment = self.environment()?;
         match fault.kind.domain() {
             FaultDomain::Frames => {
-                witness.sights = self.heal_frames(&environment, fault, node).await?
+                witness.sights = self.frames(&environment).heal(fault, node).await?
             }
             FaultDomain::Disk => {
                 witness.sights = self.heal_disk(&environment, fault.kind, node).await?
@@ -76,6 +77,10 @@ impl LocalProcesses {
             }
         }
         Ok(witness.judge())
+    }
+
+    fn frames<'a>(&self, environment: &'a FaultEnvironment) -> FrameFaults<'a> {
+        FrameFaults { proxy: environment.proxy.as_deref(), clock: self.context().clock() }
     }
 
     /// Kills a node and damages its log files.
@@ -186,7 +191,7 @@ impl LocalProcesses {
     }
 }
 
-pub(super) fn unsupported(fault: FaultKind, why: String) -> DriverError {
+pub(crate) fn unsupported(fault: FaultKind, why: String) -> DriverError {
     DriverError::Unsupported { fault, why }
 }
 
@@ -240,7 +245,7 @@ fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
 }
 
 /// An observation before and after a fault.
-pub(super) fn sight(
+pub(crate) fn sight(
     what: impl Into<String>,
     before: impl Into<String>,
     after: impl Into<String>,

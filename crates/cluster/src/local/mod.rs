@@ -2,13 +2,13 @@
 
 mod clocks;
 mod context;
-mod frames;
 mod inject;
 mod network;
 mod placed;
 mod signals;
 
 pub use context::RunContext;
+pub(crate) use inject::{sight, unsupported};
 
 use crate::driver::DriverError;
 use crate::environment::FaultEnvironment;

@@ -84,7 +84,7 @@ impl fmt::Debug for Login {
 }
 
 /// A connection's bytes, encrypted or not.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync + fmt::Debug {}
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync + fmt::Debug {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync + fmt::Debug> Stream for T {}
 
@@ -104,28 +104,32 @@ impl Security {
         address: &str,
         deadline: Instant,
     ) -> Result<Connection, ProbeError> {
-        let tcp = timeout_at(deadline, TcpStream::connect(address))
-            .await
-            .map_err(|_| ProbeError::timeout(address, "the TCP connection"))?
-            .map_err(|source| ProbeError::Connect { address: address.to_owned(), source })?;
-        // Small single requests: waiting to fill a segment would only add delay.
-        let _ = tcp.set_nodelay(true);
-        let stream: Box<dyn Stream> = match &self.tls {
-            None => Box::new(tcp),
-            Some(tls) => {
-                let shaken = timeout_at(deadline, tls.wrap(address, tcp)).await;
-                let shaken =
-                    shaken.map_err(|_| ProbeError::timeout(address, "the TLS handshake"))?;
-                let address = address.to_owned();
-                Box::new(shaken.map_err(|detail| ProbeError::Tls { address, detail })?)
-            }
-        };
+        let stream = open_stream(address, self.tls.as_ref(), deadline).await?;
         let mut connection = Connection::over(stream, address, deadline).await?;
         if let Some(login) = &self.login {
             connection.log_in(login, deadline).await?;
         }
         Ok(connection)
     }
+}
+
+/// Connects to `address` (`host:port`) and shakes hands, until `deadline`.
+pub(crate) async fn open_stream(
+    address: &str,
+    tls: Option<&Tls>,
+    deadline: Instant,
+) -> Result<Box<dyn Stream>, ProbeError> {
+    let tcp = timeout_at(deadline, TcpStream::connect(address))
+        .await
+        .map_err(|_| ProbeError::timeout(address, "the TCP connection"))?
+        .map_err(|source| ProbeError::Connect { address: address.to_owned(), source })?;
+    // Small single requests: waiting to fill a segment would only add delay.
+    let _ = tcp.set_nodelay(true);
+    let Some(tls) = tls else { return Ok(Box::new(tcp)) };
+    let shaken = timeout_at(deadline, tls.wrap(address, tcp)).await;
+    let shaken = shaken.map_err(|_| ProbeError::timeout(address, "the TLS handshake"))?;
+    let address = address.to_owned();
+    Ok(Box::new(shaken.map_err(|detail| ProbeError::Tls { address, detail })?))
 }
 
 impl Tls {

@@ -4,6 +4,7 @@
 mod sockets;
 mod stat;
 
+pub(crate) use sockets::comes_from_this_user;
 pub use sockets::{
     PortOwner, Ports, SocketEntry, parse_tcp_table, port_is_listened_on, port_owners, ports_of,
 };

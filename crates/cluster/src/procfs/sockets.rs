@@ -20,6 +20,8 @@ pub struct SocketEntry {
     pub remote: SocketAddr,
     /// The kernel's connection state; 0x0A is a listener.
     pub state: u8,
+    /// The user who made the socket.
+    pub uid: u32,
     /// The socket's inode, which joins it to a file descriptor of its owner.
     pub inode: u64,
 }
@@ -43,9 +45,10 @@ fn parse_line(line: &str) -> Option<SocketEntry> {
     let local = parse_address(fields.nth(1)?)?;
     let remote = parse_address(fields.next()?)?;
     let state = u8::from_str_radix(fields.next()?, 16).ok()?;
-    // Queues, timer, retransmits, uid and timeout lie between the state and the inode.
-    let inode = fields.nth(5)?.parse().ok()?;
-    Some(SocketEntry { local, remote, state, inode })
+    // Queues, timer and retransmits come before the uid, and a timeout after it.
+    let uid = fields.nth(3)?.parse().ok()?;
+    let inode = fields.nth(1)?.parse().ok()?;
+    Some(SocketEntry { local, remote, state, uid, inode })
 }
 
 /// The kernel prints each 32-bit word of an address as a number in the host's byte order.
@@ -82,6 +85,15 @@ fn sockets(pid: &str) -> Vec<SocketEntry> {
         .filter_map(|table| std::fs::read_to_string(format!("/proc/{pid}/net/{table}")).ok())
         .flat_map(|text| parse_tcp_table(&text))
         .collect()
+}
+
+/// Whether a connection within this machine was opened by this process's user. A socket that nobody holds any more has no owner.
+pub(crate) fn comes_from_this_user(from: SocketAddr, to: SocketAddr) -> bool {
+    // Java's sockets are IPv6, whatever they connect to.
+    let plain = |at: SocketAddr| SocketAddr::new(at.ip().to_canonical(), at.port());
+    let is_it =
+        |one: &SocketEntry| (plain(one.local), plain(one.remote)) == (from, to) && one.inode != 0;
+    sockets("self").iter().any(|one| is_it(one) && one.uid == nix::unistd::geteuid().as_raw())
 }
 
 /// A process that listens on a port.

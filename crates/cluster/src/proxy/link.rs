@@ -4,6 +4,8 @@ use super::frame::Frame;
 use super::pump;
 use super::rewrite::Detours;
 use super::rules::{Direction, FrameAction, FrameRule, Rules};
+use crate::probe::{Tls, open_stream};
+use crate::procfs::comes_from_this_user;
 use parking_lot::{Mutex, RwLock};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -142,6 +144,20 @@ impl LinkState {
     }
 }
 
+/// Where a link leads.
+#[derive(Clone, Debug)]
+pub(super) struct Upstream {
+    /// `host:port`.
+    pub(super) address: String,
+    pub(super) tls: Option<Tls>,
+}
+
+impl Upstream {
+    pub(super) fn plain(address: SocketAddr) -> Self {
+        Self { address: address.to_string(), tls: None }
+    }
+}
+
 /// A link. Dropping it ends its connections and frees its port.
 #[derive(Debug)]
 pub struct Link {
@@ -154,7 +170,7 @@ impl Link {
     /// Begins to carry connections from a port of 127.0.0.1 of the kernel's choice to `upstream`.
     /// Must be called within a tokio runtime.
     pub(super) fn open(
-        upstream: SocketAddr,
+        upstream: Upstream,
         opaque: bool,
         detours: Arc<RwLock<Arc<Detours>>>,
     ) -> io::Result<Self> {
@@ -215,7 +231,7 @@ impl Drop for Link {
     }
 }
 
-async fn accept(listener: TcpListener, upstream: SocketAddr, state: Arc<LinkState>) {
+async fn accept(listener: TcpListener, upstream: Upstream, state: Arc<LinkState>) {
     // Dropped with this task, and all connections with it.
     let mut connections = JoinSet::new();
     let mut number = 0;
@@ -232,16 +248,27 @@ async fn accept(listener: TcpListener, upstream: SocketAddr, state: Arc<LinkStat
                     continue;
                 }
                 number += 1;
-                connections.spawn(connect(client, upstream, Arc::clone(&state), number));
+                connections.spawn(connect(client, upstream.clone(), Arc::clone(&state), number));
             }
         }
     }
 }
 
-async fn connect(client: TcpStream, upstream: SocketAddr, state: Arc<LinkState>, number: u64) {
+async fn connect(client: TcpStream, upstream: Upstream, state: Arc<LinkState>, number: u64) {
+    // The link may show this user's certificate to the node, so it serves nobody else.
+    if upstream.tls.is_some() {
+        let Ok(ends) = client.peer_addr().and_then(|from| Ok((from, client.local_addr()?))) else {
+            return;
+        };
+        let is_own = tokio::task::spawn_blocking(move || comes_from_this_user(ends.0, ends.1));
+        if !is_own.await.unwrap_or(false) {
+            return;
+        }
+    }
     // A node that cannot be reached shows as a connection that ends at once.
-    let node = tokio::time::timeout(CONNECT_BOUND, TcpStream::connect(upstream)).await;
-    let Ok(Ok(node)) = node else { return };
+    let node =
+        open_stream(&upstream.address, upstream.tls.as_ref(), Instant::now() + CONNECT_BOUND);
+    let Ok(node) = node.await else { return };
     if let Err(error) = pump::carry(client, node, state, number).await {
         tracing::trace!(%error, "a connection ended");
     }

@@ -5,22 +5,26 @@
 //!  node a ──► link from a to b ──► node b        bytes, where the driver can tell a another address
 //! ```
 //!
-//! The proxy replaces the nodes' addresses with those of the links in Metadata, FindCoordinator and DescribeCluster. It
-//! does not offer the newer versions of Produce and Fetch that also contain node addresses. Everything else passes byte
+//! The proxy replaces the nodes' addresses with those of the links in every response that has any, and offers only the versions
+//! of these that it can read. Everything else passes byte
 //! for byte. Data on a blocked link waits, like retransmitted TCP segments, and continues when the link heals.
 
+mod faults;
 mod frame;
 mod link;
 mod pump;
 mod rewrite;
 mod rules;
 
+pub(crate) use faults::FrameFaults;
 pub use frame::api_number;
 pub use link::{Link, LinkConditions, LinkCounts};
 pub use rules::{Direction, FrameAction, FrameRule};
 
 use crate::net::{BlockedPath, Member};
 use crate::node::NodeId;
+use crate::probe::Tls;
+use link::Upstream;
 use parking_lot::{Mutex, RwLock};
 use rewrite::Detours;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,14 +65,32 @@ impl Proxy {
         if let Some(link) = links.get(&ends) {
             return Ok(link.address());
         }
-        let link = Link::open(upstream, false, Arc::clone(&self.detours))?;
+        let link = self.for_clients(node, Upstream::plain(upstream))?;
+        Ok(links.entry(ends).or_insert(link).address())
+    }
+
+    /// The address at which clients reach a node of a running cluster, without TLS: the link speaks that to `upstream`, which is
+    /// `host:port`. Must be called within a tokio runtime.
+    ///
+    /// # Errors
+    /// If no port is available.
+    pub fn remote_link(
+        &self,
+        node: NodeId,
+        upstream: &str,
+        tls: Option<Tls>,
+    ) -> io::Result<SocketAddr> {
+        let link = self.for_clients(node, Upstream { address: upstream.to_owned(), tls })?;
         let address = link.address();
-        let mut detours = self.detours.write();
-        let mut changed = Detours::clone(&detours);
-        changed.insert(node.0, address);
-        *detours = Arc::new(changed);
-        links.insert(ends, Arc::new(link));
+        self.links.lock().insert((Member::Clients, node, address), link);
         Ok(address)
+    }
+
+    /// Opens a link, to which responses send the clients of this node from now on.
+    fn for_clients(&self, node: NodeId, upstream: Upstream) -> io::Result<Arc<Link>> {
+        let link = Link::open(upstream, false, Arc::clone(&self.detours))?;
+        Arc::make_mut(&mut self.detours.write()).insert(node.0, link.address());
+        Ok(Arc::new(link))
     }
 
     /// The address at which node `from` reaches a port of node `to`. Must be called within a tokio
@@ -87,7 +109,7 @@ impl Proxy {
         if let Some(link) = links.get(&ends) {
             return Ok(link.address());
         }
-        let link = Link::open(upstream, true, Arc::clone(&self.detours))?;
+        let link = Link::open(Upstream::plain(upstream), true, Arc::clone(&self.detours))?;
         let address = link.address();
         links.insert(ends, Arc::new(link));
         Ok(address)

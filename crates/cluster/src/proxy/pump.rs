@@ -4,6 +4,7 @@ use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
 use super::rewrite;
 use super::rules::{Direction, FrameAction};
+use crate::probe::Stream;
 use bytes::Buf;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -46,15 +47,14 @@ type Pending = Mutex<VecDeque<Awaited>>;
 /// Carries one connection until either side ends it.
 pub(super) async fn carry(
     client: TcpStream,
-    node: TcpStream,
+    node: Box<dyn Stream>,
     state: Arc<LinkState>,
     number: u64,
 ) -> io::Result<()> {
     // Small frames must not wait to fill a segment.
     client.set_nodelay(true)?;
-    node.set_nodelay(true)?;
     let (from_client, to_client) = client.into_split();
-    let (from_node, to_node) = node.into_split();
+    let (from_node, to_node) = tokio::io::split(node);
     let (up, upward) = mpsc::channel(QUEUE);
     let (down, downward) = mpsc::channel(QUEUE);
     let pending = Pending::default();
@@ -239,9 +239,6 @@ impl Connection<'_> {
     }
 
     fn readdressed(&self, head: RequestHead, frame: Frame) -> Frame {
-        if !rewrite::concerns(head.api) {
-            return frame;
-        }
         let detours = self.state.detours();
         match rewrite::response(head, &frame, &detours) {
             Ok(Some(changed)) => changed,

@@ -7,15 +7,26 @@ use kafka_protocol::messages::produce_response::{PartitionProduceResponse, Topic
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
     MetadataResponse, ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader,
+    ShareAcknowledgeResponse, ShareFetchResponse,
 };
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// Up to here responses name no other nodes: Produce v10 and Fetch v16 added endpoints (KIP-951).
-const CAPS: [(i16, i16); 2] = [(ApiKey::Produce as i16, 9), (ApiKey::Fetch as i16, 15)];
-/// Share groups answer with endpoints in every version, so that they are not offered.
-const NOT_OFFERED: [i16; 2] = [ApiKey::ShareFetch as i16, ApiKey::ShareAcknowledge as i16];
+/// The APIs whose responses may name addresses, each with the newest version that can be read here. A newer one would lead clients past the
+/// proxy.
+const ADDRESSED: [(ApiKey, i16); 7] = [
+    (ApiKey::Metadata, MetadataResponse::VERSIONS.max),
+    (ApiKey::FindCoordinator, FindCoordinatorResponse::VERSIONS.max),
+    (ApiKey::DescribeCluster, DescribeClusterResponse::VERSIONS.max),
+    (ApiKey::Produce, ProduceResponse::VERSIONS.max),
+    (ApiKey::Fetch, FetchResponse::VERSIONS.max),
+    (ApiKey::ShareFetch, ShareFetchResponse::VERSIONS.max),
+    (ApiKey::ShareAcknowledge, ShareAcknowledgeResponse::VERSIONS.max),
+];
+/// From these versions on, Produce and Fetch name new leaders with their addresses (KIP-951).
+const PRODUCE_NAMES_LEADERS: i16 = 10;
+const FETCH_NAMES_LEADERS: i16 = 16;
 
 /// Where clients have to be sent instead: node number → the proxy's address for it.
 pub(super) type Detours = BTreeMap<i32, SocketAddr>;
@@ -29,41 +40,39 @@ pub(super) struct RewriteError {
     problem: String,
 }
 
-/// Whether responses to this API may hold addresses or versions that have to be changed.
-pub(super) fn concerns(api: i16) -> bool {
-    [ApiKey::Metadata, ApiKey::FindCoordinator, ApiKey::DescribeCluster, ApiKey::ApiVersions]
-        .iter()
-        .any(|other| *other as i16 == api)
-}
-
 /// The response with the proxy's addresses; nothing when there is nothing to change.
 pub(super) fn response(
     request: RequestHead,
     response: &Frame,
     detours: &Detours,
 ) -> Result<Option<Frame>, RewriteError> {
+    // Sends clients elsewhere for each node of a list in the response.
+    macro_rules! listed {
+        ($response:ty, $list:ident, $id:ident) => {
+            edit::<$response>(stringify!($response), request, response, |body| {
+                let nodes = body.$list.iter_mut();
+                nodes.fold(false, |any, at| {
+                    any | detour(detours, at.$id.0, &mut at.host, &mut at.port)
+                })
+            })
+        };
+    }
     match ApiKey::try_from(request.api) {
-        Ok(ApiKey::Metadata) => edit::<MetadataResponse>("Metadata", request, response, |body| {
-            let mut any = false;
-            for broker in &mut body.brokers {
-                any |= detour(detours, broker.node_id.0, &mut broker.host, &mut broker.port);
-            }
-            any
-        }),
+        Ok(ApiKey::Metadata) => listed!(MetadataResponse, brokers, node_id),
+        Ok(ApiKey::DescribeCluster) => listed!(DescribeClusterResponse, brokers, broker_id),
+        Ok(ApiKey::Produce) if request.version >= PRODUCE_NAMES_LEADERS => {
+            listed!(ProduceResponse, node_endpoints, node_id)
+        }
+        Ok(ApiKey::Fetch) if request.version >= FETCH_NAMES_LEADERS => {
+            listed!(FetchResponse, node_endpoints, node_id)
+        }
+        Ok(ApiKey::ShareFetch) => listed!(ShareFetchResponse, node_endpoints, node_id),
+        Ok(ApiKey::ShareAcknowledge) => listed!(ShareAcknowledgeResponse, node_endpoints, node_id),
         Ok(ApiKey::FindCoordinator) => {
             edit::<FindCoordinatorResponse>("FindCoordinator", request, response, |body| {
                 let mut any = detour(detours, body.node_id.0, &mut body.host, &mut body.port);
                 for found in &mut body.coordinators {
                     any |= detour(detours, found.node_id.0, &mut found.host, &mut found.port);
-                }
-                any
-            })
-        }
-        Ok(ApiKey::DescribeCluster) => {
-            edit::<DescribeClusterResponse>("DescribeCluster", request, response, |body| {
-                let mut any = false;
-                for broker in &mut body.brokers {
-                    any |= detour(detours, broker.broker_id.0, &mut broker.host, &mut broker.port);
                 }
                 any
             })
@@ -88,16 +97,14 @@ fn detour(detours: &Detours, node: i32, host: &mut StrBytes, port: &mut i32) -> 
 }
 
 fn cap(body: &mut ApiVersionsResponse) -> bool {
-    let offered = body.api_keys.len();
-    body.api_keys.retain(|api| !NOT_OFFERED.contains(&api.api_key));
-    let mut any = body.api_keys.len() != offered;
-    for api in &mut body.api_keys {
-        let most = CAPS.iter().find(|(key, _)| *key == api.api_key).map(|(_, most)| *most);
-        if let Some(most) = most.filter(|most| *most < api.max_version) {
-            api.max_version = most.max(api.min_version);
-            any = true;
+    let mut any = false;
+    body.api_keys.retain_mut(|api| {
+        let known = ADDRESSED.iter().find(|(key, _)| *key as i16 == api.api_key);
+        if let Some((_, most)) = known.filter(|(_, most)| *most < api.max_version) {
+            (api.max_version, any) = (*most, true);
         }
-    }
+        known.is_none() || api.min_version <= api.max_version
+    });
     any
 }
 
@@ -230,6 +237,23 @@ mod tests {
     }
 
     #[test]
+    fn a_new_leader_that_a_response_names_is_behind_the_proxy() {
+        use kafka_protocol::messages::{fetch_response, produce_response};
+        let detours = Detours::from([(1, "127.0.0.1:7001".parse().unwrap())]);
+        let host = || StrBytes::from_static_str("broker");
+        let leader =
+            produce_response::NodeEndpoint::default().with_node_id(BrokerId(1)).with_host(host());
+        let sent = framed(12, &ProduceResponse::default().with_node_endpoints(vec![leader]));
+        let got = response(head(ApiKey::Produce, 12), &sent, &detours).unwrap().unwrap();
+        assert_eq!(body::<ProduceResponse>(12, &got).node_endpoints[0].port, 7001);
+        let leader =
+            fetch_response::NodeEndpoint::default().with_node_id(BrokerId(1)).with_host(host());
+        let sent = framed(17, &FetchResponse::default().with_node_endpoints(vec![leader]));
+        let got = response(head(ApiKey::Fetch, 17), &sent, &detours).unwrap().unwrap();
+        assert_eq!(body::<FetchResponse>(17, &got).node_endpoints[0].port, 7001);
+    }
+
+    #[test]
     fn coordinators_are_found_behind_the_proxy_and_missing_ones_stay_missing() {
         let detours = Detours::from([(1, "127.0.0.1:7001".parse().unwrap())]);
         let host = StrBytes::from_static_str("broker");
@@ -244,15 +268,15 @@ mod tests {
     }
 
     #[test]
-    fn versions_that_name_nodes_are_not_offered() {
+    fn only_versions_whose_addresses_cannot_be_read_are_withheld() {
         let api = |key: i16, max| ApiVersion::default().with_api_key(key).with_max_version(max);
-        let offered = vec![api(0, 12), api(1, 17), api(3, 13), api(78, 1)];
+        let offered = vec![api(0, 12), api(1, 99), api(8, 99), api(78, 1)];
         let sent = framed(3, &ApiVersionsResponse::default().with_api_keys(offered));
         let request = head(ApiKey::ApiVersions, 3);
         let rewritten = response(request, &sent, &Detours::new()).unwrap().unwrap();
         let got: ApiVersionsResponse = body(3, &rewritten);
         let most: Vec<_> = got.api_keys.iter().map(|a| (a.api_key, a.max_version)).collect();
-        assert_eq!(most, [(0, 9), (1, 15), (3, 13)]);
+        assert_eq!(most, [(0, 12), (1, FetchResponse::VERSIONS.max), (8, 99), (78, 1)]);
         // What needs no change is not even encoded again.
         assert_eq!(response(request, &rewritten, &Detours::new()).unwrap(), None);
     }

@@ -195,8 +195,7 @@ impl Administrator {
         self.made += 1;
         (plan.topic.topic, plan.topic.partitions) = (name.clone(), PARTITIONS.1);
         let replicas = plan.topic.replication_factor;
-        let (bootstrap, recorder) = (self.shared.bootstrap.clone(), self.shared.recorder.clone());
-        let small = Arc::new(Shared::new(plan, bootstrap, recorder, Arc::default()));
+        let small = Arc::new(self.shared.with_plan(plan, Arc::default()));
         let (admin, options) = (self.admin.clone(), options());
         let asked = |partitions: i32| json!({"topic": name, "partitions": partitions});
         let new = NewTopic::new(&name, PARTITIONS.0, TopicReplication::Fixed(replicas));

@@ -2,6 +2,7 @@
 //! ignored tests.
 
 mod broker;
+mod proxied;
 
 use crate::support::{alone, binary, ended, latest, perjury, stderr, stdout};
 use broker::{ALICES, BOBS, Broker, STORES, key_store, keytool, tool};

@@ -235,9 +235,7 @@ impl NodeSpec for Kafka {
     }
 
     fn line_reader(&self) -> Option<LineReader> {
-        Some(|line| {
-            diagnostics::milestone(line).map(LogFact::Milestone).or_else(|| replicas::parse(line))
-        })
+        Some(read_line)
     }
 
     fn explain(&self, symptoms: &Symptoms<'_>) -> Option<LikelyCause> {
@@ -247,4 +245,10 @@ impl NodeSpec for Kafka {
     fn describe(&self) -> Value {
         json!({ "java": self.options.java, "jvm": self.options.jvm, "settings": self.options.settings })
     }
+}
+
+/// What a line of a broker's log says.
+#[must_use]
+pub fn read_line(line: &str) -> Option<LogFact> {
+    diagnostics::milestone(line).map(LogFact::Milestone).or_else(|| replicas::parse(line))
 }

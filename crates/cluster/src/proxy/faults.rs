@@ -1,13 +1,12 @@
 //! Faults of single frames and of whole client links, through the proxy.
 
-use super::LocalProcesses;
-use super::inject::{sight, unsupported};
+use super::{Direction, FrameAction, FrameRule, Link, LinkCounts, Proxy, api_number};
+use crate::clock::Clock;
 use crate::driver::DriverError;
-use crate::environment::FaultEnvironment;
 use crate::fault::{FaultKind, FaultObservation, FaultSettings, FaultSpec};
+use crate::local::{sight, unsupported};
 use crate::node::NodeId;
 use crate::probe::answer_state;
-use crate::proxy::{Direction, FrameAction, FrameRule, Link, LinkCounts, Proxy, api_number};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,14 +19,26 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// How many connections show that delays are uneven.
 const CONNECTIONS: usize = 6;
 
-impl LocalProcesses {
-    pub(super) async fn apply_frames(
+/// Injects and heals faults in the links of a proxy.
+#[derive(Debug)]
+pub(crate) struct FrameFaults<'a> {
+    pub(crate) proxy: Option<&'a Proxy>,
+    pub(crate) clock: Clock,
+}
+
+impl FrameFaults<'_> {
+    /// The proxy, and its link in front of a node.
+    fn before(&self, node: NodeId) -> Result<(&Proxy, Arc<Link>), DriverError> {
+        let proxy = self.proxy.ok_or(DriverError::NotPrepared)?;
+        Ok((proxy, proxy.of_clients(node).ok_or(DriverError::NotPrepared)?))
+    }
+
+    pub(crate) async fn apply(
         &self,
-        environment: &FaultEnvironment,
         fault: &FaultSpec,
         node: NodeId,
     ) -> Result<Vec<FaultObservation>, DriverError> {
-        let (proxy, link) = before(environment, node)?;
+        let (proxy, link) = self.before(node)?;
         let settings = &fault.settings;
         if whole(fault) {
             let before = self.round_trips(&link).await;
@@ -70,7 +81,7 @@ impl LocalProcesses {
         );
         let what = format!("the link between clients and node {node}");
         let shows = effect(rule, before, &after);
-        sight(what, "nothing hit", text, self.now_ns(), shows)
+        sight(what, "nothing hit", text, self.clock.now_ns(), shows)
     }
 
     /// How long an ApiVersions request takes on each of some new connections.
@@ -110,16 +121,15 @@ impl LocalProcesses {
             each.collect::<Vec<_>>().join(", ")
         };
         let what = format!("answers of node {node} on {CONNECTIONS} connections");
-        sight(what, text(before), text(after), self.now_ns(), shows)
+        sight(what, text(before), text(after), self.clock.now_ns(), shows)
     }
 
-    pub(super) async fn heal_frames(
+    pub(crate) async fn heal(
         &self,
-        environment: &FaultEnvironment,
         fault: &FaultSpec,
         node: NodeId,
     ) -> Result<Vec<FaultObservation>, DriverError> {
-        let (proxy, link) = before(environment, node)?;
+        let (proxy, link) = self.before(node)?;
         if whole(fault) {
             proxy.delay(&[node], Duration::ZERO, false);
         } else {
@@ -128,18 +138,9 @@ impl LocalProcesses {
         let (_, answered) = answer_state(&link.address().to_string(), PATIENCE).await;
         let after = if answered { "answers" } else { "does not answer" }.to_owned();
         let what = format!("node {node} through its link");
-        let at_ns = self.now_ns();
+        let at_ns = self.clock.now_ns();
         Ok(vec![FaultObservation { what, before: None, after, at_ns, shows: answered }])
     }
-}
-
-/// The proxy, and its link in front of a node.
-fn before(
-    environment: &FaultEnvironment,
-    node: NodeId,
-) -> Result<(&Proxy, Arc<Link>), DriverError> {
-    let proxy = environment.proxy.as_deref().ok_or(DriverError::NotPrepared)?;
-    Ok((proxy, proxy.of_clients(node).ok_or(DriverError::NotPrepared)?))
 }
 
 /// Whether the fault concerns whole links and not the frames of one API.

@@ -1,0 +1,55 @@
+name: Perjury
+description: Runs a plan against a Kafka-compatible cluster, and leaves annotations, a summary and the evidence.
+
+inputs:
+  plan:
+    description: A plan file, or the name of an example. It may start programs and containers, so do not take it from a stranger.
+    required: true
+  fail-on:
+    description: Fail after this damage even if the configuration allows it, such as loss or loss,duplicates.
+    default: ""
+  known:
+    description: A file of known findings. Only new ones then fail the job.
+    default: ""
+  program:
+    description: The path of an installed perjury. Without it, the version of this Action is built.
+    default: ""
+
+outputs:
+  exit-code:
+    description: 0 valid, 1 invalid, 2 unknown.
+    value: ${{ steps.test.outputs.exit-code }}
+  evidence:
+    description: A directory with one evidence file for each run.
+    value: ${{ steps.test.outputs.evidence }}
+
+runs:
+  using: composite
+  steps:
+    - id: test
+      shell: bash
+      env:
+        PLAN: ${{ inputs.plan }}
+        FAIL_ON: ${{ inputs.fail-on }}
+        KNOWN: ${{ inputs.known }}
+        PROGRAM: ${{ inputs.program }}
+      run: |
+        work=$(mktemp -d "$RUNNER_TEMP/perjury.XXXXXX")
+        if [ -z "$PROGRAM" ]; then
+          (cd "$GITHUB_ACTION_PATH" && cargo install --locked --path crates/cli --root "$work")
+          PROGRAM=$work/bin/perjury
+        fi
+        checks=(${FAIL_ON:+--fail-on "$FAIL_ON"} ${KNOWN:+--known "$KNOWN"})
+        mkdir "$work/evidence"
+        code=0
+        "$PROGRAM" campaign run --yes --store "$work/store" "${checks[@]}" -- "$PLAN" || code=$?
+        echo "exit-code=$code" >> "$GITHUB_OUTPUT"
+        echo "evidence=$work/evidence" >> "$GITHUB_OUTPUT"
+        # find leaves out the links to the latest runs.
+        while IFS= read -r report; do
+          run=${report%/*}
+          name=${run#"$work/store/"}
+          "$PROGRAM" check --quiet --output github "${checks[@]}" "$run" || [ $? -le 2 ]
+          "$PROGRAM" evidence --quiet --out "$work/evidence/${name//\//-}.zip" "$run"
+        done < <(find "$work/store" -mindepth 3 -maxdepth 3 -name report.json 2> /dev/null | sort)
+        exit "$code"

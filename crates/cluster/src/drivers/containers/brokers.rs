@@ -1,0 +1,287 @@
+//! Finds the brokers among containers, and the listener by which this machine reaches them.
+//!
+//! No image and no variable is recognised: a broker is what answers Kafka's protocol. A listener is usable if every address that it
+//! advertises answers and belongs to one of the containers, by a published port or by the container's own address.
+
+use super::logs;
+use crate::engine::{Engine, said};
+use crate::node::NodeId;
+use crate::probe::{Broker, MetadataProbe, ProbeError, explain};
+use bollard::models::ContainerInspectResponse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long a further broker is waited for while a container looks like one and is none so far.
+const STRAGGLERS: Duration = Duration::from_secs(30);
+
+/// What matters of a container.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Container {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) image: String,
+    pub(super) runs: bool,
+    pub(super) removes_itself: bool,
+    exit_code: i64,
+    /// Its published ports, each with the address at which this machine reaches it.
+    published: BTreeMap<u16, String>,
+    /// Its own addresses, and the ports that it declares.
+    hosts: BTreeSet<String>,
+    exposed: BTreeSet<u16>,
+}
+
+impl From<ContainerInspectResponse> for Container {
+    fn from(all: ContainerInspectResponse) -> Self {
+        let (state, network) =
+            (all.state.unwrap_or_default(), all.network_settings.unwrap_or_default());
+        let ports = network.ports.unwrap_or_default();
+        let number = |port: &String| port.strip_suffix("/tcp")?.parse::<u16>().ok();
+        let bound = ports
+            .iter()
+            .filter(|(port, _)| number(port).is_some())
+            .flat_map(|(_, all)| all.iter().flatten());
+        let published = bound.filter_map(|binding| {
+            let host = match binding.host_ip.as_deref().unwrap_or_default() {
+                "" | "0.0.0.0" | "::" => "127.0.0.1".to_owned(),
+                host if host.contains(':') => format!("[{host}]"),
+                host => host.to_owned(),
+            };
+            Some((binding.host_port.as_deref()?.parse().ok()?, host))
+        });
+        let hosts = network.networks.into_iter().flatten().filter_map(|(_, at)| at.ip_address);
+        Container {
+            id: all.id.unwrap_or_default(),
+            name: all.name.unwrap_or_default().trim_start_matches('/').to_owned(),
+            image: all.config.and_then(|config| config.image).unwrap_or_default(),
+            runs: state.running == Some(true),
+            removes_itself: all.host_config.and_then(|config| config.auto_remove) == Some(true),
+            exit_code: state.exit_code.unwrap_or(0),
+            published: published.collect(),
+            hosts: hosts.filter(|host| !host.is_empty()).collect(),
+            exposed: ports.keys().filter_map(number).collect(),
+        }
+    }
+}
+
+impl Container {
+    /// Where a listener may be.
+    fn doors(&self) -> Vec<String> {
+        if !self.published.is_empty() {
+            return self.published.iter().map(|(port, host)| format!("{host}:{port}")).collect();
+        }
+        self.hosts
+            .iter()
+            .flat_map(|host| self.exposed.iter().map(move |port| format!("{host}:{port}")))
+            .collect()
+    }
+}
+
+/// The containers that these words select, by their names.
+pub(super) async fn selected(engine: &Engine, words: &[String]) -> Result<Vec<Container>, String> {
+    let mut all = BTreeMap::new();
+    for word in words {
+        let failed = |error| format!("container {word}: {}", said(&error));
+        let ids = if word.contains('=') {
+            engine.labelled(word).await.map_err(failed)?
+        } else {
+            vec![word.clone()]
+        };
+        if ids.is_empty() {
+            return Err(format!("no container has the label {word}"));
+        }
+        for id in ids {
+            let one =
+                Container::from(engine.api.inspect_container(&id, None).await.map_err(failed)?);
+            // The engine also takes the first letters of any id.
+            if id != one.name && !(id.len() >= 12 && one.id.starts_with(&id)) {
+                return Err(format!("there is no container with the name {word}"));
+            }
+            all.insert(one.name.clone(), one);
+        }
+    }
+    Ok(all.into_values().collect())
+}
+
+/// Each broker with its address and its container.
+type Found = BTreeMap<NodeId, (String, Container)>;
+
+/// Gives each broker its container, and none two. A wrong match would break the wrong one, so a doubt is an error.
+fn matched(brokers: &[Broker], all: &[Container]) -> Result<Found, String> {
+    let mut found = Found::new();
+    for Broker { id, host, port } in brokers {
+        let address = format!("{host}:{port}");
+        let by_host: Vec<&Container> = all.iter().filter(|it| it.hosts.contains(host)).collect();
+        let mut by_port: Vec<&Container> = all
+            .iter()
+            .filter(|it| it.published.keys().any(|one| i64::from(*one) == i64::from(*port)))
+            .collect();
+        if by_port.len() > 1 {
+            by_port.retain(|it| it.doors().contains(&address));
+        }
+        match if by_host.is_empty() { &by_port[..] } else { &by_host[..] } {
+            [it] if found.values().all(|(_, other)| other != *it) => {
+                found.insert(*id, (address, (*it).clone()))
+            }
+            _ => {
+                return Err(format!(
+                    "broker {id} advertises {address}, which is neither a port that one of the containers publishes for it nor a container's address"
+                ));
+            }
+        };
+    }
+    Ok(found)
+}
+
+/// A search for brokers.
+pub(super) struct Search<'a> {
+    pub(super) engine: &'a Engine,
+    pub(super) words: &'a [String],
+    /// The only addresses to try, if there are any.
+    pub(super) bootstrap: Option<&'a str>,
+    pub(super) probe: &'a dyn MetadataProbe,
+    /// Whether the containers have just been started.
+    pub(super) is_starting: bool,
+}
+
+impl Search<'_> {
+    /// Waits up to `limit` for the brokers.
+    pub(super) async fn run(&self, limit: Duration) -> Result<Found, String> {
+        let deadline = Instant::now() + limit;
+        let mut newest = (0, Instant::now());
+        loop {
+            let all = self.running().await?;
+            match self.look(&all).await? {
+                Ok(found) => {
+                    newest = if found.len() == newest.0 {
+                        newest
+                    } else {
+                        (found.len(), Instant::now())
+                    };
+                    let is_patient = self.is_starting && newest.1.elapsed() < STRAGGLERS;
+                    if !(is_patient && may_grow(&found, &all)) {
+                        return Ok(found);
+                    }
+                }
+                Err(why) if Instant::now() >= deadline => {
+                    let names: Vec<&str> = all.iter().map(|it| it.name.as_str()).collect();
+                    return Err(format!(
+                        "no usable Kafka listener was found in the containers {}: {why}",
+                        names.join(", ")
+                    ));
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// The containers that run. One that has just been started and has failed is an error.
+    async fn running(&self) -> Result<Vec<Container>, String> {
+        let mut all = selected(self.engine, self.words).await?;
+        if let Some(it) = all.iter().find(|it| self.is_starting && !it.runs && it.exit_code != 0) {
+            let tail = logs::tail(self.engine, &it.id).await;
+            return Err(format!(
+                "the container {} ended with exit code {}:{tail}",
+                it.name, it.exit_code
+            ));
+        }
+        all.retain(|it| it.runs);
+        if all.is_empty() { Err("none of the containers is running".into()) } else { Ok(all) }
+    }
+
+    /// The brokers at the first usable listener, or why there is none yet. The outer error ends the search.
+    async fn look(&self, all: &[Container]) -> Result<Result<Found, String>, String> {
+        let doors: Vec<String> = match self.bootstrap {
+            Some(given) => given.split(',').map(|one| one.trim().to_owned()).collect(),
+            None => all.iter().flat_map(Container::doors).collect(),
+        };
+        let (mut silent, mut unusable, security) = (Vec::new(), None, self.probe.security());
+        for door in doors {
+            match self.probe.metadata(&door).await {
+                Ok(metadata) => match self.usable(&metadata.brokers, all).await {
+                    Ok(found) => return Ok(Ok(found)),
+                    Err(why) => unusable = Some(format!("at {door}, {why}")),
+                },
+                // Repeated attempts may lock the account.
+                Err(error @ ProbeError::Authentication { .. }) => {
+                    return Err(explain(&error, &security));
+                }
+                Err(error) => silent.push(explain(&error, &security)),
+            }
+        }
+        let silent = (!silent.is_empty()).then(|| silent.join("; "));
+        Ok(Err(unusable.or(silent).unwrap_or_else(|| "they publish no port".into())))
+    }
+
+    async fn usable(&self, brokers: &[Broker], all: &[Container]) -> Result<Found, String> {
+        let found = matched(brokers, all)?;
+        for (id, (address, _)) in &found {
+            let answer = self.probe.metadata(address).await;
+            answer.map_err(|error| {
+                format!("broker {id} advertises an address that this machine cannot use: {error}")
+            })?;
+        }
+        if found.is_empty() { Err("no broker is listed".into()) } else { Ok(found) }
+    }
+}
+
+/// Whether a container is no broker yet, but has a broker's image and, like it, ports or none.
+fn may_grow(found: &Found, all: &[Container]) -> bool {
+    let brokers = || found.values().map(|(_, it)| it);
+    let is_alike = |a: &Container, b: &Container| {
+        a.image == b.image && a.published.is_empty() == b.published.is_empty()
+    };
+    all.iter().any(|it| {
+        brokers().all(|broker| broker.id != it.id) && brokers().any(|broker| is_alike(broker, it))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn container(name: &str, image: &str, host: &str, published: Option<u16>) -> Container {
+        let bound =
+            published.map(|port| json!([{"HostIp": "0.0.0.0", "HostPort": port.to_string()}]));
+        let network = json!({"Ports": {"9092/tcp": bound}, "Networks": {"n": {"IPAddress": host}}});
+        let all = json!({"Id": name, "Name": format!("/{name}"), "Config": {"Image": image}, "NetworkSettings": network});
+        serde_json::from_value::<ContainerInspectResponse>(all).unwrap().into()
+    }
+
+    fn broker(id: i32, host: &str, port: u16) -> Broker {
+        Broker { id: NodeId(id), host: host.into(), port: port.into() }
+    }
+
+    #[test]
+    fn a_broker_belongs_to_the_container_with_its_port_or_address_and_never_to_a_guess() {
+        let all = [
+            container("a", "kafka", "10.0.0.1", Some(9092)),
+            container("b", "kafka", "10.0.0.2", Some(19092)),
+            container("controller", "kafka", "10.0.0.3", None),
+            container("console", "ui", "10.0.0.4", Some(8080)),
+        ];
+        assert_eq!([all[1].doors(), all[2].doors()], [["127.0.0.1:19092"], ["10.0.0.3:9092"]]);
+        let names = |brokers: &[Broker]| {
+            matched(brokers, &all)
+                .map(|found| Vec::from_iter(found.into_values().map(|(_, it)| it.name)))
+        };
+        assert_eq!(
+            names(&[broker(1, "localhost", 19092), broker(2, "localhost", 9092)]).unwrap(),
+            ["b", "a"]
+        );
+        assert_eq!(
+            names(&[broker(1, "10.0.0.2", 9092), broker(2, "10.0.0.1", 9092)]).unwrap(),
+            ["b", "a"]
+        );
+        assert!(
+            names(&[broker(1, "a", 9092), broker(2, "b", 9092)]).unwrap_err().contains("b:9092")
+        );
+        assert!(names(&[broker(1, "localhost", 29092)]).is_err());
+        let first = matched(&[broker(1, "localhost", 9092)], &all).unwrap();
+        let both =
+            matched(&[broker(1, "localhost", 9092), broker(2, "localhost", 19092)], &all).unwrap();
+        assert!(may_grow(&first, &all) && !may_grow(&both, &all));
+    }
+}
