@@ -383,6 +383,7 @@ async fn phases(
     let driver = cluster.driver();
     console.progress(&Phase::named(&match &plan.cluster.bootstrap {
         Some(addresses) => format!("attaching to {addresses}"),
+        None if plan.cluster.is_found() => format!("attaching to {}", driver.bootstrap_servers()),
         None => format!("starting {}", driver.name()),
     }));
     let limit = Duration::from_millis(plan.cluster.formation_limit_ms);

@@ -23,7 +23,8 @@ pub async fn form(
     let mut events = cluster.events();
     let forming = cluster.form(limit);
     tokio::pin!(forming);
-    let mut printed = (limit <= QUICK).then(Instant::now);
+    let mut printed =
+        (limit <= QUICK || cluster.driver().local_nodes().is_none()).then(Instant::now);
     let mut said = BTreeMap::new();
     loop {
         tokio::select! {

@@ -70,6 +70,10 @@ export function OwnClusterForm({ wanted, choices, choose }: Props) {
         {(file !== null || own.own) && ", and puts the files above next to it"}:
       </p>
       <Snippet label="Table for clusters.toml" text={description(own)} />
+      <p class="quiet">
+        For <a href="/manual/containers.html">brokers in containers</a> the table needs no commands: only{" "}
+        <code>compose = "FILE"</code>, or <code>containers = ["NAME", …]</code>.
+      </p>
       <p role="status">
         {isThere ? (
           <button type="button" class="button primary" onClick={() => choose(name)}>

@@ -115,11 +115,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return compare_two(left, right, args.json);
     }
     let mut plan = planned(args)?;
-    if args.no_start && plan.cluster.compose.is_some() {
-        return Err(usage(
-            "the brokers of a compose file are known only once it is started: leave out --no-start",
-        ));
-    }
     let this = std::env::current_exe()?;
     let console = Stderr { quiet };
     for note in perjury_run::warnings(&plan) {
@@ -129,6 +124,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let left_behind = super::leftovers::clean_up(&args.store);
     let folder = Scratch::new("doctor")?;
     let diagnosis = runtime.block_on(async {
+        if args.no_start && plan.cluster.compose.is_some() {
+            return unstarted_containers(&plan).await;
+        }
         let stop = CancellationToken::new();
         stop_on_signal(stop.clone());
         let guard = GuardCommand { program: this.clone(), args: vec!["guard".into()] };
@@ -185,6 +183,14 @@ fn planned(args: &Args) -> Result<RunPlan> {
     plan.validate().map_err(usage)?;
     clusters.admit(&plan, &BTreeSet::new()).map_err(usage)?;
     Ok(plan)
+}
+
+/// What can be known of a compose file before it is started.
+async fn unstarted_containers(plan: &RunPlan) -> Result<Diagnosis> {
+    perjury_run::check_files(&plan.cluster).map_err(|error| usage(error.to_string()))?;
+    let engine = perjury_cluster::drivers::containers::engine().await.map_err(usage)?;
+    let steps = vec![("engine", format!("{engine} answers"))];
+    Ok(Diagnosis { steps, faults: external_faults(|_| Ok(())), ..Diagnosis::default() })
 }
 
 /// What a run finds before it begins. The driver of a running cluster has passed address, TLS and login, or there would be none.
@@ -255,6 +261,12 @@ async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
         let tried = tokio::task::spawn_blocking(move || privileges_anywhere(nodes));
         return tried.await.unwrap_or_default();
     }
+    external_faults(|fault| driver.supports(fault))
+}
+
+fn external_faults(
+    supports: impl Fn(FaultKind) -> Result<(), String>,
+) -> Vec<(FaultKind, Result<(), String>)> {
     let of_nodes = [
         FaultKind::Kill,
         FaultKind::Stop,
@@ -262,7 +274,7 @@ async fn faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
         FaultKind::Restart,
         FaultKind::Isolate,
     ];
-    let of_nodes = of_nodes.into_iter().map(|fault| (fault, driver.supports(fault)));
+    let of_nodes = of_nodes.into_iter().map(|fault| (fault, supports(fault)));
     // The proxy needs nothing of the cluster or of this machine.
     let of_proxy = FaultKind::BREAKING
         .into_iter()

@@ -263,6 +263,33 @@ mod tests {
         assert!(why.contains("gone") && why.contains('3'), "{why}");
     }
 
+    #[tokio::test]
+    async fn the_command_for_logs_is_run_again_and_ends_with_its_follower() {
+        let dir = tempfile::tempdir().unwrap();
+        let line = "[UnifiedLog partition=t-0, dir=/data] Truncating to offset {node}";
+        let again =
+            format!("test -e {0} && sleep 600; touch {0}", dir.path().join("once").display());
+        let text =
+            format!("[[node]]\nid = 7\naddress = 'h:1'\nlogs = 'echo \"{line}\"; {again}'\n");
+        let node = read(&text).unwrap().addressed().unwrap().remove(0);
+        let bus = crate::EventBus::new(crate::Clock::starting_at(std::time::Instant::now()));
+        let (mut notes, path) = (bus.subscribe(), dir.path().join("undo.jsonl"));
+        let capture = LogCapture::new(node.id, dir.path().into(), bus)
+            .with_reader(Some(crate::drivers::kafka::read_line));
+        let follower =
+            tokio::spawn(follow(node, capture, Arc::new(UndoJournal::open(&path).unwrap())));
+        for _ in 0..2 {
+            let note = tokio::time::timeout(COMMAND_LIMIT, notes.recv()).await.unwrap().unwrap();
+            assert!(
+                matches!(note.seen, crate::Observation::Replica(said) if said.line.ends_with("offset 7"))
+            );
+        }
+        assert_eq!(crate::undo::pending(&path).unwrap().len(), 1);
+        follower.abort();
+        assert!(follower.await.unwrap_err().is_cancelled());
+        assert_eq!(crate::undo::pending(&path).unwrap(), []);
+    }
+
     #[test]
     fn what_is_wrong_in_a_layout_is_named() {
         let error = read("[[node]]\nid = 1\naddress = 'h:1'\nkil = 'x'\n").unwrap_err();

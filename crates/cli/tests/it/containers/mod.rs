@@ -118,7 +118,7 @@ fn an_unclean_election_is_explained_from_the_containers_logs_and_from_their_file
         command(&podman, &args, &["pause follower at 3s for 22s", "kill leader at 24s for 25s"]);
     let live = report(run.env("UNCLEAN", "true"));
     assert_eq!(live["contract"]["config"]["unclean_leader_election"], true);
-    assert!(live["ledger"]["fates"]["lost"].as_u64().unwrap() > 0, "{:#}", live["ledger"]);
+    assert!(live["ledger"]["lost"].as_u64().unwrap() > 0, "{:#}", live["ledger"]);
     assert!(causes(&live).contains(&"unclean-election"), "{:#}", live["findings"]);
 
     let run = latest(&podman.path("store"));

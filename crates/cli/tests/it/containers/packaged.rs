@@ -79,8 +79,10 @@ jobs:
         .env("ACT_DISABLE_VERSION_CHECK", "1");
     let output = ended_within(act.current_dir(&project).env("HOME", dir.path()), PATIENCE);
     let said = stdout(&output) + &stderr(&output);
-    eprintln!("{said}");
-    assert!(!output.status.success() && said.contains("::error") && said.contains("Summary"));
+    assert!(
+        !output.status.success() && said.contains("::error") && said.contains("Summary"),
+        "{said}"
+    );
     let verified =
         Command::new(PROGRAM).arg("verify").arg(dir.path().join("code-1.zip")).output().unwrap();
     assert!(

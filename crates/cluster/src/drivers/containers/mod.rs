@@ -54,6 +54,14 @@ pub async fn names(words: &[String]) -> Result<Vec<String>, String> {
     Ok(all.into_iter().filter(|one| one.runs).map(|one| one.name).collect())
 }
 
+/// The address of this machine's container engine, once it has answered.
+///
+/// # Errors
+/// A sentence that says how to get one.
+pub async fn engine() -> Result<String, String> {
+    Ok(Engine::of_this_machine().await?.host)
+}
+
 impl Containers {
     /// Starts the containers of a compose file, and waits up to `limit` for the brokers among them or among the running ones. `bootstrap`
     /// chooses a listener.
