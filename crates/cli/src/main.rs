@@ -102,7 +102,7 @@ enum Command {
     Calibrate(commands::calibrate::Args),
     /// Simulate a history, with defects of your choice.
     Generate(commands::generate::Args),
-    /// Start a node of the embedded cluster, or list its bugs.
+    /// Start the embedded cluster for your own tests, or list its bugs.
     Testbed(commands::testbed::Args),
     /// Print the script that completes commands and options in a shell.
     Completions(commands::manuals::Completions),
@@ -154,7 +154,7 @@ fn main() -> ExitCode {
         Command::Reindex(reindex) => commands::store::reindex(&reindex),
         Command::Prune(prune) => commands::store::prune(&prune),
         Command::Token(token) => commands::token::run(&token),
-        Command::Testbed(testbed) => commands::testbed::run(testbed),
+        Command::Testbed(testbed) => commands::testbed::run(testbed, args.quiet),
         Command::Shard(shard) => spark::shard(&shard),
         Command::Guard => commands::guard(),
     };
@@ -188,7 +188,7 @@ fn end_with_input() {
 fn start_logs(args: &Args) {
     let default = match (args.verbose, &args.command) {
         // A node's log is data: the driver keeps it, and the report shows it.
-        (_, Command::Testbed(_)) => perjury_testbed::DEFAULT_LOG_FILTER,
+        (_, Command::Testbed(testbed)) if testbed.is_node() => perjury_testbed::DEFAULT_LOG_FILTER,
         (0, _) => "warn",
         (1, _) => "info,librdkafka=off",
         _ => "debug",

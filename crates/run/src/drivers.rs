@@ -13,7 +13,9 @@ use perjury_cluster::drivers::kafka::{self, Kafka, KafkaOptions};
 use perjury_cluster::drivers::tansu::Tansu;
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
 use perjury_cluster::probe::{Login, Security};
-use perjury_cluster::{ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext};
+use perjury_cluster::{
+    Cluster, ClusterOptions, Driver, DriverError, KafkaProbe, MetadataProbe, RunContext,
+};
 use perjury_secrets::is_secret_name;
 use perjury_testbed::BrokerProperties;
 use perjury_worker::plan::ClientSettings;
@@ -200,6 +202,29 @@ fn program(plan: &ClusterPlan) -> Result<PathBuf, RunError> {
     plan.binary.clone().ok_or_else(|| {
         RunError::Plan(format!("the driver {} needs the path of the node's binary", plan.driver))
     })
+}
+
+/// The embedded cluster of a plan, for clients other than a run's. With `port` its nodes listen there and on the following ports, and use as
+/// many again among themselves.
+///
+/// # Errors
+/// [`RunError::Plan`] when the ports end before that.
+pub fn testbed_alone(
+    plan: &ClusterPlan,
+    port: Option<u16>,
+    this: &Path,
+    context: RunContext,
+) -> Result<Cluster, RunError> {
+    let mut options = options_of_testbed(plan, settings(plan)?, this);
+    if let Some(first) = port {
+        let nth = |n: u32| u16::try_from(u32::from(first) + n).ok();
+        let ports: Option<Vec<(u16, u16)>> =
+            (0..plan.nodes).map(|n| nth(n).zip(nth(plan.nodes + n))).collect();
+        let few =
+            || RunError::Plan(format!("there are not {} ports from {first} on", 2 * plan.nodes));
+        options.ports = Some(ports.ok_or_else(few)?);
+    }
+    Ok(Cluster::new(Arc::new(testbed::driver(options, context)), ClusterOptions::default()))
 }
 
 fn options_of_testbed(

@@ -42,7 +42,7 @@ pub use broker_logs::{BrokerLogError, with_broker_logs};
 pub use clusters::{Author, Clusters, ClustersError, ResolveContext};
 pub use command_line::{command_line, quoted};
 pub use console::{Console, Phase};
-pub use drivers::{check_files, driver, fetch, options};
+pub use drivers::{check_files, driver, fetch, options, testbed_alone};
 pub use execute::{Finished, RunError, run};
 pub use follow::Follower;
 pub use forming::{form, line};

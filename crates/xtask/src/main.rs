@@ -75,6 +75,8 @@ enum Command {
     Secured,
     /// Test Apache Kafka in containers, the image and the GitHub Action. Needs root.
     Containers,
+    /// Compare what Java's clients and Kafka Streams see on the embedded cluster and on Apache Kafka.
+    Applications,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -98,6 +100,7 @@ fn run(command: Command) -> Result<()> {
         Command::Web => web::build(),
         Command::Wheel => wheel::build(),
         Command::Image(args) => image::build(&args),
+        Command::Applications => test::applications(),
         Command::Containers => test::containers(),
         Command::Install => install::run(),
         Command::Lint => lint::run(),

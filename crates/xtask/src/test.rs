@@ -44,6 +44,18 @@ pub(crate) fn secured() -> Result<()> {
     sh(&cargo(), &["test", "--workspace", "--test", "it", "--", "secured::", "--include-ignored"])
 }
 
+/// Runs the tests that compile Java.
+pub(crate) fn applications() -> Result<()> {
+    java()?;
+    if !exists("javac") {
+        debian("default-jdk-headless")?;
+    }
+    sh(
+        &cargo(),
+        &["test", "--workspace", "--test", "it", "--", "applications::", "--include-ignored"],
+    )
+}
+
 /// Runs the tests that need Podman or act. They get a network of their own, so that Podman's bridges and packet rules end with them.
 pub(crate) fn containers() -> Result<()> {
     java()?;

@@ -1,4 +1,6 @@
-//! `perjury testbed`: one node of the embedded cluster, and what bugs it can have.
+//! `perjury testbed`: the embedded cluster by itself, one of its nodes, and what bugs it can have.
+
+mod start;
 
 use crate::exit::usage;
 use crate::output;
@@ -17,6 +19,8 @@ pub(crate) struct Args {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Start the cluster for your own clients and tests, and print its addresses.
+    Start(start::Args),
     /// Run one node in the foreground.
     Node {
         /// The node's configuration, a JSON file.
@@ -27,8 +31,16 @@ enum Command {
     Bugs,
 }
 
-pub(crate) fn run(args: Args) -> Result<ExitCode> {
+impl Args {
+    /// Whether this process is a node, which logs what a broker does.
+    pub(crate) fn is_node(&self) -> bool {
+        matches!(self.command, Command::Node { .. })
+    }
+}
+
+pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
     match args.command {
+        Command::Start(start) => start::run(&start, quiet),
         Command::Bugs => {
             for bug in Bug::ALL {
                 output::write(&format!("{bug}\t{}", bug.summary()))?;

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 #![expect(clippy::print_stderr, reason = "a test that is left out says so")]
 
+mod applications;
 mod bucket;
 mod calibrate;
 mod campaign;

@@ -13,14 +13,15 @@ use kafka_protocol::protocol::{
 };
 
 use super::{
-    Context, Pending, Reply, admin, fetch, groups, metadata, offsets, produce, topics, transactions,
+    Context, Pending, Reply, admin, configs, fetch, group_admin, groups, metadata, offsets,
+    produce, topics, transaction_admin, transactions,
 };
 use crate::wire::response_frame;
 
 /// Every request with its lowest and highest version. Produce stays below 10 and Fetch below 13, so
 /// that neither topic ids nor the node endpoints of KIP-951 appear in them. EndTxn stays below 5,
 /// with which clients would leave it to the server to add partitions (KIP-890).
-const SUPPORTED: [(ApiKey, i16, i16); 27] = [
+const SUPPORTED: [(ApiKey, i16, i16); 35] = [
     (ApiKey::Produce, 3, 9),
     (ApiKey::Fetch, 4, 12),
     (ApiKey::ListOffsets, 1, 7),
@@ -49,6 +50,14 @@ const SUPPORTED: [(ApiKey, i16, i16); 27] = [
     (ApiKey::CreatePartitions, 0, 3),
     (ApiKey::DescribeCluster, 0, 0),
     (ApiKey::ConsumerGroupHeartbeat, 1, 1),
+    (ApiKey::IncrementalAlterConfigs, 0, 1),
+    (ApiKey::ListGroups, 0, 5),
+    (ApiKey::DescribeGroups, 0, 5),
+    (ApiKey::ConsumerGroupDescribe, 0, 0),
+    (ApiKey::DeleteGroups, 0, 2),
+    (ApiKey::ListTransactions, 0, 1),
+    (ApiKey::DescribeTransactions, 0, 0),
+    (ApiKey::DescribeProducers, 0, 0),
 ];
 
 /// How to answer one request.
@@ -131,13 +140,20 @@ pub(super) async fn dispatch(
         let reply = old.with(&api_versions(ResponseError::UnsupportedVersion.code()));
         return Ok((*key == ApiKey::ApiVersions).then(|| std::future::ready(reply).boxed()));
     }
-    let mut call = Call { context, body: frame, answer };
-    let pending = match key {
+    handle(*key, Call { context, body: frame, answer }).await.map(Some)
+}
+
+async fn handle(key: ApiKey, mut call: Call<'_>) -> io::Result<Pending> {
+    let (context, answer) = (call.context, call.answer);
+    match key {
         // Batches take effect in the order of their arrival, whatever they have to wait for.
         ApiKey::Produce => Ok(produce::handle(context, call.decode()?, answer).await),
         ApiKey::Fetch => call.later(fetch::handle),
         ApiKey::ListOffsets => call.now(offsets::list_offsets),
         ApiKey::OffsetForLeaderEpoch => call.now(offsets::offset_for_leader_epoch),
+        ApiKey::Metadata if context.plane.config.properties.creates_topics() => {
+            call.later(metadata::creating)
+        }
         ApiKey::Metadata => call.now(metadata::handle),
         ApiKey::FindCoordinator => call.later(groups::find_coordinator),
         ApiKey::JoinGroup => call.later(groups::join),
@@ -157,19 +173,27 @@ pub(super) async fn dispatch(
         ApiKey::DeleteTopics => call.later(topics::delete),
         ApiKey::CreatePartitions => call.later(admin::create_partitions),
         ApiKey::DeleteRecords => call.later(admin::delete_records),
-        ApiKey::AlterConfigs => call.later(admin::alter_configs),
-        ApiKey::DescribeConfigs => call.now(admin::describe_configs),
+        ApiKey::AlterConfigs => call.later(configs::alter),
+        ApiKey::IncrementalAlterConfigs => call.later(configs::alter_incrementally),
+        ApiKey::DescribeConfigs => call.now(configs::describe),
+        ApiKey::ListGroups => call.later(group_admin::list),
+        ApiKey::DescribeGroups => call.later(group_admin::describe),
+        ApiKey::ConsumerGroupDescribe => call.later(group_admin::describe_consumers),
+        ApiKey::DeleteGroups => call.later(group_admin::delete),
+        ApiKey::ListTransactions => call.later(transaction_admin::list),
+        ApiKey::DescribeTransactions => call.later(transaction_admin::describe),
+        ApiKey::DescribeProducers => call.now(transaction_admin::describe_producers),
         ApiKey::DescribeCluster => call.now(admin::describe_cluster),
         _ => Ok(std::future::ready(answer.with(&api_versions(0))).boxed()),
-    };
-    pending.map(Some)
+    }
 }
 
 fn api_versions(error_code: i16) -> ApiVersionsResponse {
     let offered = SUPPORTED.iter().map(|(key, min, max)| {
+        // Older releases of librdkafka compress only for a broker that lists Produce 0, which they never send. Kafka 4 does the same.
         ApiVersion::default()
             .with_api_key(*key as i16)
-            .with_min_version(*min)
+            .with_min_version(if *key == ApiKey::Produce { 0 } else { *min })
             .with_max_version(*max)
     });
     ApiVersionsResponse::default().with_error_code(error_code).with_api_keys(offered.collect())

@@ -202,13 +202,12 @@ pub(super) async fn consumer_heartbeat(
     answer: Answer,
 ) -> Reply {
     let response = ConsumerGroupHeartbeatResponse::default();
-    if request.subscribed_topic_regex.is_some_and(|pattern| !pattern.is_empty()) {
-        return answer.with(&response.with_error_code(ResponseError::InvalidRequest.code()));
-    }
     let names = request.subscribed_topic_names;
     let heartbeat = Heartbeat {
         member_id: request.member_id.to_string(),
         epoch: request.member_epoch,
+        pattern: request.subscribed_topic_regex.map(|pattern| pattern.to_string()),
+        existing: Vec::new(),
         topics: names.map(|names| names.iter().map(|name| name.to_string()).collect()),
         owned: request.topic_partitions.map(|topics| {
             topics.iter().flat_map(|t| t.partitions.iter().map(|p| (t.topic_id, *p))).collect()

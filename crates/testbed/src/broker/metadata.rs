@@ -1,6 +1,9 @@
 //! Metadata, from the image that this node has applied.
 
+use std::sync::Arc;
+
 use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -9,6 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::dispatch::Answer;
+use super::topics::{create_one, deadline};
 use super::{Context, Reply};
 use crate::control::image::{Image, NO_LEADER, PartitionState, TopicState, broker_id};
 use crate::{coordinator, settings};
@@ -16,7 +20,31 @@ use crate::{coordinator, settings};
 /// What a broker answers that knows no leader epochs.
 const NO_EPOCH: i32 = -1;
 
-/// Answers Metadata. Topics are never created by it.
+/// How long the creation of a topic may hold up an answer, in milliseconds.
+const CREATE_MS: i32 = 5_000;
+
+/// Answers Metadata after creating the topics that it names, if it allows that. One that cannot be created is unknown.
+pub(super) async fn creating(
+    context: Arc<Context>,
+    request: MetadataRequest,
+    answer: Answer,
+) -> Reply {
+    let named = request.topics.iter().flatten().filter_map(|topic| topic.name.clone());
+    for name in named.filter(|_| request.allow_auto_topic_creation) {
+        if !context.plane.image().topics.contains_key(name.as_str()) {
+            let topic = CreatableTopic::default()
+                .with_name(name)
+                .with_num_partitions(-1)
+                .with_replication_factor(-1);
+            if let Err((_, why)) = create_one(&context, &topic, false, deadline(CREATE_MS)).await {
+                tracing::debug!(why, "a topic was not created automatically");
+            }
+        }
+    }
+    handle(&context, &request, answer)
+}
+
+/// Answers Metadata.
 pub(super) fn handle(context: &Context, request: &MetadataRequest, answer: Answer) -> Reply {
     let image = context.plane.image();
     let everything = match &request.topics {
@@ -59,6 +87,8 @@ fn find(
     name: Option<&TopicName>,
     id: Uuid,
 ) -> MetadataResponseTopic {
+    // Java's clients ask by id with an empty name.
+    let name = name.filter(|name| !name.is_empty() || id.is_nil());
     let by_name = name.and_then(|name| image.topics.get_key_value(name.as_str()));
     let found = match name {
         Some(_) => by_name,

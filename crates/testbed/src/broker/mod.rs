@@ -5,13 +5,16 @@
 //! order.
 
 mod admin;
+mod configs;
 mod dispatch;
 mod fetch;
+mod group_admin;
 mod groups;
 mod metadata;
 mod offsets;
 mod produce;
 mod topics;
+mod transaction_admin;
 mod transactions;
 
 use std::io;

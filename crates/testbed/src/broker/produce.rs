@@ -14,18 +14,20 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 
 use super::dispatch::Answer;
 use super::{Context, Pending, Reply};
+use crate::clock::now_ms;
+use crate::control::image::TopicState;
 use crate::coordinator;
 use crate::coordinator::transactions::Producer;
 use crate::log::batch::{self, BatchError, BatchHeader};
 use crate::replica::partition::Partition;
 use crate::replica::types::{Appended, Conditions, ReplicaError};
-
-/// Largest batch in bytes (Kafka's default `max.message.bytes`).
-const MAX_BATCH_BYTES: usize = 1_048_588;
+use crate::settings::{APPEND_TIME, MESSAGE_BYTES, MESSAGE_BYTES_DEFAULT, TIMESTAMP_TYPE};
 
 /// What became of the batch for one partition.
 struct Attempt {
     index: i32,
+    /// The time that the broker gives the records, if it does.
+    append_time: Option<i64>,
     result: Result<(Arc<Partition>, Appended), ReplicaError>,
 }
 
@@ -99,15 +101,20 @@ async fn append_all(
     let mut topics = Vec::new();
     for topic in data {
         let mut attempts = Vec::new();
+        let stamps = |state: &TopicState| {
+            state.configs.get(TIMESTAMP_TYPE).is_some_and(|kind| kind == APPEND_TIME)
+        };
+        let append_time =
+            context.plane.image().topics.get(topic.name.as_str()).is_some_and(stamps).then(now_ms);
         for data in topic.partition_data {
             let index = data.index;
             let result = match terms.acks {
                 _ if terms.refused => Err(ResponseError::RequestTimedOut.into()),
                 0 | 1 if id.is_some() => Err(ResponseError::InvalidRequiredAcks.into()),
-                -1..=1 => append(&context, &topic.name, data, terms.acks, id).await,
+                -1..=1 => append(&context, &topic.name, data, (terms.acks, append_time), id).await,
                 _ => Err(ResponseError::InvalidRequiredAcks.into()),
             };
-            attempts.push(Attempt { index, result });
+            attempts.push(Attempt { index, append_time, result });
         }
         topics.push((topic.name, attempts));
     }
@@ -118,7 +125,7 @@ async fn append(
     context: &Context,
     topic: &TopicName,
     data: PartitionProduceData,
-    acks: i16,
+    (acks, append_time): (i16, Option<i64>),
     transactional_id: Option<&str>,
 ) -> Result<(Arc<Partition>, Appended), ReplicaError> {
     if coordinator::is_internal(topic) {
@@ -126,7 +133,13 @@ async fn append(
     }
     let partition = context.serving(topic, data.index)?;
     let bytes: Bytes = data.records.unwrap_or_default();
-    if bytes.len() > MAX_BATCH_BYTES {
+    let limit = context
+        .plane
+        .image()
+        .topics
+        .get(topic.as_str())
+        .and_then(|topic| topic.number(MESSAGE_BYTES));
+    if i64::try_from(bytes.len()).unwrap_or(i64::MAX) > limit.unwrap_or(MESSAGE_BYTES_DEFAULT) {
         return Err(ResponseError::MessageTooLarge.into());
     }
     let header = batch::check_produced(&bytes).map_err(|error| match error {
@@ -142,7 +155,13 @@ async fn append(
         None => None,
     };
     let conditions = Conditions { acks_all: acks == -1, last_ended, ..Conditions::default() };
-    let appended = partition.produce(&bytes, &header, conditions);
+    let appended = match append_time {
+        None => partition.produce(&bytes, &header, conditions),
+        Some(now) => {
+            let (bytes, header) = batch::with_append_time(&bytes, &header, now);
+            partition.produce(&bytes.into(), &header, conditions)
+        }
+    };
     if let Err(ReplicaError::Storage(source)) = &appended {
         context.replicas.storage_failed("partition log", source);
     }
@@ -206,7 +225,10 @@ async fn acknowledge(
             tokio::time::sleep(delay).await;
         }
     }
-    response.with_base_offset(appended.base_offset).with_log_start_offset(partition.start_offset())
+    response
+        .with_log_append_time_ms(attempt.append_time.unwrap_or(-1))
+        .with_base_offset(appended.base_offset)
+        .with_log_start_offset(partition.start_offset())
 }
 
 impl Context {

@@ -63,7 +63,7 @@ pub(super) async fn create(
     answer.with(&CreateTopicsResponse::default().with_topics(join_all(results).await))
 }
 
-async fn create_one(
+pub(super) async fn create_one(
     context: &Context,
     topic: &CreatableTopic,
     validate_only: bool,
@@ -107,8 +107,12 @@ fn validate(plane: &ControlPlane, topic: &CreatableTopic) -> Result<CreateTopic,
         let message = "replica assignments cannot be chosen".to_owned();
         return Err((ResponseError::InvalidReplicaAssignment, message));
     }
-    let partitions = match topic.num_partitions {
-        -1 => 1,
+    let asked = if topic.num_partitions == -1 {
+        plane.config.properties.partitions()
+    } else {
+        topic.num_partitions
+    };
+    let partitions = match asked {
         count @ 1..=PARTITION_LIMIT => count.unsigned_abs(),
         count => {
             let message = format!("{count} partitions; 1 to {PARTITION_LIMIT} are possible");

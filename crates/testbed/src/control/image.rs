@@ -62,6 +62,11 @@ impl TopicState {
         self.configs.get(name).is_some_and(|value| value == "true")
     }
 
+    /// The value of a numeric setting, if it is set.
+    pub(crate) fn number(&self, name: &str) -> Option<i64> {
+        self.configs.get(name)?.parse().ok()
+    }
+
     /// Whether it is compacted.
     pub(crate) fn is_compacted(&self) -> bool {
         self.configs.get(CLEANUP_POLICY).is_some_and(|value| value.contains("compact"))

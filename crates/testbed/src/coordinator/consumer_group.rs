@@ -4,6 +4,8 @@
 //! target, in its old epoch. Then it moves to the group's epoch, and is given the partitions of its target as they become free. A static
 //! member leaves and joins like any other.
 
+mod view;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -25,6 +27,10 @@ pub(crate) struct Heartbeat {
     pub(crate) epoch: i32,
     pub(crate) topics: Option<BTreeSet<String>>,
     pub(crate) owned: Option<Partitions>,
+    /// The pattern that it subscribes to, if that has changed; empty for none.
+    pub(crate) pattern: Option<String>,
+    /// The topics that a pattern may match.
+    pub(crate) existing: Vec<String>,
 }
 
 /// What the coordinator sends to a member.
@@ -41,6 +47,11 @@ struct Member {
     /// The epoch before: the answer with the new one may have been lost.
     previous_epoch: i32,
     topics: BTreeSet<String>,
+    /// The pattern that it subscribes to, and the topics that matched at its last heartbeat.
+    #[serde(default)]
+    pattern: Option<String>,
+    #[serde(default)]
+    matched: BTreeSet<String>,
     target: Partitions,
     /// The assignment that it was last sent.
     assigned: Partitions,
@@ -74,7 +85,8 @@ impl ConsumerGroup {
         now: Instant,
         partitions_of: impl Fn(&str) -> Partitions,
     ) -> Result<Instruction, ResponseError> {
-        let Heartbeat { member_id: id, epoch, topics, owned } = request;
+        let Heartbeat { member_id: id, epoch, topics, owned, pattern, existing } = request;
+        pattern.as_deref().map(whole_name).transpose()?;
         let (group, heard) = (&mut self.record, &mut self.heard);
         group.members.retain(|id, _| now - *heard.entry(id.clone()).or_insert(now) < SESSION);
         heard.retain(|id, _| group.members.contains_key(id));
@@ -93,6 +105,12 @@ impl ConsumerGroup {
         if let Some(topics) = topics {
             member.topics = topics;
         }
+        member.pattern = pattern.or(member.pattern.take()).filter(|pattern| !pattern.is_empty());
+        let pattern = member.pattern.as_deref().map(whole_name).transpose()?;
+        member.matched = existing
+            .into_iter()
+            .filter(|name| pattern.as_ref().is_some_and(|pattern| pattern.is_match(name)))
+            .collect();
         if let Some(owned) = owned.filter(|owned| *owned == member.assigned) {
             member.owned = owned;
         }
@@ -121,14 +139,23 @@ impl ConsumerGroup {
     }
 }
 
+/// A subscription's pattern, which has to match the whole name of a topic.
+fn whole_name(pattern: &str) -> Result<regex::Regex, ResponseError> {
+    regex::Regex::new(&format!("^(?:{pattern})$"))
+        .map_err(|_| ResponseError::InvalidRegularExpression)
+}
+
 impl ConsumerGroupRecord {
     /// Deals the partitions of each topic out to its subscribers in turn.
     fn assign(&mut self, partitions_of: impl Fn(&str) -> Partitions) {
         let mut targets = vec![Partitions::new(); self.members.len()];
-        let topics: BTreeSet<&String> = self.members.values().flat_map(|m| &m.topics).collect();
+        let topics: BTreeSet<&String> =
+            self.members.values().flat_map(|m| m.topics.union(&m.matched)).collect();
         for topic in topics {
             let members = self.members.values().enumerate();
-            let subscribers = members.filter(|(_, member)| member.topics.contains(topic));
+            let subscribers = members.filter(|(_, member)| {
+                member.topics.contains(topic) || member.matched.contains(topic)
+            });
             for (partition, (at, _)) in partitions_of(topic).into_iter().zip(subscribers.cycle()) {
                 targets[at].insert(partition);
             }
@@ -170,7 +197,8 @@ mod tests {
         now: Instant,
     ) -> Result<Instruction, ResponseError> {
         let (topics, owned) = (Some(["t".to_owned()].into()), Some(partitions(owned)));
-        let request = Heartbeat { member_id: id.into(), epoch, topics, owned };
+        let request =
+            Heartbeat { member_id: id.into(), epoch, topics, owned, ..Heartbeat::default() };
         group.heartbeat(request, now, |_| partitions(&[0, 1]))
     }
 

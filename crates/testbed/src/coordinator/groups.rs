@@ -11,7 +11,8 @@ use tokio::sync::oneshot;
 use super::consumer_group::{Heartbeat, Instruction};
 use super::membership::{JoinRequest, Joined, SyncStep, Synced};
 use super::offsets::{
-    Commit, GroupShard, OffsetKey, commit_record, consumer_group_record, group_record,
+    Commit, GroupShard, OffsetKey, Protocol, commit_record, consumer_group_record, group_record,
+    group_tombstone,
 };
 use super::shard::Shard;
 use super::{Coordinators, partition_of};
@@ -33,7 +34,11 @@ pub(crate) struct Caller {
 pub(crate) type FetchedOffset = (OffsetKey, Result<Option<Commit>, ResponseError>);
 
 impl Coordinators {
-    async fn group_shard(&self, group: &str) -> Result<Arc<Shard<GroupShard>>, ResponseError> {
+    /// The state that holds a group, if this node coordinates it.
+    pub(crate) async fn group_shard(
+        &self,
+        group: &str,
+    ) -> Result<Arc<Shard<GroupShard>>, ResponseError> {
         if group.is_empty() {
             return Err(ResponseError::InvalidGroupId);
         }
@@ -155,6 +160,15 @@ impl Coordinators {
             let before = state.consumer_groups.entry(group.to_owned()).or_default();
             // What cannot be written has not happened.
             let mut after = before.clone();
+            let heartbeat = Heartbeat {
+                existing: image
+                    .topics
+                    .keys()
+                    .filter(|name| !super::is_internal(name))
+                    .cloned()
+                    .collect(),
+                ..heartbeat
+            };
             let reply = after.heartbeat(heartbeat, Instant::now(), partitions_of);
             if after.record != before.record {
                 shard.append(&state, &[consumer_group_record(group, &after.record)], None)?;
@@ -175,6 +189,28 @@ impl Coordinators {
         let mut state = shard.lock();
         let group = state.groups.get_mut(group).ok_or(ResponseError::UnknownMemberId)?;
         group.leave(member, Instant::now())
+    }
+
+    /// Deletes a group without members, and its offsets.
+    ///
+    /// # Errors
+    /// This node does not coordinate the group, there is none, or it has members.
+    pub(crate) async fn delete_group(&self, group: &str) -> Result<(), ResponseError> {
+        let shard = self.group_shard(group).await?;
+        let offset = {
+            let mut state = shard.lock();
+            let is_used = match state.protocol(group).ok_or(ResponseError::GroupIdNotFound)? {
+                Protocol::Classic(classic) => classic.is_some_and(|group| group.state() != "Empty"),
+                Protocol::Consumer(group) => group.state() != "Empty",
+            };
+            if is_used {
+                return Err(ResponseError::NonEmptyGroup);
+            }
+            let offset = shard.append(&state, &[group_tombstone(group)], None)?;
+            state.delete(group);
+            offset
+        };
+        shard.settled(&self.plane, offset).await
     }
 
     /// Commits offsets. With a transaction, of producer id and epoch, they count when it commits.

@@ -6,6 +6,8 @@
 //! own place again, and nobody else notices. That is not written to the log: a successor coordinator does not know the new
 //! client, which then joins once more.
 
+mod view;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! Committed offsets, and with them the state of one partition of `__consumer_offsets`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
@@ -73,7 +73,50 @@ pub(crate) fn consumer_group_record(group: &str, record: &ConsumerGroupRecord) -
     (to_json(&Key::ConsumerGroup { group: group.to_owned() }), Some(to_json(record)))
 }
 
+/// The record that deletes a group with its offsets.
+pub(crate) fn group_tombstone(group: &str) -> KeyValue {
+    (to_json(&Key::Group { group: group.to_owned() }), None)
+}
+
+/// What kind of group a name belongs to.
+#[derive(Debug)]
+pub(crate) enum Protocol<'a> {
+    /// A classic one; without any state if it has only offsets.
+    Classic(Option<&'a Group>),
+    /// One of KIP-848.
+    Consumer(&'a ConsumerGroup),
+}
+
 impl GroupShard {
+    /// The names of all groups.
+    pub(crate) fn names(&self) -> BTreeSet<&String> {
+        self.groups
+            .keys()
+            .chain(self.consumer_groups.keys())
+            .chain(self.offsets.keys().map(|key| &key.0))
+            .collect()
+    }
+
+    /// The group of this name, if there is one.
+    pub(crate) fn protocol(&self, name: &str) -> Option<Protocol<'_>> {
+        let classic = self.groups.get(name);
+        match self.consumer_groups.get(name) {
+            Some(group) if classic.is_none_or(|classic| classic.state() == "Empty") => {
+                Some(Protocol::Consumer(group))
+            }
+            _ => (classic.is_some() || !self.keys_of(name).is_empty())
+                .then_some(Protocol::Classic(classic)),
+        }
+    }
+
+    /// Forgets a group and its offsets.
+    pub(crate) fn delete(&mut self, group: &str) {
+        self.groups.remove(group);
+        self.consumer_groups.remove(group);
+        self.offsets.retain(|key, _| key.0 != group);
+        self.pending.values_mut().for_each(|commits| commits.retain(|(key, _)| key.0 != group));
+    }
+
     /// Lets time pass for all groups.
     pub(crate) fn tick(&mut self, now: Instant) {
         for group in self.groups.values_mut() {
@@ -135,8 +178,10 @@ impl Replay for GroupShard {
         }
         let mut commits = Vec::new();
         for record in records {
-            let (Some(key), Some(value)) = (record.key, record.value) else { continue };
+            let Some(key) = record.key else { continue };
+            let value = record.value.unwrap_or_default();
             match serde_json::from_slice(key) {
+                Ok(Key::Group { group }) if record.value.is_none() => self.delete(&group),
                 Ok(Key::Offset { group, topic, partition }) => {
                     if let Ok(commit) = serde_json::from_slice(value) {
                         commits.push(((group, topic, partition), commit));

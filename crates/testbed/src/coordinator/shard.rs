@@ -153,6 +153,25 @@ impl<S: Replay> Shards<S> {
         *held = Some(Arc::clone(&shard));
         Ok(shard)
     }
+
+    /// The states of all partitions that this node leads.
+    ///
+    /// # Errors
+    /// One of them is still being loaded.
+    pub(crate) async fn led(
+        &self,
+        plane: &ControlPlane,
+        replicas: &ReplicaManager,
+    ) -> Result<Vec<Arc<Shard<S>>>, ResponseError> {
+        let mut all = Vec::new();
+        for index in 0..super::PARTITIONS.cast_signed() {
+            match self.get(plane, replicas, index).await {
+                Err(ResponseError::NotCoordinator) => {}
+                shard => all.push(shard?),
+            }
+        }
+        Ok(all)
+    }
 }
 
 /// Waits until what earlier leaders left is committed, then replays it.

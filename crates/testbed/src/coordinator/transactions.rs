@@ -51,14 +51,14 @@ pub(crate) struct Transaction {
     pub(crate) epoch: i16,
     /// The epoch before; a producer that asks for a new one again still has it (KIP-360).
     previous_epoch: i16,
-    timeout_ms: u64,
+    pub(crate) timeout_ms: u64,
     /// Counts transactions.
     pub(crate) ordinal: i64,
     pub(crate) phase: Phase,
     pub(crate) partitions: BTreeSet<TopicPartition>,
     /// When this node saw it begin.
     #[serde(skip)]
-    began: Option<Instant>,
+    pub(crate) began: Option<Instant>,
     /// When a leader first asked whether it may append a batch of it.
     #[serde(skip)]
     verified: Option<Instant>,
@@ -166,7 +166,11 @@ enum Init {
 }
 
 impl Coordinators {
-    async fn transaction_shard(&self, id: &str) -> Result<TransactionsOf, ResponseError> {
+    /// The state that holds a transactional id, if this node coordinates it.
+    pub(crate) async fn transaction_shard(
+        &self,
+        id: &str,
+    ) -> Result<TransactionsOf, ResponseError> {
         if id.is_empty() {
             return Err(ResponseError::InvalidRequest);
         }

@@ -18,7 +18,8 @@ const PREFIX_BYTES: usize = 12;
 /// Where the part covered by the CRC begins.
 const CRC_START: usize = 21;
 
-const COMPRESSION_MASK: i16 = 0x07;
+pub(super) const COMPRESSION_MASK: i16 = 0x07;
+const LOG_APPEND_TIME: i16 = 0x08;
 pub(super) const TRANSACTIONAL: i16 = 0x10;
 pub(super) const CONTROL: i16 = 0x20;
 
@@ -198,14 +199,13 @@ pub(crate) fn stamp(batch: &mut [u8], base_offset: i64, leader_epoch: i32) {
     batch[12..16].copy_from_slice(&leader_epoch.to_be_bytes());
 }
 
-/// The offset and timestamp of the first record at or after `timestamp` (milliseconds). A compressed
-/// batch is not opened: its first offset is the answer, which is never too late.
+/// The offset and timestamp of the first record at or after `timestamp` (milliseconds). Of a compressed
+/// batch that cannot be opened the first offset is the answer, which is never too late.
 pub(crate) fn first_at_or_after(batch: &[u8], timestamp: i64) -> Option<(i64, i64)> {
+    parse_header(batch).ok().filter(|header| header.max_timestamp >= timestamp)?;
+    let batch = &*super::codec::opened(batch);
     let header = parse_header(batch).ok()?;
-    if header.max_timestamp < timestamp {
-        return None;
-    }
-    if header.is_compressed() {
+    if header.is_compressed() || header.attributes & LOG_APPEND_TIME != 0 {
         return Some((header.base_offset, header.max_timestamp));
     }
     let mut rest = batch.get(HEADER_BYTES..header.size)?;
@@ -221,6 +221,24 @@ pub(crate) fn first_at_or_after(batch: &[u8], timestamp: i64) -> Option<(i64, i6
         rest = behind.get(record.len()..)?;
     }
     None
+}
+
+/// Gives all records of a checked batch the broker's time (`message.timestamp.type=LogAppendTime`).
+pub(crate) fn with_append_time(
+    batch: &[u8],
+    header: &BatchHeader,
+    now: i64,
+) -> (Vec<u8>, BatchHeader) {
+    let header = BatchHeader {
+        attributes: header.attributes | LOG_APPEND_TIME,
+        max_timestamp: now,
+        ..header.clone()
+    };
+    let mut batch = batch.to_vec();
+    batch[21..23].copy_from_slice(&header.attributes.to_be_bytes());
+    batch[35..43].copy_from_slice(&now.to_be_bytes());
+    seal(&mut batch);
+    (batch, header)
 }
 
 /// A zig-zag varint of up to 64 bits and what follows it.

@@ -2,14 +2,15 @@
 //! while.
 //!
 //! Simpler than Apache Kafka's cleaner: closed segments are rewritten in place, and batches keep their headers when all
-//! their records are removed, so offsets, producers and transactions stay as they are. Compressed batches are left
-//! alone.
+//! their records are removed, so offsets, producers and transactions stay as they are. A compressed batch that loses
+//! records is stored without compression.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 
 use super::batch::{self, BatchHeader};
+use super::codec::opened;
 use super::records::{RecordView, batches, records, retain};
 use super::segment::Segment;
 use super::transactions::TransactionIndex;
@@ -45,7 +46,7 @@ pub(crate) fn compact(
     for segment in segments.iter() {
         let bytes = fs::read(&segment.path)?;
         for (header, batch) in batches(&bytes) {
-            for record in records(batch) {
+            for record in records(&opened(batch)) {
                 let Some(key) = record.key.filter(|_| counts(&header, &record, transactions))
                 else {
                     continue;
@@ -72,19 +73,22 @@ fn rewrite(
 ) -> io::Result<bool> {
     let bytes = fs::read(&segment.path)?;
     let mut rewritten = Vec::with_capacity(bytes.len());
+    let mut is_changed = false;
     for (header, batch) in batches(&bytes) {
-        if header.is_control() || header.is_compressed() {
-            rewritten.extend_from_slice(batch);
-            continue;
-        }
-        let expired = header.max_timestamp < policy.tombstones_before;
-        rewritten.extend(retain(batch, |record| {
+        let (open, expired) = (opened(batch), header.max_timestamp < policy.tombstones_before);
+        let stays = |record: &RecordView<'_>| {
             let last = record.key.is_none_or(|key| kept.get(key) == Some(&record.offset));
             let gone = record.key.is_some() && record.value.is_none() && expired;
             counts(&header, record, transactions) && last && !gone
-        }));
+        };
+        if header.is_control() || records(&open).iter().all(stays) {
+            rewritten.extend_from_slice(batch);
+        } else {
+            rewritten.extend(retain(&open, stays));
+            is_changed = true;
+        }
     }
-    if rewritten.len() == bytes.len() {
+    if !is_changed {
         return Ok(false);
     }
     debug_assert!(batch::check(&rewritten).is_ok());

@@ -1,6 +1,7 @@
 //! Partition logs on disk: segments of record batches, what is derived from them, and the small files next to them.
 
 pub(crate) mod batch;
+mod codec;
 pub(crate) mod compact;
 pub(crate) mod epochs;
 pub(crate) mod partition_log;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
 
 use super::batch::{self, BatchError, BatchHeader, Marker};
 use super::compact::{self, Policy};
@@ -216,6 +217,11 @@ impl PartitionLog {
     /// How many idempotent producers it has sequence numbers for.
     pub(crate) fn producers(&self) -> usize {
         self.producers.len()
+    }
+
+    /// What it remembers of each producer.
+    pub(crate) fn active_producers(&self) -> Vec<ProducerState> {
+        self.producers.described(&self.transactions)
     }
 
     /// Forgets all producers, as [`Bug::SequenceTableLost`](crate::Bug::SequenceTableLost) does.

@@ -3,7 +3,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use kafka_protocol::messages::ProducerId;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
+
 use super::batch::{BatchHeader, Marker, advance_sequence};
+use super::transactions::TransactionIndex;
 use crate::bugs::Switches;
 
 /// How many batches of a producer are remembered; a client may have as many in flight.
@@ -23,6 +27,8 @@ struct Producer {
     batches: VecDeque<Remembered>,
     /// The last transaction marker.
     marker: Option<Marker>,
+    /// The time of its last batch.
+    timestamp: i64,
 }
 
 /// What the sequence check says about a batch.
@@ -143,6 +149,22 @@ impl ProducerTable {
         MarkerCheck::New
     }
 
+    /// Each producer, as DescribeProducers has it.
+    pub(crate) fn described(&self, transactions: &TransactionIndex) -> Vec<ProducerState> {
+        let one = |(id, producer): (&i64, &Producer)| {
+            ProducerState::default()
+                .with_producer_id(ProducerId(*id))
+                .with_producer_epoch(producer.epoch.into())
+                .with_last_sequence(producer.batches.back().map_or(-1, |batch| batch.last_sequence))
+                .with_last_timestamp(producer.timestamp)
+                .with_coordinator_epoch(
+                    producer.marker.map_or(-1, |marker| marker.coordinator_epoch),
+                )
+                .with_current_txn_start_offset(transactions.open_from(*id).unwrap_or(-1))
+        };
+        self.producers.iter().map(one).collect()
+    }
+
     /// How many there are.
     pub(crate) fn len(&self) -> usize {
         self.producers.len()
@@ -160,6 +182,7 @@ impl ProducerTable {
             return;
         }
         let producer = self.producers.entry(header.producer_id).or_default();
+        producer.timestamp = header.max_timestamp;
         if header.producer_epoch > producer.epoch {
             producer.epoch = header.producer_epoch;
             producer.batches.clear();

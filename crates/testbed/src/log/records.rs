@@ -169,12 +169,17 @@ pub(crate) fn retain(batch: &[u8], keep: impl Fn(&RecordView<'_>) -> bool) -> Ve
     for record in &kept {
         bytes.extend_from_slice(record.raw);
     }
-    let length = i32::try_from(bytes.len() - 12).unwrap_or(i32::MAX);
-    bytes[8..12].copy_from_slice(&length.to_be_bytes());
     let count = i32::try_from(kept.len()).unwrap_or(i32::MAX);
     bytes[57..61].copy_from_slice(&count.to_be_bytes());
-    batch::seal(&mut bytes);
+    reframe(&mut bytes);
     bytes
+}
+
+/// Corrects the length and the checksum of a batch whose records have changed.
+pub(super) fn reframe(bytes: &mut [u8]) {
+    let length = i32::try_from(bytes.len() - 12).unwrap_or(i32::MAX);
+    bytes[8..12].copy_from_slice(&length.to_be_bytes());
+    batch::seal(bytes);
 }
 
 /// Flips a bit of the last record's value and makes the checksum fit again, which is what

@@ -50,6 +50,11 @@ impl TransactionIndex {
         self.open.contains_key(&producer_id)
     }
 
+    /// The first offset of a producer's open transaction.
+    pub(crate) fn open_from(&self, producer_id: i64) -> Option<i64> {
+        self.open.get(&producer_id).copied()
+    }
+
     /// The last stable offset (KIP-98): everything below is decided, and decided for good, because
     /// the markers that say so are below the high watermark.
     pub(crate) fn last_stable(&self, watermark: i64) -> i64 {

@@ -24,7 +24,7 @@ use crate::control::plane::ControlPlane;
 use crate::error::NodeError;
 use crate::events;
 use crate::log::partition_log::PartitionLog;
-use crate::settings::{RETENTION_BYTES, RETENTION_MS};
+use crate::settings::{COMPACTION_LAG, RETENTION_BYTES, RETENTION_MS};
 
 /// How often in-sync sets are looked at.
 const ISR_PERIOD: Duration = Duration::from_millis(50);
@@ -315,7 +315,9 @@ fn clean(partition: &Partition, image: &Image) -> io::Result<()> {
     partition
         .retain(before, topic.retention(RETENTION_BYTES).map_or(u64::MAX, i64::unsigned_abs))?;
     if topic.is_compacted() {
-        partition.compact(now_ms().saturating_sub(topic.delete_retention_ms()))?;
+        let young_from =
+            topic.number(COMPACTION_LAG).filter(|ms| *ms > 0).map(|ms| now_ms().saturating_sub(ms));
+        partition.compact(now_ms().saturating_sub(topic.delete_retention_ms()), young_from)?;
     }
     Ok(())
 }

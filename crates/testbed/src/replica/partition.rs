@@ -447,13 +447,21 @@ impl Partition {
         Ok(())
     }
 
-    /// Compacts what is decided. Returns whether any record was removed.
+    /// Compacts what is decided, up to the first record of the time `young_from` or later. Returns whether any record was removed.
     ///
     /// # Errors
     /// The disk failed.
-    pub(crate) fn compact(&self, tombstones_before: i64) -> io::Result<bool> {
+    pub(crate) fn compact(
+        &self,
+        tombstones_before: i64,
+        young_from: Option<i64>,
+    ) -> io::Result<bool> {
         let mut state = self.lock();
-        let decided = state.log.transactions.last_stable(state.watermark);
+        let mut decided = state.log.transactions.last_stable(state.watermark);
+        if let Some(time) = young_from {
+            decided =
+                state.log.find_timestamp(time, decided)?.map_or(decided, |(offset, _)| offset);
+        }
         let keep_first = self.switches.compact_backwards();
         state.log.compact(decided, Policy { tombstones_before, keep_first })
     }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
 
 use super::partition::{Partition, Role, State};
 use super::types::{Fetched, Isolation, ReplicaError};
@@ -302,6 +303,11 @@ impl Partition {
     /// Where the log begins.
     pub(crate) fn start_offset(&self) -> i64 {
         self.lock().log.start_offset()
+    }
+
+    /// What this replica remembers of each producer.
+    pub(crate) fn active_producers(&self) -> Vec<ProducerState> {
+        self.lock().log.active_producers()
     }
 
     /// As leader of an epoch: whole batches from an offset on, committed or not, for a coordinator

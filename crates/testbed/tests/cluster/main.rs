@@ -7,6 +7,7 @@
 #![expect(clippy::print_stdout, reason = "a failed test shows the logs of its nodes")]
 
 mod admin;
+mod applications;
 mod bugs;
 mod bugs_coordinators;
 mod durability;

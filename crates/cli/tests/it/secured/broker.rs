@@ -149,7 +149,7 @@ fn server_properties(dir: &Path, ports: &[u16]) -> String {
 }
 
 /// A node of Apache Kafka that the runs under test did not start.
-pub(super) struct Broker {
+pub(crate) struct Broker {
     child: Child,
     pub(super) dir: tempfile::TempDir,
     ports: Vec<u16>,
@@ -164,6 +164,11 @@ impl Drop for Broker {
 
 impl Broker {
     pub(super) fn start() -> Self {
+        Self::with("")
+    }
+
+    /// One with further lines in its `server.properties`.
+    pub(crate) fn with(more: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         certificates(dir.path());
         let free: Vec<TcpListener> =
@@ -171,7 +176,7 @@ impl Broker {
         let ports: Vec<u16> = free.iter().map(|l| l.local_addr().unwrap().port()).collect();
         drop(free);
         let settings = dir.path().join("server.properties");
-        std::fs::write(&settings, server_properties(dir.path(), &ports)).unwrap();
+        std::fs::write(&settings, server_properties(dir.path(), &ports) + more).unwrap();
         let users = [256, 512]
             .map(|bits| format!("--add-scram=SCRAM-SHA-{bits}=[name=alice,password={ALICES}]"));
         let format =
@@ -198,7 +203,7 @@ impl Broker {
         panic!("not all of its listeners are there after three minutes: {log}");
     }
 
-    pub(super) fn address(&self, listener: &str) -> String {
+    pub(crate) fn address(&self, listener: &str) -> String {
         let at = LISTENERS.iter().position(|(name, _)| *name == listener).unwrap();
         format!("127.0.0.1:{}", self.ports[at])
     }

@@ -1,7 +1,7 @@
 //! Clusters that require TLS, a client certificate, a password or a token, and that have ACLs. `cargo xtask secured` also runs the
 //! ignored tests.
 
-mod broker;
+pub(crate) mod broker;
 mod proxied;
 
 use crate::support::{alone, binary, ended, latest, perjury, stderr, stdout};
