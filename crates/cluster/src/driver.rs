@@ -55,6 +55,10 @@ pub enum DriverError {
     Settings(String),
 }
 
+pub(crate) fn unsupported(fault: FaultKind, why: String) -> DriverError {
+    DriverError::Unsupported { fault, why }
+}
+
 /// The result of a fault on each of its nodes.
 pub type Outcomes = Vec<(NodeId, Result<FaultWitness, DriverError>)>;
 

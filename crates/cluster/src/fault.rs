@@ -80,6 +80,23 @@ pub struct FaultObservation {
     pub shows: bool,
 }
 
+/// An observation before and after a fault.
+pub(crate) fn sight(
+    what: impl Into<String>,
+    before: impl Into<String>,
+    after: impl Into<String>,
+    at_ns: u64,
+    shows: bool,
+) -> FaultObservation {
+    FaultObservation {
+        what: what.into(),
+        before: Some(before.into()),
+        after: after.into(),
+        at_ns,
+        shows,
+    }
+}
+
 impl fmt::Display for FaultObservation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.before {

@@ -8,7 +8,7 @@ use crate::driver::{Driver, DriverError, Outcomes, to_each};
 use crate::drivers::command::{self, Action, CommandLayout, ExternalNode};
 use crate::drivers::containers::{Containers, Selection};
 use crate::error::about;
-use crate::events::EventBus;
+use crate::events::{EventBus, Observation};
 use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSpec};
 use crate::local::RunContext;
 use crate::logs::LogCapture;
@@ -194,6 +194,11 @@ impl ExternalDriver {
         let command =
             node.commands.get(action).map_err(|why| DriverError::Unsupported { fault, why })?;
         command::run(command, node).await.map(drop).map_err(DriverError::Settings)
+    }
+
+    /// Marks the beginning of a node's life, from which diagrams tell when it was away.
+    fn runs(&self, node: NodeId) {
+        self.context.events.emit(Some(node), Observation::NodeStarted { process: None });
     }
 
     fn frames(&self) -> FrameFaults<'_> {
@@ -415,17 +420,30 @@ impl Driver for ExternalDriver {
         let mut witness = FaultWitness::new(fault, node, self.now());
         let (_, before) = self.port(&address).await;
         if fault == FaultKind::Start && before {
+            self.runs(node);
             witness.why = format!("{address} answered before anything was done");
             return Ok(witness);
         }
         witness.signal_ns = Some(self.now());
         self.inject(fault, self.node(node)?).await?;
+        let ended = || {
+            self.context
+                .events
+                .emit(Some(node), Observation::NodeDown { process: None, exit: None })
+        };
         if fault == FaultKind::Restart {
+            ended();
             self.inject(FaultKind::Start, self.node(node)?).await?;
+        }
+        if matches!(fault, FaultKind::Start | FaultKind::Restart) {
+            self.runs(node);
         }
         let wanted = !matches!(fault, FaultKind::Stop | FaultKind::Kill | FaultKind::Pause);
         let (state, answers) = self.wait_for(&address, wanted).await;
         (witness.witnessed, witness.why) = judge(fault, &address, before, answers);
+        if witness.witnessed && matches!(fault, FaultKind::Kill | FaultKind::Stop) {
+            ended();
+        }
         let (at_ns, answered) = (self.now(), Some(answers));
         witness.port = Some(PortObservation { address, at_ns, state, answered });
         Ok(witness)

@@ -1,11 +1,11 @@
 //! Shifts the wall clocks of nodes, and verifies that they moved.
 
 use super::LocalProcesses;
-use super::inject::{blocking, sight};
+use super::inject::blocking;
 use crate::driver::DriverError;
 use crate::environment::{CLOCK, FaultEnvironment, SkewedClock, clock};
 use crate::error::about;
-use crate::fault::FaultObservation;
+use crate::fault::{FaultObservation, sight};
 use crate::node::NodeId;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

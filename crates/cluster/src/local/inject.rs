@@ -1,10 +1,10 @@
 //! Injecting and healing the faults that are not signals.
 
 use super::LocalProcesses;
-use crate::driver::{DriverError, Outcomes, to_each};
+use crate::driver::{DriverError, Outcomes, to_each, unsupported};
 use crate::environment::{DISK, FaultEnvironment, files};
 use crate::error::about;
-use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
+use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec, sight};
 use crate::node::NodeId;
 use crate::proxy::FrameFaults;
 use crate::witness::FaultWitness;
@@ -191,10 +191,6 @@ impl LocalProcesses {
     }
 }
 
-pub(crate) fn unsupported(fault: FaultKind, why: String) -> DriverError {
-    DriverError::Unsupported { fault, why }
-}
-
 fn is(outcome: &io::Result<Duration>, kind: io::ErrorKind) -> bool {
     outcome.as_ref().is_err_and(|error| error.kind() == kind)
 }
@@ -242,23 +238,6 @@ fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
         at_ns,
         after < before,
     )
-}
-
-/// An observation before and after a fault.
-pub(crate) fn sight(
-    what: impl Into<String>,
-    before: impl Into<String>,
-    after: impl Into<String>,
-    at_ns: u64,
-    shows: bool,
-) -> FaultObservation {
-    FaultObservation {
-        what: what.into(),
-        before: Some(before.into()),
-        after: after.into(),
-        at_ns,
-        shows,
-    }
 }
 
 /// Runs something that blocks on a thread of its own.

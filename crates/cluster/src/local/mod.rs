@@ -8,7 +8,6 @@ mod placed;
 mod signals;
 
 pub use context::RunContext;
-pub(crate) use inject::{sight, unsupported};
 
 use crate::driver::DriverError;
 use crate::environment::FaultEnvironment;

@@ -1,11 +1,11 @@
 //! Network partitions, packet loss and bandwidth limits, through namespaces or the proxy.
 
 use super::LocalProcesses;
-use super::inject::{blocking, sight, unsupported};
-use crate::driver::{DriverError, Outcomes};
+use super::inject::blocking;
+use crate::driver::{DriverError, Outcomes, unsupported};
 use crate::environment::{FaultEnvironment, NETWORK, PROXY, Split};
 use crate::error::about;
-use crate::fault::{FaultKind, FaultObservation, FaultSpec};
+use crate::fault::{FaultKind, FaultObservation, FaultSpec, sight};
 use crate::net::{BlockedPath, Member, cuts};
 use crate::node::NodeId;
 use crate::probe::answer_state;

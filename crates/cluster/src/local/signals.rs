@@ -1,8 +1,7 @@
 //! Faults by signals, and their observed effects.
 
-use super::inject::unsupported;
 use super::{LocalProcesses, Slot, mark_undone};
-use crate::driver::DriverError;
+use crate::driver::{DriverError, unsupported};
 use crate::fault::FaultKind;
 use crate::node::NodeId;
 use crate::probe::answer_state;

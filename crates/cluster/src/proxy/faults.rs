@@ -2,9 +2,8 @@
 
 use super::{Direction, FrameAction, FrameRule, Link, LinkCounts, Proxy, api_number};
 use crate::clock::Clock;
-use crate::driver::DriverError;
-use crate::fault::{FaultKind, FaultObservation, FaultSettings, FaultSpec};
-use crate::local::{sight, unsupported};
+use crate::driver::{DriverError, unsupported};
+use crate::fault::{FaultKind, FaultObservation, FaultSettings, FaultSpec, sight};
 use crate::node::NodeId;
 use crate::probe::answer_state;
 use std::sync::Arc;

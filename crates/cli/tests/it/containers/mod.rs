@@ -120,13 +120,18 @@ fn an_unclean_election_is_explained_from_the_containers_logs_and_from_their_file
     assert_eq!(live["contract"]["config"]["unclean_leader_election"], true);
     assert!(live["ledger"]["lost"].as_u64().unwrap() > 0, "{:#}", live["ledger"]);
     assert!(causes(&live).contains(&"unclean-election"), "{:#}", live["findings"]);
+    let lanes = live["findings"][0]["nodes"].to_string();
+    assert!(
+        lanes.contains(r#""down":true"#),
+        "the diagram shows when the killed leader was away: {lanes}"
+    );
 
     let run = latest(&podman.path("store"));
     let history = std::fs::read_to_string(run.join("history.jsonl")).unwrap();
     let renamed = history.replace(r#""f":"replica""#, r#""f":"milestone""#);
     std::fs::write(podman.path("bare.jsonl"), renamed).unwrap();
     let bare = report(&mut command(&podman, "check bare.jsonl", &[]));
-    assert_ne!(bare["findings"], live["findings"]);
+    assert!(!causes(&bare).contains(&"unclean-election"));
     let logs = [1, 2, 3].map(|node| run.join(format!("nodes/{node}/stdout.log")));
     let logs = logs
         .iter()
