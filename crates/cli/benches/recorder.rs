@@ -51,7 +51,7 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
         settings.properties = batches.map(|(name, value)| (name.into(), value.into())).into();
     }
     let driver = driver(&plan, &settings, &this, context).await.unwrap();
-    let cluster = Cluster::new(driver, options(&plan, &settings));
+    let cluster = Cluster::new(driver, options(&plan, &settings).unwrap());
     cluster.form(Duration::from_secs(120)).await.unwrap();
     let shared = shared(&cluster, dir.path(), settings, (clients, burst, nodes)).await;
     println!(

@@ -18,8 +18,8 @@ use crate::support::nodes::Cluster;
 use crate::support::txn::Coordinated;
 
 #[tokio::test]
-async fn settings_take_effect_and_a_deleted_group_stays_deleted_after_a_failover() {
-    let mut cluster = Cluster::start(&[]).await;
+async fn the_settings_of_a_topic_take_effect() {
+    let cluster = Cluster::start(&[]).await;
     let view = cluster
         .create_topic(
             "queue",
@@ -47,7 +47,12 @@ async fn settings_take_effect_and_a_deleted_group_stays_deleted_after_a_failover
     let refused =
         leader.call(&send, 9).await.unwrap().responses[0].partition_responses[0].error_code;
     assert_eq!(refused, ResponseError::MessageTooLarge.code());
+}
 
+#[tokio::test]
+async fn a_deleted_group_stays_deleted_after_a_failover() {
+    let mut cluster = Cluster::start(&[]).await;
+    cluster.create_topic("queue", &[]).await;
     let id = || GroupId("billing".into());
     let state = async |cluster: &Cluster| {
         eventually("a description", || async {
