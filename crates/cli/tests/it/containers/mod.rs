@@ -35,8 +35,8 @@ fn report(command: &mut Command) -> Value {
 fn causes(report: &Value) -> Vec<&str> {
     report["findings"]
         .as_array()
-        .unwrap()
-        .iter()
+        .into_iter()
+        .flatten()
         .filter_map(|finding| finding["cause"].as_str())
         .collect()
 }
