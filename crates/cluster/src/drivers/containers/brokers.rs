@@ -53,7 +53,9 @@ impl From<ContainerInspectResponse> for Container {
         Container {
             id: all.id.unwrap_or_default(),
             name: all.name.unwrap_or_default().trim_start_matches('/').to_owned(),
-            image: all.config.and_then(|config| config.image).unwrap_or_default(),
+            image: without_registry(
+                &all.config.and_then(|config| config.image).unwrap_or_default(),
+            ),
             runs: state.running == Some(true),
             removes_itself: all.host_config.and_then(|config| config.auto_remove) == Some(true),
             exit_code: state.exit_code.unwrap_or(0),
@@ -62,6 +64,12 @@ impl From<ContainerInspectResponse> for Container {
             exposed: ports.keys().filter_map(number).collect(),
         }
     }
+}
+
+/// An image's name goes into the history, where no redaction would take its registry for a host.
+fn without_registry(image: &str) -> String {
+    let is_host = |first: &str| first.contains(['.', ':']) || first == "localhost";
+    image.split_once('/').filter(|(first, _)| is_host(first)).map_or(image, |(_, rest)| rest).into()
 }
 
 impl Container {
@@ -252,6 +260,13 @@ mod tests {
 
     fn broker(id: i32, host: &str, port: u16) -> Broker {
         Broker { id: NodeId(id), host: host.into(), port: port.into() }
+    }
+
+    #[test]
+    fn the_registry_of_an_image_is_not_kept() {
+        for image in ["apache/kafka:4.4.0", "images.corp.example:5000/apache/kafka:4.4.0"] {
+            assert_eq!(container("a", image, "10.0.0.1", None).image, "apache/kafka:4.4.0");
+        }
     }
 
     #[test]
