@@ -26,14 +26,13 @@ use crate::options::{Contract, Model, Options};
 use crate::par;
 use crate::peers::{Exchange, ExchangeError, Peers};
 use crate::report::{
-    Availability, ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, SCHEMA, Verdict,
+    Availability, ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, Verdict,
 };
 use crate::rules::cycles::{self, Cycles};
 use crate::rules::{Found, RULES, Rule};
 use perjury_history::Claim;
 use perjury_history::History;
 use perjury_linear::{Budget, Limits};
-use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Checks a history.
@@ -91,6 +90,10 @@ fn check_among(
     budget: &mut dyn Budget,
     peers: &Peers<'_>,
 ) -> Report {
+    if let Some(report) = perjury_effects::check(history, &options.rules, options.examples_max) {
+        let contract = ContractReport { options: options.words(), ..report.contract.clone() };
+        return Report { contract, ..report };
+    }
     let (history, around) = observations::read(history, options);
     let history = &history;
     let (chosen, asked, options) = (options.words(), &options.rules, &fitted(options, history));
@@ -325,45 +328,21 @@ fn ask_specification(
 
 /// An empty report.
 fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
-    let asked = catalogue::all().filter(|e| judge.options.rules.looks_for(e.name));
+    let of_clusters = catalogue::all().filter(|e| e.clause != catalogue::Clause::Processing);
+    let asked = of_clusters.filter(|e| judge.options.rules.looks_for(e.name));
     let rules = asked.map(|e| {
         let rule = judge.rule(e);
         RuleReport { anomaly: e.name.into(), judgement: rule.judgement, rule: rule.rule }
     });
     let mut rules: Vec<RuleReport> = rules.collect();
     rules.sort_by(|a, b| a.anomaly.cmp(&b.anomaly));
-    Report {
-        schema: SCHEMA.into(),
-        verdict: Verdict::Unknown,
-        reasons: Vec::new(),
-        reason_details: Vec::new(),
-        notes: Vec::new(),
-        model: "kafka".into(),
-        operations: history.operations(),
-        events: history.len() as u64,
-        headline: String::new(),
-        answer: None,
-        ledger: None,
-        story: Vec::new(),
-        anomalies: BTreeMap::new(),
-        findings: Vec::new(),
-        analyses: BTreeMap::new(),
-        counts: crate::report::Counts::default(),
-        coverage: crate::report::Coverage::default(),
-        availability: Availability::default(),
-        contract: ContractReport {
-            name: judge.options.contract.as_str().into(),
-            config: judge.promises.config.clone(),
-            rules,
-            ..ContractReport::default()
-        },
-        claims: Vec::new(),
-        confidence: None,
-        calibration: None,
-        worst_realtime_lag: None,
-        goals: Vec::new(),
-        worst_first: Vec::new(),
-    }
+    let contract = ContractReport {
+        name: judge.options.contract.as_str().into(),
+        config: judge.promises.config.clone(),
+        rules,
+        ..ContractReport::default()
+    };
+    Report { contract, ..Report::blank("kafka", history.operations(), history.len() as u64) }
 }
 
 /// Runs `work`; a panic becomes its message.

@@ -56,7 +56,8 @@
 //! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
 //!
 //! # Other crates
-//! [`check`] hands histories that are not Kafka's to `perjury_general`. `perjury_render` turns a report into text and other formats.
+//! [`check`] hands histories that are not Kafka's to `perjury_general`, and those of applications to `perjury_effects`.
+//! `perjury_render` turns a report into text and other formats.
 //!
 //! # Shards, streams and shrinking
 //! [`check_shard`] checks one history on several machines. [`Stream`] takes a history event by event and reports definite violations at any

@@ -54,6 +54,21 @@ const PAGES: &[Page] = &[
         ],
     },
     Page {
+        command: &["app"],
+        examples: &[("app --run ./bill --input orders --effects topic:bills", "does it lose any?")],
+        common: &[
+            "run",
+            "input",
+            "effects",
+            "promise",
+            "value",
+            "reset",
+            "instances",
+            "cluster",
+            "output",
+        ],
+    },
+    Page {
         command: &["check"],
         examples: &[
             ("check store/latest --explain", "a run again, event by event"),

@@ -60,6 +60,8 @@ enum Command {
     Demo(commands::demo::Args),
     /// Test a cluster: inject faults while clients write and read, then check the history.
     Run(Box<commands::run::Args>),
+    /// Test an application: crash it at every point that matters, and check what it made of its input.
+    App(Box<commands::app::Args>),
     /// Check a history: a file, a run directory, or - for standard input.
     Check(commands::check::Args),
     /// List the runs of a store, newest first, with what each has lost.
@@ -131,6 +133,7 @@ fn main() -> ExitCode {
     let result = match args.command {
         Command::Calibrate(calibrate) => commands::calibrate::run(&calibrate, args.quiet),
         Command::Run(run) => commands::run::run(&run, args.quiet),
+        Command::App(app) => commands::app::run(&app, args.quiet),
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
         Command::Check(check) => commands::check::run(&check, args.quiet),
         Command::Runs(runs) => commands::runs::run(&runs, args.quiet),

@@ -29,6 +29,7 @@ pub mod note;
 pub mod parts;
 pub mod schema;
 pub mod wellformed;
+pub mod wire;
 
 mod deprecated;
 mod errors;

@@ -36,6 +36,7 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
     }
     match report.verdict {
         Verdict::Invalid => {}
+        Verdict::Valid if report.is_of_application() => {}
         Verdict::Valid => kept(&mut out, report, tried),
         Verdict::Unknown => missing(&mut out, report),
     }
@@ -106,7 +107,10 @@ fn not_proved(out: &mut String, report: &Report, broken: Vec<&str>) {
         report.findings.iter().flat_map(|f| &f.missing).map(String::as_str).collect();
     missing.dedup();
     if missing.is_empty() {
-        missing.push("The history shows what clients saw, but not what the servers did.");
+        missing.push(match report.is_of_application() {
+            true => "The history shows the application's requests, but not its code.",
+            false => "The history shows what clients saw, but not what the servers did.",
+        });
     }
     out.push('\n');
     para(out, "", &format!("{what} is not proved. {}", plain(&missing.join(" "))));

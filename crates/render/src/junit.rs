@@ -1,4 +1,4 @@
-//! The report for continuous integration: one test suite, one test case for each analysis.
+//! The report for continuous integration: one test suite, one test case for each analysis, or for each crash point of an application.
 //!
 //! The suite is the campaign, a case is a check. A violation is a *failure*. An unknown result is *skipped* with the reason,
 //! and if nothing failed the case `coverage` says so: tools show it, and the exit code of the command decides. Where the
@@ -37,7 +37,11 @@ fn suite(out: &mut Writer, report: &Report, origin: &Origin) -> io::Result<()> {
             report.anomalies.iter().filter(|(_, a)| a.judgement == Judgement::Violation);
         found.any(|(anomaly, a)| anomaly == name || a.analysis == name)
     };
-    let failures = report.analyses.keys().filter(|name| failed(name)).count();
+    let is_failure = |(name, verdict): &(&String, &Verdict)| match report.is_of_application() {
+        true => **verdict == Verdict::Invalid,
+        false => failed(name),
+    };
+    let failures = report.analyses.iter().filter(is_failure).count();
     let unknown = report.analyses.values().filter(|v| **v == Verdict::Unknown).count();
     let errors = usize::from(harness_failed(report));
     let skipped = unknown + usize::from(!report.reasons.is_empty()) - errors;
@@ -99,11 +103,29 @@ fn harness_failed(report: &Report) -> bool {
 
 fn case(out: &mut Writer, report: &Report, name: &str, verdict: Verdict) -> io::Result<()> {
     let case = element(out, "testcase", &[("classname", &report.model), ("name", name)]);
+    let point = report
+        .availability
+        .faults
+        .iter()
+        .find(|point| report.is_of_application() && point.f == name);
+    let said = point.and_then(|point| point.why.as_deref());
     match verdict {
         Verdict::Valid => case.write_empty(),
-        Verdict::Unknown => {
-            case.write_inner_content(|out| skipped(out, "the analysis gave no answer"))
-        }
+        Verdict::Invalid if report.is_of_application() => case.write_inner_content(|out| {
+            let when = point
+                .and_then(|point| point.target.as_ref())
+                .map(|when| format!(" That was when {when}."));
+            let message =
+                format!("{}{}", said.unwrap_or(&report.headline), when.unwrap_or_default());
+            let causes = report.findings.iter().map(|finding| finding.why.clone());
+            let text =
+                legal(&paragraph(report).into_iter().chain(causes).collect::<Vec<_>>().join(" "));
+            let failure =
+                element(out, "failure", &[("type", &report.contract.name), ("message", &message)]);
+            failure.write_text_content(BytesText::new(&text)).map(drop)
+        }),
+        Verdict::Unknown => case
+            .write_inner_content(|out| skipped(out, said.unwrap_or("the analysis gave no answer"))),
         Verdict::Invalid => case.write_inner_content(|out| failures(out, report, name)),
     }?;
     Ok(())

@@ -5,6 +5,7 @@
 //! renders to the same bytes. Text from a cluster or a history is escaped as the format requires.
 #![warn(clippy::disallowed_methods)]
 
+mod application;
 mod claims;
 mod explain;
 mod github;

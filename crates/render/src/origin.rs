@@ -64,13 +64,22 @@ impl Origin {
     }
 }
 
-/// Whether a shell runs this as exactly one `perjury run`: readers are invited to paste it, and it may be untrusted.
+/// Whether a shell runs this as exactly one `perjury run` or `perjury app`: readers are invited to paste it, and it may be untrusted.
 fn is_one_run(command: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || " _.:,/=@%+-".contains(c);
-    let mut unquoted = command.split('\'').step_by(2);
-    command.starts_with("perjury run ")
+    let (mut chars, mut is_quoted) = (command.chars(), false);
+    while let Some(c) = chars.next() {
+        match c {
+            '\'' => is_quoted = !is_quoted,
+            _ if is_quoted || plain(c) => {}
+            // This is how a quote is written between two quoted parts.
+            '\\' if chars.next() == Some('\'') => {}
+            _ => return false,
+        }
+    }
+    (command.starts_with("perjury run ") || command.starts_with("perjury app "))
         && !command.contains(char::is_control)
-        && unquoted.all(|part| part.chars().all(plain))
+        && !is_quoted
 }
 
 #[cfg(test)]

@@ -49,6 +49,9 @@ pub fn signature(report: &Report) -> Option<&str> {
 
 /// One line of less than 80 characters: what broke, and after which fault and why, as far as there is room.
 pub fn title(report: &Report) -> String {
+    if report.is_of_application() {
+        return shortened(super::application::title(report).as_ref().unwrap_or(&report.headline));
+    }
     let subject = Subject::of(report);
     let what = match subject {
         Some(one) if report.verdict == Verdict::Invalid => {

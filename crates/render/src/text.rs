@@ -1,6 +1,6 @@
 //! The report for a terminal.
 
-use super::{answer, claims, folded, inert, judged, plain};
+use super::{answer, application, claims, folded, inert, judged, plain};
 use perjury_report::ledger::{Fates, PartitionLedger};
 use perjury_report::report::{Anomaly, Confidence, FaultReport, Report, Verdict};
 use perjury_report::words;
@@ -45,6 +45,11 @@ pub fn text(report: &Report) -> String {
 /// The measured part of [`text()`]: ledger, goals, faults and operations. It begins with an empty line, unless it is empty.
 pub fn figures(report: &Report) -> String {
     let mut out = String::new();
+    if report.is_of_application() {
+        let records = application::records(report).map(|text| format!("\nLedger: {text}"));
+        records.into_iter().chain(application::table(report)).for_each(|one| line(&mut out, &one));
+        return out;
+    }
     ledger(&mut out, report);
     goals(&mut out, report);
     faults(&mut out, report);

@@ -3,7 +3,7 @@
 
 use super::origin::Origin;
 use super::subject::{Subject, counted, title};
-use super::{Named, claims, folded, inert, is_harmless, paragraph};
+use super::{Named, application, claims, folded, inert, is_harmless, paragraph};
 use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
 use perjury_report::ledger::Fates;
@@ -86,9 +86,10 @@ fn blocks(
 ) -> Vec<Block> {
     let mut blocks = vec![Block::Title(title(report))];
     blocks.extend(paragraph(report).map(Block::Answer));
-    let fates = report.ledger.as_ref().map(|ledger| ledger.fates);
-    blocks
-        .extend(fates.filter(|f| f.acknowledged > 0).map(|f| Block::Point("Records", figures(f))));
+    let fates = report.ledger.as_ref().map(|ledger| ledger.fates).filter(|f| f.acknowledged > 0);
+    let records =
+        if report.is_of_application() { application::records(report) } else { fates.map(figures) };
+    blocks.extend(records.map(|text| Block::Point("Records", text)));
     match subject {
         Some(subject) => {
             told(report, subject, &mut blocks);
@@ -102,8 +103,12 @@ fn blocks(
         None => blocks.push(Block::Story(report.story.iter().map(|s| s.text.clone()).collect())),
     }
     blocks.push(Block::Table(settings(report, origin)));
+    if report.is_of_application() {
+        blocks.extend(trial_again(report, origin));
+    }
     let again = match (&origin.command, &origin.bundle) {
-        (Some(command), _) => vec![command.clone()],
+        _ if report.is_of_application() => Vec::new(),
+        (Some(command), _) if command.starts_with("perjury run ") => vec![command.clone()],
         (None, Some(bundle)) if origin.seed.is_some() => vec![format!("perjury replay {bundle}")],
         _ => Vec::new(),
     };
@@ -115,6 +120,21 @@ fn blocks(
         blocks.push(Block::Evidence(bundle.clone(), origin.bundle_sha256.clone()));
     }
     blocks
+}
+
+/// The command that crashes an application at the point that the ticket tells. Unlike a cluster's, it names a program.
+fn trial_again(report: &Report, origin: &Origin) -> Option<Block> {
+    let command = origin.command.as_ref().filter(|command| command.starts_with("perjury app "))?;
+    let worst =
+        report.worst().filter(|(_, worst)| worst.violations > 0 && !command.contains(" --at "));
+    let point = worst.and_then(|(_, worst)| worst.examples.first()?.more.get("point")?.as_str());
+    let is_plain =
+        |point: &&str| point.chars().all(|c| c.is_ascii_alphanumeric() || "_.:@-".contains(c));
+    let at = point.filter(is_plain).map(|point| format!(" --at {point}")).unwrap_or_default();
+    Some(Block::Literally(
+        "Repeat it with this command, which runs the commands in its options:",
+        vec![format!("{command}{at}")],
+    ))
 }
 
 /// The ledger's totals, which add up.
@@ -148,6 +168,7 @@ fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>, blocks: &mu
     let all = counted(report, name, anomaly);
     if let Some(entry) = catalogue::entry(name).filter(|e| all != counted_cases(report, e, 1))
         && report.contract.name != "invariant"
+        && !report.is_of_application()
     {
         happened.push(format!("In all: {}.", qualified(&all, &place(report, entry, anomaly))));
     }
@@ -235,6 +256,20 @@ fn logged(link: &Link) -> Option<String> {
 
 /// What took part, and how it was set.
 fn settings(report: &Report, origin: &Origin) -> Vec<(&'static str, String)> {
+    if report.is_of_application() {
+        let trials = report.story.iter().map(|sentence| sentence.text.as_str());
+        let trials =
+            trials.chain(report.notes.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
+        let doubts = report.reason_details.first().map(|reason| reason.message.clone());
+        let listed = [
+            ("promise", Some(report.contract.name.clone())),
+            ("trials", Some(trials).filter(|text| !text.is_empty())),
+            ("versions", Some(origin.versions_line()).filter(|versions| !versions.is_empty())),
+            ("verdict", Some(report.verdict.to_string())),
+            ("not known", doubts),
+        ];
+        return listed.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    }
     let coverage = &report.coverage;
     let of_kafka = report.contract.models.is_empty();
     let done = format!("{} operations", words::count(report.operations));

@@ -3,6 +3,7 @@
 //! The checks fill a report in and the renderers read it, so neither needs to know the other.
 #![warn(clippy::disallowed_methods)]
 
+mod blank;
 pub mod catalogue;
 mod deprecated;
 pub mod finding;

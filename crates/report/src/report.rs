@@ -524,6 +524,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// Whether it is about an application, and not about a cluster.
+    pub fn is_of_application(&self) -> bool {
+        self.model == catalogue::applications::MODEL
+    }
+
     /// The names of the anomalies that the contract prohibits, in order.
     pub fn violations(&self) -> impl Iterator<Item = (&str, &Anomaly)> {
         let all = self.anomalies.iter().map(|(name, a)| (name.as_str(), a));

@@ -99,6 +99,8 @@ impl Settings {
             cluster_set,
             properties,
             label: _,
+            // Only a name: the machine says what it runs.
+            app: _,
             cluster: _,
             cluster_version: _,
             nodes: _,
@@ -176,6 +178,7 @@ impl RunPlan {
         let RunPlan {
             cluster,
             worker,
+            application,
             name: _,
             scenario: _,
             budgets: _,
@@ -212,7 +215,9 @@ impl RunPlan {
             properties: Some(Pair::all(client_properties(worker))),
             ..Settings::default()
         };
-        settings.accesses(driver)
+        let mut all = settings.accesses(driver);
+        all.extend(application.iter().flat_map(crate::described_app::accesses));
+        all
     }
 }
 

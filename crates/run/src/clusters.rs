@@ -156,6 +156,14 @@ impl Clusters {
         {
             allowed.extend(settings.resolve(None, 0, self.for_author(Author::User))?.accesses());
         }
+        if let Some(name) = plan.application.as_ref().and_then(|app| app.described_as.as_ref()) {
+            // Its commands are allowed only together: each could do harm in the role of another.
+            let at = plan.application.as_ref().map(|app| app.at.clone()).unwrap_or_default();
+            let described =
+                self.application(name).map(|app| perjury_app::AppPlan { at, ..app }).ok();
+            let same = described.filter(|app| plan.application.as_ref() == Some(app));
+            allowed.extend(same.iter().flat_map(crate::described_app::accesses));
+        }
         self.refuse(plan.accesses().difference(&allowed))
     }
 

@@ -1,5 +1,6 @@
 //! Executes one plan.
 
+use crate::application;
 use crate::attached;
 use crate::check_memory;
 use crate::clusters::Clusters;
@@ -149,6 +150,26 @@ async fn execute(
     dir.write_plan(&plan)?;
     console.print(&format!("run     {}", dir.path().display()));
     console.print(&format!("seed    {}", plan.worker.seed));
+    let Some(app) = &plan.application else {
+        return test_cluster(plan, (dir, origin, started), this, check_config, stop, console).await;
+    };
+    let recorded = application::record((&plan, app), (&dir, origin, started), this, stop, console);
+    if let Err(error) = recorded.await {
+        dir.mark_interrupted(Utc::now(), &error.to_string())?;
+        return Err(error);
+    }
+    let cut = stop.early.is_cancelled().then_some(Interruption::Interrupted);
+    finish(&plan, dir, cut, check_config, origin.elapsed().as_millis(), console).await
+}
+
+async fn test_cluster(
+    mut plan: RunPlan,
+    (dir, origin, started): (RunDir, Instant, chrono::DateTime<Utc>),
+    this: &Path,
+    check_config: &CheckConfig,
+    stop: &Stop,
+    console: &dyn Console,
+) -> Result<Finished, RunError> {
     for note in crate::preflight::warnings(&plan) {
         console.print(&format!("note    {note}"));
     }
@@ -222,12 +243,14 @@ async fn finish(
     if let Some(cut) = &cut {
         report = with_reason(report, cut.code(), &cut.to_string());
     }
-    if report.verdict != Verdict::Invalid {
-        report.notes.splice(..0, hidden_bugs(plan));
+    if plan.application.is_none() {
+        if report.verdict != Verdict::Invalid {
+            report.notes.splice(..0, hidden_bugs(plan));
+        }
+        report.notes.extend(attached::risks(&plan.worker.topic, &report.contract.config));
+        let calibration = check_config.calibration.as_ref();
+        report.calibration = calibration.and_then(|said| said(&plan.worker, &report.coverage));
     }
-    report.notes.extend(attached::risks(&plan.worker.topic, &report.contract.config));
-    let calibration = check_config.calibration.as_ref();
-    report.calibration = calibration.and_then(|said| said(&plan.worker, &report.coverage));
     let saved = dir.write_report(&report).and_then(|()| match cut {
         None => dir.mark_complete(Utc::now()),
         Some(cut) => dir.mark_interrupted(Utc::now(), &cut.to_string()),

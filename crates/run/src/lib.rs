@@ -5,6 +5,7 @@
 //! happened.
 
 mod access;
+mod application;
 mod attached;
 mod broker_logs;
 mod check_memory;
@@ -12,6 +13,7 @@ mod clusters;
 mod command_line;
 mod console;
 mod defaults;
+mod described_app;
 mod drivers;
 mod execute;
 mod failover;
@@ -52,6 +54,7 @@ pub use overrides::Overrides;
 pub use page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 pub use page_cache::paged::{Paged, PagedError};
 pub use page_cache::windows::{windows, windows_so_far};
+pub use perjury_app::{AppPlan, Point};
 pub use perjury_cluster::drivers::kafka::DEFAULT_VERSION as KAFKA_VERSION;
 pub use perjury_worker::workloads::{Description as WorkloadDescription, Workload};
 pub use permissions::{acl_commands, denials};

@@ -203,6 +203,9 @@ pub struct RunPlan {
     pub scenario: Option<Scenario>,
     /// The cluster.
     pub cluster: ClusterPlan,
+    /// The application that is tested on it, instead of the cluster itself. Operations and faults then come from there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<perjury_app::AppPlan>,
     /// Operations and faults.
     #[serde(flatten)]
     pub worker: WorkerPlan,
@@ -281,6 +284,14 @@ impl RunPlan {
         perjury_store::RunId::new(&self.name, "time")
             .map_err(|error| format!("{:?} is not a valid run name: {}", self.name, error.why))?;
         self.cluster.validate()?;
+        if let Some(app) = &self.application {
+            app.validate()?;
+            if self.cluster.nodes != 1
+                || !matches!(self.cluster.driver.as_str(), "testbed" | "kafka")
+            {
+                return Err("an application is tested on one node of testbed or kafka".into());
+            }
+        }
         for word in &self.check_options {
             Options::default()
                 .with_argument(word)

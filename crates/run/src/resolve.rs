@@ -47,6 +47,9 @@ impl Settings {
         seed: u64,
         asked: ResolveContext<'_>,
     ) -> Result<RunPlan, String> {
+        if let Some(app) = &self.app {
+            return self.resolve_for(asked.clusters.application(app)?, name, seed, asked);
+        }
         let (mut plan, settings) = self.settled(name, seed, asked)?;
         // A scenario may have chosen other faults, and they say where nodes live.
         if !settings.plan.as_ref().is_some_and(Overrides::has_placement) {
@@ -175,6 +178,7 @@ impl Settings {
         }
         let (name, fail_fast) = (String::new(), self.fail_fast == Some(true));
         Ok(RunPlan {
+            application: None,
             name,
             scenario: None,
             cluster,

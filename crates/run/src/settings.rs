@@ -52,6 +52,9 @@ pub struct Settings {
     /// machine's clusters.toml.
     #[arg(long, help_heading = CLUSTER)]
     pub cluster: Option<String>,
+    /// Test this application of the machine's applications.toml instead of the cluster, as `perjury app` does.
+    #[arg(long, value_name = "NAME", help_heading = CLUSTER)]
+    pub app: Option<String>,
     /// Version of Apache Kafka. It is downloaded once, with Maven.
     #[arg(long, value_name = "VERSION", help_heading = CLUSTER)]
     pub cluster_version: Option<String>,

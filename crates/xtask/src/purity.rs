@@ -6,13 +6,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The folders of the pure crates.
-pub(crate) const PURE: [&str; 12] = [
+pub(crate) const PURE: [&str; 13] = [
     "history",
     "isolation",
     "linear",
     "report",
     "graph",
     "general",
+    "effects",
     "render",
     "spec",
     "checker",

@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { api } from "../api/client";
 import type { Example, Json, Operation, Report } from "../api/types";
+import { isOfApplication } from "../lib/application";
 import { bandLabel, windowOf, within } from "../lib/charts/layout";
 import { clock, integer, millis, nanos, plural } from "../lib/format";
 import { plain } from "../lib/json";
@@ -239,7 +240,7 @@ function ExampleItem({ name, at, example }: { name: string; at: number; example:
 }
 
 function ExampleDetail({ name, at, example }: { name: string; at: number; example: Example }) {
-  const { timeline } = useRun();
+  const { timeline, report } = useRun();
   const { data, error, loading } = useOperations(example);
   const focus: Focus = {
     key: example.key ?? null,
@@ -269,7 +270,7 @@ function ExampleDetail({ name, at, example }: { name: string; at: number; exampl
           <OperationCard key={operationKey(op)} op={op} focus={focus} />
         ))}
       </div>
-      {focus.key !== null && focus.offset !== null && (
+      {focus.key !== null && focus.offset !== null && !isOfApplication(report) && (
         <>
           <h4>Log around this offset</h4>
           <Matrix logKey={focus.key} offset={focus.offset} />

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { Json, JsonObject, RealtimeLag } from "../api/types";
+import { isOfApplication } from "../lib/application";
 import { claimGroups } from "../lib/claims";
 import { clock, nanos } from "../lib/format";
 import { object, plain } from "../lib/json";
@@ -146,13 +147,14 @@ function Claims() {
 
 /** The nodes' lines within the window of the charts, loaded when asked for. */
 function NodeLog() {
-  const { detail } = useRun();
+  const { detail, report } = useRun();
+  const title = isOfApplication(report) ? "The application’s output" : "Broker log lines";
   const [shown, setShown] = useState(false);
   const window = place.value.window;
   if (detail.nodes.length === 0) return null;
   return (
     <details onToggle={(e) => setShown(e.currentTarget.open)}>
-      <summary>Broker log lines{window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}</summary>
+      <summary>{title}{window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}</summary>
       {shown && <NodeLines from={window?.from ?? null} to={window?.to ?? null} limit={500} />}
     </details>
   );

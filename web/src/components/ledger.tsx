@@ -17,18 +17,35 @@ const FATES = [
   { fate: "duplicated", name: "Duplicated", means: "present more than once" },
 ] as const;
 
+/** The same for the input of an application. */
+const OF_INPUT = [
+  { fate: "present", name: "Processed", means: "with all their effects" },
+  { fate: "lost", name: "Lost", means: "effects are missing" },
+  { fate: "removed", name: "Filtered", means: "no effect even without faults" },
+  { fate: "undetermined", name: "Undetermined", means: "effects may still come" },
+  { fate: "duplicated", name: "Repeated", means: "too many effects" },
+] as const;
+
+type Fate = (typeof FATES | typeof OF_INPUT)[number];
+
+interface Props {
+  ledger: Records;
+  verdict: Report["verdict"];
+  ofApplication?: boolean;
+}
+
 /** How many topic-partitions are listed until the user asks for the rest. */
 const FIRST = 8;
 
-export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["verdict"] }) {
+export function Ledger({ ledger, verdict, ofApplication = false }: Props) {
   const { acknowledged, lost_after_read: seen } = ledger;
-  const note = ({ fate, means }: (typeof FATES)[number]) =>
+  const note = ({ fate, means }: Fate) =>
     ledger[fate] === 0 ? means : `${percent(ledger[fate], acknowledged)}, ${means}`;
   return (
     <div class={verdict === "invalid" ? "ledger" : "ledger ledger-warning"}>
       <dl class="figures">
-        <Figure label="Acknowledged" value={integer(acknowledged)} note="records" />
-        {FATES.map((f) => (
+        <Figure label={ofApplication ? "Fed" : "Acknowledged"} value={integer(acknowledged)} note="records" />
+        {(ofApplication ? OF_INPUT : FATES).map((f) => (
           <Fragment key={f.fate}>
             <Figure
               label={f.name}
@@ -36,7 +53,7 @@ export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["
               note={note(f)}
               alarm={isHarm(f.fate) && ledger[f.fate] > 0}
             />
-            {f.fate === "lost" && ledger.lost > 0 && (
+            {f.fate === "lost" && ledger.lost > 0 && !ofApplication && (
               <Figure
                 label="Lost after being read"
                 value={integer(seen)}
@@ -50,7 +67,7 @@ export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["
       {ledger.partitions.length > 0 && (
         <details open={harmOf(ledger) !== null || printing.value}>
           <summary>By topic-partition, with offsets</summary>
-          <Partitions ledger={ledger} />
+          <Partitions ledger={ledger} ofApplication={ofApplication} />
         </details>
       )}
     </div>
@@ -59,9 +76,10 @@ export function Ledger({ ledger, verdict }: { ledger: Records; verdict: Report["
 
 const isHarm = (fate: string): boolean => fate === "lost" || fate === "duplicated";
 
-function Partitions({ ledger }: { ledger: Records }) {
+function Partitions({ ledger, ofApplication }: { ledger: Records; ofApplication: boolean }) {
   const [all, setAll] = useState(false);
-  const fates = FATES.filter(({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0);
+  const total = ofApplication ? "Fed" : "Acknowledged";
+  const fates = (ofApplication ? OF_INPUT : FATES).filter(({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0);
   const worstFirst = ledger.partitions.toSorted((a, b) => b.lost - a.lost || b.duplicated - a.duplicated);
   const shown = all ? worstFirst : worstFirst.slice(0, FIRST);
   return (
@@ -71,7 +89,7 @@ function Partitions({ ledger }: { ledger: Records }) {
           <thead>
             <tr>
               <th scope="col">Topic-partition</th>
-              <th scope="col">Acknowledged</th>
+              <th scope="col">{total}</th>
               {fates.map(({ name }) => (
                 <th scope="col" key={name}>
                   {name}
@@ -83,9 +101,9 @@ function Partitions({ ledger }: { ledger: Records }) {
             {shown.map((p) => (
               <tr key={p.key}>
                 <th scope="row">
-                  <PartitionLink name={p.key} />
+                  {ofApplication ? <span class="mono">{p.key}</span> : <PartitionLink name={p.key} />}
                 </th>
-                <td data-name="Acknowledged">{integer(p.acknowledged)}</td>
+                <td data-name={total}>{integer(p.acknowledged)}</td>
                 {fates.map((f) => (
                   <Count key={f.fate} of={p} {...f} />
                 ))}
@@ -103,7 +121,7 @@ function Partitions({ ledger }: { ledger: Records }) {
   );
 }
 
-function Count({ of, fate, name }: { of: PartitionLedger } & (typeof FATES)[number]) {
+function Count({ of, fate, name }: { of: PartitionLedger } & Fate) {
   const read = fate === "lost" && of.lost_after_read > 0 ? `${integer(of.lost_after_read)} after being read` : "";
   const details = [offsetsText(of.offsets[fate], isHarm(fate) ? 6 : 2), read].filter((text) => text !== "");
   return (

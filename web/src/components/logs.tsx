@@ -3,6 +3,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { api } from "../api/client";
 import type { ChainLink, NodeLine } from "../api/types";
+import { isOfApplication, loggerOf } from "../lib/application";
 import { clock } from "../lib/format";
 import { level, uncoloured, undated } from "../lib/log-line";
 import { useFetch } from "../lib/use-fetch";
@@ -20,7 +21,8 @@ interface Props {
 }
 
 export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
-  const { id, detail } = useRun();
+  const { id, detail, report } = useRun();
+  const whose = isOfApplication(report) ? "all trials" : "all brokers";
   const [node, setNode] = useState("");
   const params = {
     node,
@@ -50,7 +52,7 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
       <div class="chips" role="group" aria-label="Whose lines">
         {["", ...detail.nodes].map((n) => (
           <button type="button" class="chip" key={n} aria-pressed={node === n} onClick={() => setNode(n)}>
-            {n === "" ? "all brokers" : `broker ${n}`}
+            {n === "" ? whose : loggerOf(n)}
           </button>
         ))}
         {at === undefined && from !== null && to !== null && (
@@ -68,7 +70,7 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
               <li key={i} class={`${level(line.text)} ${i === here ? "here" : ""}`}>
                 <span class="quiet">{line.t === null ? "" : clock(line.t)}</span>{" "}
                 {tells(line, decisive) && <b class="decisive">◆ decisive </b>}
-                <span class="quiet">broker {line.node}</span>{" "}
+                <span class="quiet">{loggerOf(line.node)}</span>{" "}
                 {line.t === null ? uncoloured(line.text) : undated(uncoloured(line.text))}
               </li>
             ))}

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { alone, api, fileUrl, service } from "../api/client";
 import type { FileEntry, Report } from "../api/types";
+import { isOfApplication } from "../lib/application";
 import { bytes } from "../lib/format";
 import { bootstrap, damage, kcat, rerun } from "../lib/kcat";
 import { may, session } from "../lib/session";
@@ -114,7 +115,7 @@ export function TakeAway() {
         <Command what="Repeat this run" line={`perjury replay ${alone ? "BUNDLE.zip" : detail.path}`} />
       )}
       {again !== null && <Command what="Or with all options" line={again} />}
-      {report && <Inspect report={report} />}
+      {report && !isOfApplication(report) && <Inspect report={report} />}
     </>
   );
 }
@@ -262,7 +263,7 @@ function Files({ id, files }: { id: string; files: FileEntry[] }) {
       <FileList id={id} files={top} />
       {node.length > 0 && (
         <details>
-          <summary>{node.length} files of the brokers</summary>
+          <summary>{node.length} files of {node[0]?.path.includes("/trial-") ? "the trials" : "the brokers"}</summary>
           <FileList id={id} files={node} />
         </details>
       )}

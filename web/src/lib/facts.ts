@@ -1,6 +1,7 @@
 // The facts of a report's first screen: the promise, the fault, the extent, and how much proves the verdict.
 
 import type { Report } from "../api/types";
+import { crashPoints, isOfApplication } from "./application";
 import { integer, plural, stopped } from "./format";
 import { currentCase, headlineParts, isOfLedger, provedIn } from "./report";
 import { brokers } from "./words";
@@ -12,7 +13,19 @@ export interface Fact {
 }
 
 export function factsOf(report: Report): Fact[] {
+  if (isOfApplication(report)) return ofApplication(report);
   return [promise(report), fault(report), extent(report), proof(report)].filter((fact) => fact !== null);
+}
+
+function ofApplication(report: Report): Fact[] {
+  const { contract, coverage, verdict } = report;
+  const kept = { invalid: "broken", valid: "kept", unknown: "not decided" }[verdict];
+  const promised = { name: "Promise", value: `${kept}: ${contract.name}`, note: "" };
+  if (coverage.faults_injected === 0) return [promised];
+  const broken = crashPoints(report).filter((point) => point.verdict === "invalid").length;
+  const reached = `${integer(coverage.faults_witnessed)} of ${integer(coverage.faults_injected)} reached`;
+  const note = `the promise broke at ${broken === 0 ? "none" : integer(broken)}`;
+  return [promised, { name: "Crash points", value: reached, note }];
 }
 
 /** The parts of the headline after the first, by subject. */

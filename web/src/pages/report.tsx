@@ -7,6 +7,7 @@ import type { Report, RunDetail } from "../api/types";
 import { Anomalies, Observations } from "../components/anomalies";
 import { Folded, Link, Loading, Missing, Problem, Section } from "../components/basics";
 import { Context } from "../components/context";
+import { CrashPoints } from "../components/crash-points";
 import { Drawer } from "../components/drawer";
 import { Figures } from "../components/figures";
 import { Frame } from "../components/frame";
@@ -21,6 +22,7 @@ import { HowSure } from "../components/sure";
 import { TakeAway } from "../components/take-away";
 import { TimeAxis, Windows } from "../components/time-axis";
 import { Verdict } from "../components/verdict";
+import { isOfApplication } from "../lib/application";
 import { lookOf } from "../lib/ledger";
 import { observations, step } from "../lib/report";
 import { fold, open, place, reveal } from "../lib/state";
@@ -42,7 +44,10 @@ export function ReportPage({ id }: { id: string }) {
   const hasHistory = alone || (detail.data?.files.some((f) => f.path === "history.jsonl") ?? false);
   const operations = detail.data?.summary.operations ?? Infinity;
   const points = operations <= POINTS_MAX ? POINTS_MAX : null;
-  const timeline = useFetch(hasHistory ? id : null, (s) => api.timeline(id, { points }, s), running ? REDRAW : null);
+  // The trials of an application overlap, each on a cluster of its own, so they share no timeline.
+  const isApplication = detail.data?.header?.["application"] !== undefined || isOfApplication(detail.data?.report);
+  const hasTimeline = hasHistory && !isApplication;
+  const timeline = useFetch(hasTimeline ? id : null, (s) => api.timeline(id, { points }, s), running ? REDRAW : null);
   const ran = useRef(false);
   useEffect(() => {
     // The last events may have arrived after the last reload.
@@ -98,13 +103,14 @@ export function ReportPage({ id }: { id: string }) {
     </>
   );
   const parts: Part[] = [
-    running && { id: "live", title: "Live", body: <Live id={id} ended={detail.reload} /> },
+    running && !isApplication && { id: "live", title: "Live", body: <Live id={id} ended={detail.reload} /> },
+    isApplication && report?.ledger && { id: "points", title: "Crash points", body: <CrashPoints report={report} /> },
     report?.ledger && {
       id: "ledger",
-      title: "Ledger",
-      body: <Ledger ledger={report.ledger} verdict={report.verdict} />,
+      title: isApplication ? "Ledger of the worst trial" : "Ledger",
+      body: <Ledger ledger={report.ledger} verdict={report.verdict} ofApplication={isApplication} />,
     },
-    hasHistory && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
+    hasTimeline && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
     report?.goals && { id: "goals", title: "Goals", body: <Goals goals={report.goals} /> },
     report && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
     observed.length > 0 && {
@@ -122,15 +128,15 @@ export function ReportPage({ id }: { id: string }) {
         body: <Log report={report} />,
       },
     hasHistory && { id: "operations", title: "Operations", folded: true, body: <Operations /> },
-    report && {
+    report && !isApplication && {
       id: "figures",
       title: "Figures and faults",
       folded: true,
       printed: true,
       body: <Figures report={report} />,
     },
-    { id: "context", title: "Configuration and brokers", folded: true, printed: true, body: <Context /> },
-    report && { id: "sure", title: "Confidence", folded: true, printed: true, body: <HowSure report={report} /> },
+    { id: "context", title: isApplication ? "Configuration and output" : "Configuration and brokers", folded: true, printed: true, body: <Context /> },
+    report && !isApplication && { id: "sure", title: "Confidence", folded: true, printed: true, body: <HowSure report={report} /> },
     { id: "take-away", title: "Share and export", folded: true, body: <TakeAway /> },
   ].filter((part) => !!part);
   return (

@@ -117,8 +117,13 @@ pub fn shrink(
 ) -> Result<Shrunk, ShrinkError> {
     let case = Case::of(report, anomaly)?;
     let mut search = Search::new(history, options, &case, go_on);
-    let rows = search.run();
-    let (checks, minimal) = (search.checks, !search.is_stopped && !case.needs_earlier);
+    // A trial of an application proves something only as a whole, and beside its rehearsals.
+    let example = report.anomalies.get(&case.name).and_then(|anomaly| anomaly.examples.first());
+    let trial = example.and_then(|example| example.more.get("trial")?.as_u64());
+    let cut = trial.and_then(|trial| perjury_effects::rows_of(history, trial));
+    let is_cut = cut.is_some();
+    let rows = cut.unwrap_or_else(|| search.run());
+    let (checks, minimal) = (search.checks, !is_cut && !search.is_stopped && !case.needs_earlier);
     let events = search.into_events(&rows);
     let mut small = build(header(history, report, &case.name, &rows, minimal), &events);
     small.torn = false;

@@ -1,5 +1,6 @@
 //! One file per subcommand.
 
+pub(crate) mod app;
 pub(crate) mod calibrate;
 pub(crate) mod campaign;
 pub(crate) mod check;

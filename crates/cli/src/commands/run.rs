@@ -240,7 +240,10 @@ impl Job<'_> {
     fn report(&self, finished: Finished, quiet: bool) -> Result<Report> {
         let Finished { dir, report, unsaved, timings } = finished;
         let console = Stderr { quiet };
-        console.print(&format!("again   perjury run --plan {}", stores::typed(&dir.plan_path())));
+        if !report.is_of_application() {
+            let plan = stores::typed(&dir.plan_path());
+            console.print(&format!("again   perjury run --plan {plan}"));
+        }
         console.print(&match self.output {
             Output::Text => String::new(),
             _ => format!("report  perjury open {}", stores::typed(dir.path())),
@@ -249,7 +252,8 @@ impl Job<'_> {
             let (history, _) = check::read(&[dir.path().to_owned()], None)?;
             output::explain(&report, &history)?;
         }
-        let next = Next::of_run(dir.path(), self.explain);
+        let mut next = Next::of_run(dir.path(), self.explain);
+        next.extend(Next::of_crash_point(dir.path(), &report));
         output::print(self.output, &report, (&dir.history_path(), None), &next, timings)?;
         if let Some(why) = unsaved {
             output::to_stderr(&format!("perjury: the report above was not saved: {why}"));

@@ -7,7 +7,7 @@ use crate::stores;
 use anyhow::Result;
 use chrono::Utc;
 use perjury_campaign::{CampaignStore, expired, policy};
-use perjury_run::{CheckConfig, Clusters, RunPlan};
+use perjury_run::{CheckConfig, Clusters, Point, RunPlan};
 use perjury_store::{Index, Policy, Retention};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -57,6 +57,9 @@ pub(crate) struct Replay {
     /// Do not ask before using the programs, files, variables and addresses that the plan names.
     #[arg(short, long)]
     yes: bool,
+    /// For an application: try only this crash point. Repeatable.
+    #[arg(long, value_name = "POINT")]
+    at: Vec<Point>,
     /// Print the plan and do nothing.
     #[arg(long)]
     dry_run: bool,
@@ -99,6 +102,11 @@ pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
 pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
     let mut plan: RunPlan = serde_json::from_slice(&plan_of(&args.run, &args.store)?)
         .map_err(|e| usage(format!("the plan of {} is not readable: {e}", args.run)))?;
+    if !args.at.is_empty() {
+        let app = plan.application.as_mut();
+        let app = app.ok_or_else(|| usage("--at works only with the run of an application"))?;
+        (app.at, app.random_kills) = (args.at.clone(), None);
+    }
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
     run::accept(&mut plan, args.binary.as_deref(), &clusters, args.yes || args.dry_run)?;
     if args.dry_run {

@@ -1,6 +1,7 @@
 //! The summary that a command ends on: the answer first, each finding once, and where to read more. It fits a small terminal
 //! whatever the report holds.
 
+mod application;
 mod layout;
 #[cfg(test)]
 mod tests;
@@ -38,6 +39,13 @@ impl Next {
         has_details.then_some(details).into_iter().chain([report]).collect()
     }
 
+    /// The way to see the worst violation of an application again.
+    pub(crate) fn of_crash_point(dir: &Path, report: &Report) -> Option<Next> {
+        let (_, worst) = report.worst().filter(|_| report.verdict == Verdict::Invalid)?;
+        let point = worst.examples.first()?.more.get("point")?.as_str()?;
+        Some(Next("Again", format!("perjury replay {} --at {point}", stores::typed(dir))))
+    }
+
     fn rows(&self) -> usize {
         (INDENT + textwrap::core::display_width(&self.1)).div_ceil(COLUMNS)
     }
@@ -47,9 +55,13 @@ impl Next {
 pub(crate) fn of(report: &Report, next: &[Next]) -> String {
     let mut entries =
         vec![Entry::new("", PLAIN).with(&report.headline, colour(report).bold()).first()];
-    entries.extend(answer(report));
-    entries.extend(report.ledger.as_ref().map(|ledger| fates(&ledger.fates)));
-    entries.extend(findings(report));
+    if report.is_of_application() {
+        entries.extend(application::entries(report));
+    } else {
+        entries.extend(answer(report));
+        entries.extend(report.ledger.as_ref().map(|ledger| fates(&ledger.fates)));
+        entries.extend(findings(report));
+    }
     entries.extend(reasons(report));
     entries.extend(goals(&report.goals));
     entries.extend(notes(report));

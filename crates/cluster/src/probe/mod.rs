@@ -5,6 +5,7 @@
 
 mod admin;
 mod advice;
+mod clients;
 mod offsets;
 mod sasl;
 mod security;

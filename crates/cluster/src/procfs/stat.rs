@@ -22,6 +22,8 @@ pub struct ProcStat {
     pub parent: u32,
     /// Process group (field 5).
     pub group: u32,
+    /// Processor time in clock ticks, with that of the children that it has waited for (fields 14 to 17).
+    pub used_ticks: u64,
     /// Start time in clock ticks since boot (field 22).
     pub start_ticks: u64,
 }
@@ -39,9 +41,11 @@ pub fn parse_stat(text: &str) -> Option<ProcStat> {
     let state = rest.next()?.chars().next()?;
     let parent = rest.next()?.parse().ok()?;
     let group = rest.next()?.parse().ok()?;
-    // Fields 6 to 21 lie between the process group and the start time.
-    let start_ticks = rest.nth(16)?.parse().ok()?;
-    Some(ProcStat { pid, comm, state, parent, group, start_ticks })
+    let mut rest = rest.skip(8);
+    let used_ticks = rest.by_ref().take(4).filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
+    // Fields 18 to 21 lie between the times and the start time.
+    let start_ticks = rest.nth(4)?.parse().ok()?;
+    Some(ProcStat { pid, comm, state, parent, group, used_ticks, start_ticks })
 }
 
 /// Reads the stat line of a process; `Ok(None)` when there is no such process.
@@ -155,6 +159,17 @@ pub fn group_members(group: u32) -> Vec<ProcessIdentity> {
         .collect();
     members.sort_unstable();
     members
+}
+
+/// The processes that were started with this `NAME=value` in their environment.
+pub(crate) fn with_variable(variable: &str) -> Vec<ProcessIdentity> {
+    let marked = |pid: u32| {
+        // The identity comes first, so that the environment is not that of an earlier process with this pid.
+        let identity = ProcessIdentity::of(pid)?;
+        let all = std::fs::read(format!("/proc/{pid}/environ")).ok()?;
+        all.split(|byte| *byte == 0).any(|one| one == variable.as_bytes()).then_some(identity)
+    };
+    all_pids().into_iter().filter_map(marked).collect()
 }
 
 /// Every pid that `/proc` lists, in no particular order.

@@ -4,6 +4,7 @@ use super::frame::Frame;
 use super::pump;
 use super::rewrite::Detours;
 use super::rules::{Direction, FrameAction, FrameRule, Rules};
+use super::tap::Tap;
 use crate::probe::{Tls, open_stream};
 use crate::procfs::comes_from_this_user;
 use parking_lot::{Mutex, RwLock};
@@ -64,6 +65,7 @@ pub struct LinkCounts {
 pub(super) struct LinkState {
     /// Bytes are carried without looking for frames.
     pub(super) opaque: bool,
+    pub(super) tap: Option<Arc<dyn Tap>>,
     counts: Mutex<LinkCounts>,
     conditions: watch::Sender<LinkConditions>,
     rules: Mutex<Rules>,
@@ -173,12 +175,14 @@ impl Link {
         upstream: Upstream,
         opaque: bool,
         detours: Arc<RwLock<Arc<Detours>>>,
+        tap: Option<Arc<dyn Tap>>,
     ) -> io::Result<Self> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         let state = Arc::new(LinkState {
             opaque,
+            tap,
             counts: Mutex::default(),
             conditions: watch::Sender::new(LinkConditions::default()),
             rules: Mutex::default(),

@@ -9,17 +9,20 @@
 //! of these that it can read. Everything else passes byte
 //! for byte. Data on a blocked link waits, like retransmitted TCP segments, and continues when the link heals.
 
+mod decode;
 mod faults;
 mod frame;
 mod link;
 mod pump;
 mod rewrite;
 mod rules;
+mod tap;
 
 pub(crate) use faults::FrameFaults;
 pub use frame::api_number;
 pub use link::{Link, LinkConditions, LinkCounts};
 pub use rules::{Direction, FrameAction, FrameRule};
+pub use tap::{Fate, Passage, Tap};
 
 use crate::net::{BlockedPath, Member};
 use crate::node::NodeId;
@@ -42,6 +45,7 @@ type Ends = (Member, NodeId, SocketAddr);
 pub struct Proxy {
     links: Mutex<BTreeMap<Ends, Arc<Link>>>,
     detours: Arc<RwLock<Arc<Detours>>>,
+    tap: Option<Arc<dyn Tap>>,
 }
 
 impl Proxy {
@@ -49,6 +53,12 @@ impl Proxy {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// A proxy without links, whose clients' requests pass this tap.
+    #[must_use]
+    pub fn tapped(tap: Arc<dyn Tap>) -> Self {
+        Self { tap: Some(tap), ..Self::default() }
     }
 
     /// The address at which clients reach `node`, whose own address is `upstream`. The same link for
@@ -88,7 +98,7 @@ impl Proxy {
 
     /// Opens a link, to which responses send the clients of this node from now on.
     fn for_clients(&self, node: NodeId, upstream: Upstream) -> io::Result<Arc<Link>> {
-        let link = Link::open(upstream, false, Arc::clone(&self.detours))?;
+        let link = Link::open(upstream, false, Arc::clone(&self.detours), self.tap.clone())?;
         Arc::make_mut(&mut self.detours.write()).insert(node.0, link.address());
         Ok(Arc::new(link))
     }
@@ -109,7 +119,7 @@ impl Proxy {
         if let Some(link) = links.get(&ends) {
             return Ok(link.address());
         }
-        let link = Link::open(Upstream::plain(upstream), true, Arc::clone(&self.detours))?;
+        let link = Link::open(Upstream::plain(upstream), true, Arc::clone(&self.detours), None)?;
         let address = link.address();
         links.insert(ends, Arc::new(link));
         Ok(address)

@@ -2,8 +2,9 @@
 
 use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
-use super::rewrite;
 use super::rules::{Direction, FrameAction};
+use super::tap::{Fate, Passage};
+use super::{decode, rewrite};
 use crate::probe::Stream;
 use bytes::Buf;
 use parking_lot::Mutex;
@@ -20,6 +21,8 @@ use tokio::time::Instant;
 const QUEUE: usize = 256;
 /// Kafka's API number of Produce, whose requests may want no answer.
 const PRODUCE: i16 = 0;
+/// How a request passes that no tap has seen.
+const UNSEEN: Passage = Passage { fate: Fate::Forward, number: None };
 
 /// A frame on its way out.
 #[derive(Debug)]
@@ -35,7 +38,7 @@ struct Outgoing {
 #[derive(Debug)]
 enum Awaited {
     /// From the node, and meant for the client.
-    Answer(RequestHead),
+    Answer(RequestHead, Passage),
     /// From the node, in response to a duplicate that the client did not send.
     Second(RequestHead),
     /// Forged, and waiting for its turn.
@@ -114,23 +117,33 @@ impl Connection<'_> {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;
             };
+            let passage = self.tapped(head, &outgoing.frame).await;
+            if passage.fate == Fate::Refuse {
+                let refusal = rewrite::refusal(head, &outgoing.frame);
+                if self.forge(refusal, (head, passage), &down).await? {
+                    continue;
+                }
+            }
             let hit = self.state.hit(head.api, Direction::Up);
             match hit {
                 Some((_, FrameAction::Drop)) => {
                     self.state.count(|counts| counts.dropped += 1);
                     return Ok(());
                 }
-                Some((_, FrameAction::Forge))
-                    if self.forge(head, &outgoing.frame, &down).await? =>
-                {
-                    continue;
+                Some((_, FrameAction::Forge)) => {
+                    let success = rewrite::forge_produce(head, &outgoing.frame, 0);
+                    if self.forge(success, (head, passage), &down).await? {
+                        continue;
+                    }
                 }
                 Some((rule, FrameAction::Hold)) => outgoing.held_by = Some(rule),
                 Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
                 _ => {}
             }
             if wants_answer(head, &outgoing.frame) {
-                self.pending.lock().push_back(Awaited::Answer(head));
+                self.pending.lock().push_back(Awaited::Answer(head, passage));
+            } else {
+                self.tell(passage, || 0);
             }
             let second = matches!(hit, Some((_, FrameAction::Duplicate)));
             let copy = second.then(|| outgoing.frame.clone());
@@ -146,14 +159,30 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Waits for the tap's decision about a request.
+    async fn tapped(&self, head: RequestHead, frame: &Frame) -> Passage {
+        let Some(tap) = &self.state.tap else { return UNSEEN };
+        match decode::request(head, frame) {
+            Some(request) => tap.request(request).await,
+            None => UNSEEN,
+        }
+    }
+
+    /// Tells the tap how a request was answered, if it wants to know.
+    fn tell(&self, passage: Passage, error: impl FnOnce() -> i16) {
+        if let (Some(tap), Some(number)) = (&self.state.tap, passage.number) {
+            tap.answered(number, error());
+        }
+    }
+
     /// Answers a request in the node's place; returns whether that was possible.
     async fn forge(
         &self,
-        head: RequestHead,
-        request: &Frame,
+        answer: Result<Option<Frame>, rewrite::RewriteError>,
+        (head, passage): (RequestHead, Passage),
         down: &mpsc::WeakSender<Outgoing>,
     ) -> io::Result<bool> {
-        let answer = match rewrite::forge_produce(head, request) {
+        let answer = match answer {
             Ok(answer) => answer,
             Err(error) => {
                 tracing::warn!(%error, "cannot answer a request on the node's behalf");
@@ -162,6 +191,7 @@ impl Connection<'_> {
         };
         self.state.count(|counts| counts.dropped += 1);
         let Some(answer) = answer else { return Ok(true) };
+        self.tell(passage, || decode::error(head, &answer));
         let at_once = {
             let mut pending = self.pending.lock();
             if pending.is_empty() {
@@ -193,8 +223,9 @@ impl Connection<'_> {
             }
             match frame.correlation().and_then(|correlation| self.asked(correlation)) {
                 None => down.send(self.outgoing(frame)).await.map_err(ended)?,
-                Some(Awaited::Answer(head)) => {
-                    if !self.answer(head, frame, &down).await? {
+                Some(Awaited::Answer(head, passage)) => {
+                    self.tell(passage, || decode::error(head, &frame));
+                    if passage.fate == Fate::Cut || !self.answer(head, frame, &down).await? {
                         return Ok(());
                     }
                 }
@@ -240,7 +271,8 @@ impl Connection<'_> {
 
     fn readdressed(&self, head: RequestHead, frame: Frame) -> Frame {
         let detours = self.state.detours();
-        match rewrite::response(head, &frame, &detours) {
+        let readable = if self.state.tap.is_some() { &decode::READABLE[..] } else { &[] };
+        match rewrite::response(head, &frame, &detours, readable) {
             Ok(Some(changed)) => changed,
             Ok(None) => frame,
             Err(error) => {
@@ -254,7 +286,7 @@ impl Connection<'_> {
     fn asked(&self, correlation: i32) -> Option<Awaited> {
         let mut pending = self.pending.lock();
         let at = pending.iter().position(|awaited| match awaited {
-            Awaited::Answer(head) | Awaited::Second(head) => head.correlation == correlation,
+            Awaited::Answer(head, _) | Awaited::Second(head) => head.correlation == correlation,
             Awaited::Forged(_) => false,
         })?;
         pending.drain(..at);

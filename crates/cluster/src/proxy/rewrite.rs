@@ -1,13 +1,18 @@
 //! Rewrites messages in transit: addresses that would let clients bypass the proxy, and the changes that some faults
 //! make.
 
+use super::decode;
 use super::frame::{Frame, RequestHead};
 use bytes::{Bytes, BytesMut};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
-    MetadataResponse, ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader,
-    ShareAcknowledgeResponse, ShareFetchResponse,
+    MetadataResponse, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest, ProduceResponse,
+    ResponseHeader, ShareAcknowledgeResponse, ShareFetchResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 use std::collections::BTreeMap;
@@ -40,11 +45,13 @@ pub(super) struct RewriteError {
     problem: String,
 }
 
-/// The response with the proxy's addresses; nothing when there is nothing to change.
+/// The response with the proxy's addresses; nothing when there is nothing to change. No version of an API is offered that is newer
+/// than `readable` says.
 pub(super) fn response(
     request: RequestHead,
     response: &Frame,
     detours: &Detours,
+    readable: &[(ApiKey, i16)],
 ) -> Result<Option<Frame>, RewriteError> {
     // Sends clients elsewhere for each node of a list in the response.
     macro_rules! listed {
@@ -78,7 +85,9 @@ pub(super) fn response(
             })
         }
         Ok(ApiKey::ApiVersions) => {
-            edit::<ApiVersionsResponse>("ApiVersions", request, response, cap)
+            edit::<ApiVersionsResponse>("ApiVersions", request, response, |body| {
+                cap(body, readable)
+            })
         }
         _ => Ok(None),
     }
@@ -96,10 +105,10 @@ fn detour(detours: &Detours, node: i32, host: &mut StrBytes, port: &mut i32) -> 
     }
 }
 
-fn cap(body: &mut ApiVersionsResponse) -> bool {
+fn cap(body: &mut ApiVersionsResponse, readable: &[(ApiKey, i16)]) -> bool {
     let mut any = false;
     body.api_keys.retain_mut(|api| {
-        let known = ADDRESSED.iter().find(|(key, _)| *key as i16 == api.api_key);
+        let known = readable.iter().chain(&ADDRESSED).find(|(key, _)| *key as i16 == api.api_key);
         if let Some((_, most)) = known.filter(|(_, most)| *most < api.max_version) {
             (api.max_version, any) = (*most, true);
         }
@@ -157,19 +166,16 @@ pub(super) fn cut_fetch(request: RequestHead, response: &Frame) -> Result<Frame,
     Ok(cut.unwrap_or_else(|| response.clone()))
 }
 
-/// An answer to a Produce request that says that all is well, at unknown offsets; nothing when the
+/// An answer to a Produce request with this error code, at unknown offsets; nothing when the
 /// request wants no answer (`acks=0`).
 pub(super) fn forge_produce(
     head: RequestHead,
     request: &Frame,
+    error: i16,
 ) -> Result<Option<Frame>, RewriteError> {
     let version = head.version;
     let failed = |problem: String| RewriteError { what: "Produce", version, problem };
-    let mut rest = request.message();
-    RequestHeader::decode(&mut rest, ProduceRequest::header_version(version))
-        .map_err(|error| failed(error.to_string()))?;
-    let body =
-        ProduceRequest::decode(&mut rest, version).map_err(|error| failed(error.to_string()))?;
+    let (_, body) = decode::body::<ProduceRequest>(head, request).map_err(failed)?;
     if body.acks == 0 {
         return Ok(None);
     }
@@ -177,6 +183,7 @@ pub(super) fn forge_produce(
         let partitions = topic.partition_data.into_iter().map(|partition| {
             PartitionProduceResponse::default()
                 .with_index(partition.index)
+                .with_error_code(error)
                 .with_base_offset(-1)
                 .with_log_append_time_ms(-1)
         });
@@ -186,6 +193,31 @@ pub(super) fn forge_produce(
             .with_partition_responses(partitions.collect())
     });
     let answer = ProduceResponse::default().with_responses(responses.collect());
+    let header = ResponseHeader::default().with_correlation_id(head.correlation);
+    encode(version, &header, &answer, &Bytes::new()).map(Some).map_err(failed)
+}
+
+/// A retriable error for a Produce or an OffsetCommit, of a kind that says that nothing was written.
+pub(super) fn refusal(head: RequestHead, request: &Frame) -> Result<Option<Frame>, RewriteError> {
+    if head.api == ApiKey::Produce as i16 {
+        return forge_produce(head, request, ResponseError::NotEnoughReplicas.code());
+    }
+    let version = head.version;
+    let failed = |problem: String| RewriteError { what: "OffsetCommit", version, problem };
+    if head.api != ApiKey::OffsetCommit as i16 {
+        return Err(failed(format!("API {} cannot be refused", head.api)));
+    }
+    let (_, body) = decode::body::<OffsetCommitRequest>(head, request).map_err(failed)?;
+    let topics = body.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|partition| {
+            OffsetCommitResponsePartition::default()
+                .with_partition_index(partition.partition_index)
+                .with_error_code(ResponseError::CoordinatorLoadInProgress.code())
+        });
+        let answer = OffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+        answer.with_name(topic.name)
+    });
+    let answer = OffsetCommitResponse::default().with_topics(topics.collect());
     let header = ResponseHeader::default().with_correlation_id(head.correlation);
     encode(version, &header, &answer, &Bytes::new()).map(Some).map_err(failed)
 }
@@ -227,7 +259,7 @@ mod tests {
                 &MetadataResponse::default().with_brokers(vec![broker(1), broker(2)]),
             );
             let rewritten =
-                response(head(ApiKey::Metadata, version), &sent, &detours).unwrap().unwrap();
+                response(head(ApiKey::Metadata, version), &sent, &detours, &[]).unwrap().unwrap();
             let got: MetadataResponse = body(version, &rewritten);
             let at = |i: usize| (got.brokers[i].host.to_string(), got.brokers[i].port);
             assert_eq!(at(0), ("127.0.0.1".to_owned(), 7001));
@@ -244,12 +276,12 @@ mod tests {
         let leader =
             produce_response::NodeEndpoint::default().with_node_id(BrokerId(1)).with_host(host());
         let sent = framed(12, &ProduceResponse::default().with_node_endpoints(vec![leader]));
-        let got = response(head(ApiKey::Produce, 12), &sent, &detours).unwrap().unwrap();
+        let got = response(head(ApiKey::Produce, 12), &sent, &detours, &[]).unwrap().unwrap();
         assert_eq!(body::<ProduceResponse>(12, &got).node_endpoints[0].port, 7001);
         let leader =
             fetch_response::NodeEndpoint::default().with_node_id(BrokerId(1)).with_host(host());
         let sent = framed(17, &FetchResponse::default().with_node_endpoints(vec![leader]));
-        let got = response(head(ApiKey::Fetch, 17), &sent, &detours).unwrap().unwrap();
+        let got = response(head(ApiKey::Fetch, 17), &sent, &detours, &[]).unwrap().unwrap();
         assert_eq!(body::<FetchResponse>(17, &got).node_endpoints[0].port, 7001);
     }
 
@@ -261,10 +293,10 @@ mod tests {
         let sent = framed(2, &found);
         let request = head(ApiKey::FindCoordinator, 2);
         let got: FindCoordinatorResponse =
-            body(2, &response(request, &sent, &detours).unwrap().unwrap());
+            body(2, &response(request, &sent, &detours, &[]).unwrap().unwrap());
         assert_eq!(got.port, 7001);
         let none = FindCoordinatorResponse::default().with_node_id(BrokerId(-1));
-        assert_eq!(response(request, &framed(2, &none), &detours).unwrap(), None);
+        assert_eq!(response(request, &framed(2, &none), &detours, &[]).unwrap(), None);
     }
 
     #[test]
@@ -273,11 +305,11 @@ mod tests {
         let offered = vec![api(0, 12), api(1, 99), api(8, 99), api(78, 1)];
         let sent = framed(3, &ApiVersionsResponse::default().with_api_keys(offered));
         let request = head(ApiKey::ApiVersions, 3);
-        let rewritten = response(request, &sent, &Detours::new()).unwrap().unwrap();
+        let rewritten = response(request, &sent, &Detours::new(), &[]).unwrap().unwrap();
         let got: ApiVersionsResponse = body(3, &rewritten);
         let most: Vec<_> = got.api_keys.iter().map(|a| (a.api_key, a.max_version)).collect();
         assert_eq!(most, [(0, 12), (1, FetchResponse::VERSIONS.max), (8, 99), (78, 1)]);
         // What needs no change is not even encoded again.
-        assert_eq!(response(request, &rewritten, &Detours::new()).unwrap(), None);
+        assert_eq!(response(request, &rewritten, &Detours::new(), &[]).unwrap(), None);
     }
 }

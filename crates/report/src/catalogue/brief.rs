@@ -48,9 +48,28 @@ const BRIEF: [(&str, &str); 39] = [
     ("waiting-fetch-skips", "waiting consumers received only the newest records"),
 ];
 
+/// The same for the causes in applications.
+const OF_APPLICATIONS: [(&str, &str); 15] = [
+    ("commit-before-flush", "committed before a flush"),
+    ("commit-before-output", "committed before their output"),
+    ("commit-before-work", "committed before the work"),
+    ("commit-on-shutdown", "committed during shutdown"),
+    ("effect-not-idempotent", "the effect is not idempotent"),
+    ("failed-write-ignored", "a failed write was ignored"),
+    ("last-offset-committed", "commits are one too low"),
+    ("no-transaction", "output without a transaction"),
+    ("offsets-outside-transaction", "offsets outside the transaction"),
+    ("output-not-acknowledged", "output with acks=0"),
+    ("output-outside-transaction", "output outside the transaction"),
+    ("producer-not-idempotent", "retries without idempotence"),
+    ("resumed-beyond-commit", "resumed beyond its commit"),
+    ("unordered-work", "work out of order"),
+    ("work-before-commit", "work before the commit"),
+];
+
 /// What a headline says of this cause.
 pub fn brief(cause: &str) -> Option<&'static str> {
-    BRIEF.iter().find(|(name, _)| *name == cause).map(|(_, brief)| *brief)
+    BRIEF.iter().chain(&OF_APPLICATIONS).find(|(name, _)| *name == cause).map(|(_, brief)| *brief)
 }
 
 /// Reads the name of a cause that another shard proved.

@@ -71,6 +71,8 @@ pub enum Clause {
     ExactlyOnce,
     /// A transaction that is open for too long is aborted.
     TransactionTimeout,
+    /// What an application promises of the effects of its input.
+    Processing,
     /// An availability budget, if one is declared.
     Budget(Budget),
     /// An artefact of the reference checker that says nothing about the cluster.
@@ -133,6 +135,7 @@ impl Clause {
             Clause::Fencing => "the fencing of replaced producers",
             Clause::ExactlyOnce => "exactly-once processing",
             Clause::TransactionTimeout => "the transaction timeout",
+            Clause::Processing => "the application's own guarantee of processing",
             Clause::Budget(_) => "the declared availability budget",
             Clause::ReferenceOnly => "the rules of the reference checker",
         }

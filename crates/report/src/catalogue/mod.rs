@@ -6,6 +6,7 @@
 //!
 //! To add an anomaly, write its entry, rank it in `RANKED`, add its rule to the checker, and add histories to the corpus.
 
+pub mod applications;
 pub mod availability;
 pub mod brief;
 mod clause;
@@ -123,7 +124,7 @@ pub fn all() -> impl Iterator<Item = &'static Entry> {
     let of_models =
         models::TRANSACTIONS.iter().chain(&models::CYCLES).chain(&invariants::INVARIANTS);
     let last = [&models::NONLINEARIZABLE].into_iter().chain(&models::CYCLE_CLASSES);
-    RANKED.into_iter().chain(of_models).chain(last)
+    RANKED.into_iter().chain(of_models).chain(last).chain(applications::EFFECTS)
 }
 
 /// The anomaly of this name.

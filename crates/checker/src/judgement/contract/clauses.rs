@@ -154,7 +154,7 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         Clause::ExactlyOnce => exactly_once(p),
         Clause::TransactionTimeout => ruling(Violation, TRANSACTION_TIMEOUT),
         Clause::Budget(budget) => within_budget(p, budget),
-        Clause::ReferenceOnly => ruling(Unspecified, REFERENCE),
+        Clause::ReferenceOnly | Clause::Processing => ruling(Unspecified, REFERENCE),
     }
 }
 

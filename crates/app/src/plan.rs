@@ -1,0 +1,238 @@
+//! What is tested: the options of `perjury app`, and a table of `applications.toml` with the same names.
+
+use crate::ids::Ids;
+use perjury_effects::{Application, Point, Promise, Source};
+use perjury_worker::schedule;
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+use std::time::Duration;
+
+const INPUT: &str = "Input";
+const TRIALS: &str = "Trials";
+
+const RECORDS: u32 = 200;
+const RECORDS_MAX: u32 = 10_000;
+const PARTITIONS: u32 = 2;
+const KEYS: u32 = 8;
+
+/// An application, and how it is tested.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
+#[serde(deny_unknown_fields, default)]
+pub struct AppPlan {
+    /// Shell command that runs the application in the foreground.
+    ///
+    /// It gets the cluster's address as {bootstrap} and KAFKA_BOOTSTRAP_SERVERS, an empty directory that lasts for one trial as {dir} and
+    /// PERJURY_DIR, and its number from 0 as {instance} and PERJURY_INSTANCE.
+    #[arg(long, value_name = "CMD")]
+    pub run: String,
+    /// Topics that it reads. Perjury creates and feeds them.
+    #[arg(long, value_name = "TOPIC", required = true, value_delimiter = ',')]
+    pub input: Vec<String>,
+    /// Where its effects are: topic:NAME, file:PATH or command:CMD. Repeatable.
+    ///
+    /// An effect is a committed record, a line of the file, or a line that the command prints. It must contain the id of its input.
+    #[arg(long, value_name = "SOURCE", required = true)]
+    pub effects: Vec<Source>,
+    /// at-least-once, at-most-once or exactly-once, and order (per key) [default: at-least-once].
+    #[arg(long, value_delimiter = ',', value_parser = promise)]
+    pub promise: Vec<Promise>,
+    /// Shell command that clears the application's own state before each trial.
+    #[arg(long, value_name = "CMD")]
+    pub reset: Option<String>,
+    /// Regular expression whose first group finds the id in an effect [default: any number that is an id].
+    #[arg(long, value_name = "REGEX")]
+    pub pattern: Option<String>,
+    /// How many instances run at once. From two on, rebalances and zombies are tried [default: 1].
+    #[arg(long, value_name = "N")]
+    pub instances: Option<u32>,
+
+    /// Value of each record, with {id} for its number [default: {id}].
+    #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
+    pub value: Option<String>,
+    /// File of such values, one a line, which are used in turn.
+    #[arg(long, value_name = "FILE", conflicts_with = "value", help_heading = INPUT)]
+    pub samples: Option<PathBuf>,
+    /// Key of each record, with {key} for the number of its key, or with {id} [default: key-{key}].
+    #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
+    pub key: Option<String>,
+    /// Number of different keys [default: 8, or one for each partition].
+    #[arg(long, value_name = "N", help_heading = INPUT)]
+    pub keys: Option<u32>,
+    /// Number of records in a trial [default: 200].
+    #[arg(long, value_name = "N", help_heading = INPUT)]
+    pub records: Option<u32>,
+    /// Partitions of each topic [default: 2].
+    #[arg(long, value_name = "N", help_heading = INPUT)]
+    pub partitions: Option<u32>,
+    /// Further topics that must exist when the application starts.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',', help_heading = INPUT)]
+    pub topic: Vec<String>,
+
+    /// Try only this crash point, such as kill-after-commit@80. Repeatable.
+    #[arg(long, value_name = "POINT", help_heading = TRIALS)]
+    pub at: Vec<Point>,
+    /// Also kill it at this many random times.
+    #[arg(long, value_name = "N", help_heading = TRIALS)]
+    pub random_kills: Option<u32>,
+    /// Most trials at once [default: as many as keep the cores busy].
+    ///
+    /// Trials run one after the other if --reset, or a file or command of --effects, does not use {dir}.
+    #[arg(short, long, value_name = "N", help_heading = TRIALS)]
+    pub jobs: Option<u32>,
+    /// How long it may idle before it counts as stuck [default: 15s; 6s before it connects].
+    #[arg(long, value_name = "DURATION", help_heading = TRIALS)]
+    pub patience: Option<String>,
+    /// Do not repeat the first violation with the real session and transaction timeouts.
+    #[arg(long, help_heading = TRIALS)]
+    pub no_confirm: bool,
+
+    /// The directory in which commands run and relative paths begin. The current one if there is no such directory.
+    #[arg(skip)]
+    pub directory: Option<PathBuf>,
+    /// Its name in this machine's `applications.toml`.
+    #[arg(skip)]
+    pub described_as: Option<String>,
+}
+
+fn promise(text: &str) -> Result<Promise, String> {
+    let wrong = |_| "give at-least-once, at-most-once, exactly-once or order".to_owned();
+    text.replace('_', "-").parse().map_err(wrong)
+}
+
+impl AppPlan {
+    /// What the header of its history says.
+    #[must_use]
+    pub fn application(&self) -> Application {
+        let usual = self.promise.is_empty().then_some(Promise::AtLeastOnce);
+        let promises = self.promise.iter().copied().chain(usual).collect();
+        Application { promises, inputs: self.input.clone(), effects: self.effects.clone() }
+    }
+
+    /// The partitions of each topic.
+    #[must_use]
+    pub fn partitions(&self) -> u32 {
+        self.partitions.unwrap_or(PARTITIONS)
+    }
+
+    pub(crate) fn instances(&self) -> u32 {
+        self.instances.unwrap_or(1)
+    }
+
+    pub(crate) fn records(&self) -> u32 {
+        self.records.unwrap_or(RECORDS.max(self.keys().saturating_mul(2)))
+    }
+
+    fn input_partitions(&self) -> u32 {
+        self.partitions().saturating_mul(u32::try_from(self.input.len()).unwrap_or(u32::MAX))
+    }
+
+    pub(crate) fn keys(&self) -> u32 {
+        let room = self.records.map_or(KEYS, |records| KEYS.min(records / 2));
+        self.keys.unwrap_or(room.max(self.input_partitions()))
+    }
+
+    pub(crate) fn patience(&self) -> Option<Duration> {
+        schedule::duration(self.patience.as_ref()?).ok()
+    }
+
+    /// The topics to create, each once.
+    pub(crate) fn topics(&self) -> Vec<String> {
+        let outputs: Vec<String> = self.application().outputs().map(str::to_owned).collect();
+        let mut all = [&self.input[..], &outputs, &self.topic].concat();
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    /// Whether nothing says that trials share state.
+    pub(crate) fn is_isolated(&self) -> bool {
+        let places = self.effects.iter().filter_map(|source| match source {
+            Source::Topic(_) => None,
+            Source::File(text) | Source::Command(text) => Some(text),
+        });
+        places.chain(&self.reset).all(|text| text.contains("{dir}") || text.contains("PERJURY_DIR"))
+    }
+
+    /// Validates the plan. No file is read.
+    ///
+    /// # Errors
+    /// A message with the invalid setting and its allowed values.
+    pub fn validate(&self) -> Result<(), String> {
+        if self.run.trim().is_empty() || self.input.is_empty() || self.effects.is_empty() {
+            return Err("an application needs --run, --input and --effects".into());
+        }
+        self.validate_topics()?;
+        let bounds = [
+            ("--instances", self.instances(), 1..=8),
+            ("--partitions", self.partitions(), 1..=64),
+            ("--keys", self.keys(), self.input_partitions()..=RECORDS_MAX / 2),
+            ("--records", self.records(), self.keys().saturating_mul(2)..=RECORDS_MAX),
+            ("--random-kills", self.random_kills.unwrap_or(0), 0..=500),
+            ("--jobs", self.jobs.unwrap_or(1), 1..=256),
+        ];
+        if let Some((option, n, range)) = bounds.iter().find(|(_, n, range)| !range.contains(n)) {
+            return Err(format!(
+                "{option} must be from {} to {} here, not {n}",
+                range.start(),
+                range.end()
+            ));
+        }
+        let has =
+            |template: &Option<String>, word| template.as_ref().map(|text| text.contains(word));
+        if has(&self.value, "{id}") == Some(false) && has(&self.key, "{id}") != Some(true) {
+            return Err("--value needs {id}, by which effects are matched to their input".into());
+        }
+        if self.key.as_ref().is_some_and(|key| !key.contains("{key}") && !key.contains("{id}"))
+            && self.keys() > 1
+        {
+            return Err("--key needs {key} or {id}: one key cannot be in several partitions".into());
+        }
+        let needs_two = |point: &&Point| point.action().is_some_and(crate::points::needs_two);
+        if let Some(point) = self.at.iter().find(needs_two).filter(|_| self.instances() < 2) {
+            return Err(format!("the crash point {point} needs --instances 2 or more"));
+        }
+        if let Some(patience) = &self.patience {
+            schedule::duration(patience).map_err(|why| format!("--patience: {why}"))?;
+        }
+        Ids::new(self).map(drop)
+    }
+
+    fn validate_topics(&self) -> Result<(), String> {
+        let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+        let is_name = |name: &str| (1..250).contains(&name.len()) && name.chars().all(is_legal);
+        if let Some(name) = self.topics().iter().find(|name| !is_name(name)) {
+            return Err(format!(
+                "{name:?} is no topic: a name has letters, digits, '.', '_' and '-'"
+            ));
+        }
+        let app = self.application();
+        let named: Vec<&str> = self.input.iter().map(String::as_str).chain(app.outputs()).collect();
+        match (0..named.len()).find(|at| named[..*at].contains(&named[*at])) {
+            Some(at) => Err(format!("{} is named twice among --input and --effects", named[at])),
+            None => Ok(()),
+        }
+    }
+
+    /// The options that make this plan, as words of a command line.
+    #[must_use]
+    pub fn words(&self) -> Vec<String> {
+        let plan = AppPlan { directory: None, described_as: None, ..self.clone() };
+        let serde_json::Value::Object(fields) = serde_json::json!(plan) else { return Vec::new() };
+        let mut words = Vec::new();
+        for (name, value) in fields {
+            let option = format!("--{}", name.replace('_', "-"));
+            for one in value.as_array().cloned().unwrap_or_else(|| vec![value]) {
+                match one {
+                    serde_json::Value::Bool(true) => words.push(option.clone()),
+                    serde_json::Value::Number(n) => words.extend([option.clone(), n.to_string()]),
+                    serde_json::Value::String(text) if text.starts_with('-') => {
+                        words.push(format!("{option}={text}"))
+                    }
+                    serde_json::Value::String(text) => words.extend([option.clone(), text]),
+                    _ => {}
+                }
+            }
+        }
+        words
+    }
+}

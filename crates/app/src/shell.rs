@@ -1,0 +1,66 @@
+//! The user's commands and paths, with the places of one trial filled in.
+
+use crate::plan::AppPlan;
+use perjury_cluster::{ProcessSpec, Program};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// What differs between trials.
+#[derive(Debug, Clone)]
+pub(crate) struct Places {
+    pub(crate) bootstrap: String,
+    pub(crate) dir: PathBuf,
+    pub(crate) instance: u32,
+}
+
+fn directory(plan: &AppPlan) -> Option<&Path> {
+    plan.directory.as_deref().filter(|directory| directory.is_dir())
+}
+
+/// A path of the plan, from this process's directory.
+pub(crate) fn path(plan: &AppPlan, path: &Path) -> PathBuf {
+    directory(plan).map_or_else(|| path.to_owned(), |directory| directory.join(path))
+}
+
+impl Places {
+    fn all(&self) -> [(&'static str, &'static str, String); 3] {
+        [
+            ("{bootstrap}", "KAFKA_BOOTSTRAP_SERVERS", self.bootstrap.clone()),
+            ("{dir}", "PERJURY_DIR", self.dir.display().to_string()),
+            ("{instance}", "PERJURY_INSTANCE", self.instance.to_string()),
+        ]
+    }
+
+    pub(crate) fn fill(&self, text: &str) -> String {
+        self.all().iter().fold(text.to_owned(), |text, (word, _, value)| text.replace(word, value))
+    }
+
+    pub(crate) fn spec(&self, plan: &AppPlan, command: &str) -> ProcessSpec {
+        // The shell must outlive a SIGTERM: its end would end an application that is still shutting down.
+        let script = format!("trap : TERM; {}", self.fill(command));
+        ProcessSpec {
+            program: "sh".into(),
+            args: vec!["-c".into(), script],
+            env: BTreeMap::from(self.all().map(|(_, name, value)| (name.to_owned(), value))),
+            current_dir: directory(plan).map(Path::to_owned),
+        }
+    }
+
+    /// What a short command prints, or why it failed.
+    pub(crate) async fn output(
+        &self,
+        plan: &AppPlan,
+        command: &str,
+        limit: Duration,
+    ) -> Result<Vec<u8>, String> {
+        let output = Program::output(&self.spec(plan, command), limit).await;
+        let output = output.map_err(|error| error.to_string())?;
+        if output.status.success() {
+            return Ok(output.stdout);
+        }
+        let said = String::from_utf8_lossy(&output.stderr);
+        let lines: Vec<&str> = said.lines().collect();
+        Err(format!("{}: {}", output.status, lines[lines.len().saturating_sub(3)..].join(" ")))
+    }
+}

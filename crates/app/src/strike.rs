@@ -1,0 +1,161 @@
+//! The faults: what follows once a crash point is reached.
+
+use crate::board::Hit;
+use crate::diagnosis::Trouble;
+use crate::points::Lesson;
+use crate::stage::Stage;
+use crate::watch::Gate;
+use perjury_cluster::ProcessSignal;
+use perjury_effects::{Action, Entry, Input, Point, Strike};
+use perjury_history::wire::{Api, Moment, Request};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the answer to a request is waited for.
+const ANSWER: Duration = Duration::from_secs(2);
+/// How long a process goes on while its request is delayed: longer than producers linger.
+const DELAY: Duration = Duration::from_millis(600);
+/// How long a process has after SIGTERM.
+pub(crate) const GRACE: Duration = Duration::from_secs(10);
+/// How long instances are given to take over, and a zombie to do its harm.
+const TAKEOVER: Duration = Duration::from_secs(1);
+
+pub(crate) async fn strike(
+    stage: &mut Stage<'_>,
+    hit: Hit,
+    lesson: &Lesson,
+) -> Result<(), Trouble> {
+    let life = hit.life;
+    match hit.action {
+        Action::KillBefore => {}
+        Action::KillAfter => answered(stage, hit).await?,
+        Action::KillTwice => return twice(stage, hit, lesson).await,
+        Action::Hold => hold(stage, lesson).await?,
+        Action::Delay => stage.within(DELAY, |_| false).await?,
+        Action::Pause => return pause(stage, life, lesson).await,
+        Action::Term => {
+            stage.life(life).into_iter().for_each(|life| life.is_ending = true);
+            let is_over = |stage: &Stage<'_>| {
+                stage.lives.iter().all(|one| one.watch.life != life || one.has_ended())
+            };
+            stage.within(GRACE, is_over).await?;
+        }
+        Action::Refuse | Action::Cut => {
+            answered(stage, hit).await?;
+            // An application that gives up on the error should do so before the last records come.
+            return stage.within(TAKEOVER, |_| false).await;
+        }
+        Action::Zombie => return zombie(stage, life).await,
+        Action::Rebalance => return rebalance(stage, life).await,
+    }
+    stage.replace(life).await
+}
+
+async fn answered(stage: &mut Stage<'_>, hit: Hit) -> Result<(), Trouble> {
+    let has_answer = |stage: &Stage<'_>| {
+        hit.exchange.is_none_or(|at| stage.board.lock().trial.exchanges[at].answer.is_some())
+    };
+    stage.within(ANSWER, has_answer).await
+}
+
+/// Kills the process that reaches the moment which was just armed. Returns whether one did before the limit.
+async fn kill_after_next(stage: &mut Stage<'_>, limit: Duration) -> Result<bool, Trouble> {
+    stage.until(limit, |stage| stage.board.lock().hit.is_some()).await?;
+    let Some(hit) = stage.board.lock().disarm() else { return Ok(false) };
+    answered(stage, hit).await?;
+    stage.replace(hit.life).await.map(|()| true)
+}
+
+/// Gives a commit the time to overtake the output that is held.
+async fn hold(stage: &mut Stage<'_>, lesson: &Lesson) -> Result<(), Trouble> {
+    let is_overtaken = |stage: &Stage<'_>| {
+        let board = stage.board.lock();
+        let is_plain =
+            |request: &Request| !matches!(request, Request::Commit { transactional: true, .. });
+        let is_passed =
+            |one: &Input| board.committed.get(&one.partition).is_some_and(|at| *at > one.offset);
+        let mut due = board.trial.inputs.iter().filter(|one| lesson.expected.total(one.id) > 0);
+        // Once some output has passed, only the commit of everything is sure to be beyond it.
+        let is_beyond = match board.trial.point {
+            Some(Point::At(_, Moment { at: ..=1, .. })) => due.any(is_passed),
+            _ => stage.fed >= stage.cx.feed.main && due.all(is_passed),
+        };
+        is_beyond && board.trial.requests().all(is_plain)
+    };
+    stage.within(lesson.commit_due(), is_overtaken).await
+}
+
+async fn twice(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), Trouble> {
+    {
+        let mut board = stage.board.lock();
+        if let Some(Point::At(_, Moment { api, .. })) = board.trial.point.clone() {
+            board.armed = Some((Action::KillAfter, Moment { api, at: 1 }));
+        }
+    }
+    stage.replace(hit.life).await?;
+    let has_recovered = |stage: &Stage<'_>| stage.is_ready() || stage.board.lock().hit.is_some();
+    stage.until(stage.patience, has_recovered).await?;
+    stage.stir();
+    kill_after_next(stage, lesson.commit_due()).await.map(drop)
+}
+
+/// Effects outside Kafka cannot be held back. But a pause makes a commit by the clock fall due while records are still in hand.
+async fn pause(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), Trouble> {
+    let Some(watch) = stage.life(life).map(|life| Arc::clone(&life.watch)) else { return Ok(()) };
+    stage.reader.read(true).await;
+    let (before, began) = (stage.reader.len(), Instant::now());
+    if stage.fed < stage.cx.feed.main {
+        stage.feed().await?;
+    }
+    while stage.reader.len() == before && began.elapsed() < TAKEOVER {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        stage.reader.read(true).await;
+    }
+    stage.note(Entry::Struck { life, strike: Strike::Pause });
+    watch.signal(ProcessSignal::Stop);
+    let Some(every) = lesson.commit_every else { return stage.replace(life).await };
+    watch.gate.send_replace(Gate::Closed);
+    stage.within(every.mul_f32(1.25) + DELAY, |_| false).await?;
+    stage.note(Entry::Struck { life, strike: Strike::Resume });
+    stage.board.lock().armed = Some((Action::KillAfter, Moment { api: Api::Commit, at: 1 }));
+    watch.gate.send_replace(Gate::Open);
+    watch.signal(ProcessSignal::Continue);
+    stage.stir();
+    if kill_after_next(stage, lesson.commit_due()).await? {
+        Ok(())
+    } else {
+        stage.replace(life).await
+    }
+}
+
+async fn zombie(stage: &mut Stage<'_>, life: u32) -> Result<(), Trouble> {
+    let syncs = |stage: &Stage<'_>| -> u32 {
+        let others = stage.lives.iter().filter(|one| one.watch.life != life);
+        others.map(|one| one.watch.seen.lock().syncs).sum()
+    };
+    let before = syncs(stage);
+    stage.end_sessions(life).await?;
+    stage.within(stage.patience, |stage| syncs(stage) > before).await?;
+    stage.stir();
+    stage.until(TAKEOVER, |_| false).await?;
+    stage.note(Entry::Struck { life, strike: Strike::Resume });
+    if let Some(life) = stage.life(life) {
+        life.watch.gate.send_replace(Gate::Open);
+        life.watch.signal(ProcessSignal::Continue);
+    }
+    stage.stir();
+    stage.until(TAKEOVER, |_| false).await.map(drop)
+}
+
+async fn rebalance(stage: &mut Stage<'_>, life: u32) -> Result<(), Trouble> {
+    stage.start(stage.cx.plan.instances() - 1).await?;
+    let has_joined =
+        |stage: &Stage<'_>| stage.lives.last().is_some_and(|new| new.watch.seen.lock().joins > 0);
+    stage.until(stage.patience, has_joined).await?;
+    // The request to join has to reach the coordinator first.
+    stage.within(Duration::from_millis(100), |_| false).await?;
+    stage.life(life).map(|life| life.watch.gate.send_replace(Gate::Open));
+    stage.stir();
+    Ok(())
+}

@@ -1,0 +1,35 @@
+//! A tap: somebody who reads the requests of a proxy's clients, and decides the fate of each.
+
+use async_trait::async_trait;
+use perjury_history::wire::Request;
+
+/// What becomes of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// It is forwarded and answered.
+    Forward,
+    /// A Produce or a commit is not forwarded, and is answered with a retriable error.
+    Refuse,
+    /// It is forwarded, and the connection breaks instead of its answer.
+    Cut,
+}
+
+/// A tap's decision about a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Passage {
+    /// What becomes of it.
+    pub fate: Fate,
+    /// The tap's own number for it, if it wants to hear of the answer.
+    pub number: Option<usize>,
+}
+
+/// Sees the requests that [`Request`] has a variant for. All others pass.
+#[async_trait]
+pub trait Tap: std::fmt::Debug + Send + Sync {
+    /// Decides about a request. Until then it is held, with all that follows on its connection.
+    async fn request(&self, request: Request) -> Passage;
+
+    /// Tells the first error code in the answer to a request, or 0, before the client can know it. A request that wants no answer is
+    /// told of when it is forwarded.
+    fn answered(&self, number: usize, error: i16);
+}

@@ -1,0 +1,238 @@
+//! The header and the rows of an application's history.
+//!
+//! The name of an [`Entry`] or a [`Request`](perjury_history::wire::Request) is the function of its row. Its fields are the value, beside
+//! `trial`. A request is an operation, with `life` for the process that sent it. It never completes if it was held back.
+
+use crate::point::Point;
+use perjury_history::Header;
+use perjury_history::wire::Offsets;
+use perjury_report::report::ReasonDetail;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::str::FromStr;
+
+/// What an application promises.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    strum::Display,
+    strum::EnumString,
+    strum::VariantNames,
+)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub enum Promise {
+    /// No record is without its effects.
+    AtLeastOnce,
+    /// No effect is repeated.
+    AtMostOnce,
+    /// Both.
+    ExactlyOnce,
+    /// The records of a key have their first effects in order.
+    Order,
+}
+
+/// Where effects are read.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub enum Source {
+    /// The committed records of a topic.
+    Topic(String),
+    /// The lines of a file.
+    File(String),
+    /// The lines that a command prints.
+    Command(String),
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Source::Topic(name) => write!(f, "topic:{name}"),
+            Source::File(path) => write!(f, "file:{path}"),
+            Source::Command(command) => write!(f, "command:{command}"),
+        }
+    }
+}
+
+impl FromStr for Source {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Source, String> {
+        match text.split_once(':').filter(|(_, rest)| !rest.trim().is_empty()) {
+            Some(("topic", name)) => Ok(Source::Topic(name.into())),
+            Some(("file", path)) => Ok(Source::File(path.into())),
+            Some(("command", command)) => Ok(Source::Command(command.into())),
+            _ => Err(format!("give topic:NAME, file:PATH or command:CMD, not {text:?}")),
+        }
+    }
+}
+
+impl From<Source> for String {
+    fn from(source: Source) -> String {
+        source.to_string()
+    }
+}
+
+impl TryFrom<String> for Source {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Source, String> {
+        text.parse()
+    }
+}
+
+/// What the header says of the application.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Application {
+    /// What it promises.
+    pub promises: BTreeSet<Promise>,
+    /// The topics that it reads.
+    pub inputs: Vec<String>,
+    /// Where its effects are.
+    pub effects: Vec<Source>,
+}
+
+impl Application {
+    /// The field of the header.
+    pub const FIELD: &'static str = "application";
+
+    /// The application that a history is about, if any.
+    pub fn of(header: &Header) -> Option<Application> {
+        Application::deserialize(header.other.get(Application::FIELD)?).ok()
+    }
+
+    /// Whether it promises this, by itself or as a part of exactly-once.
+    pub fn promises(&self, promise: Promise) -> bool {
+        let is_part = matches!(promise, Promise::AtLeastOnce | Promise::AtMostOnce);
+        self.promises.contains(&promise) || is_part && self.promises.contains(&Promise::ExactlyOnce)
+    }
+
+    /// The topics among its effects.
+    pub fn outputs(&self) -> impl Iterator<Item = &str> {
+        self.effects.iter().filter_map(|source| match source {
+            Source::Topic(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+}
+
+/// A record that was fed to the application.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Input {
+    /// The number in its value, by which its effects are known.
+    pub id: i64,
+    /// Its topic-partition.
+    pub partition: String,
+    /// Its offset.
+    pub offset: i64,
+    /// Its key.
+    pub key: String,
+}
+
+/// Effects that have an order: those of a file, a command or a topic-partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stream {
+    /// The position of their source in [`Application::effects`].
+    pub source: usize,
+    /// The ids that they carry.
+    pub ids: Vec<i64>,
+}
+
+/// All effects of a trial.
+pub type Effects = Vec<Stream>;
+
+/// What is done to a process of the application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Strike {
+    /// SIGKILL.
+    Kill,
+    /// SIGTERM.
+    Term,
+    /// SIGSTOP.
+    Pause,
+    /// SIGCONT.
+    Resume,
+    /// Its output is held back from now on.
+    Hold,
+    /// A request of it is delayed.
+    Delay,
+    /// A request gets a retriable error.
+    Refuse,
+    /// A connection breaks instead of an answer.
+    Cut,
+    /// A shortcut: its member is removed from the group.
+    RemoveMember,
+    /// A shortcut: its transactional id is fenced.
+    FenceProducer,
+}
+
+/// How a trial ended.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct End {
+    /// The effects, as read independently of the application.
+    pub effects: Effects,
+    /// The committed offsets, as the broker has them.
+    pub committed: Offsets,
+    /// Why the trial did not come to rest. Otherwise no transaction was open, and the application was quiet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<ReasonDetail>,
+}
+
+/// A row that is no request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Entry {
+    /// A trial begins.
+    Trial {
+        /// Its crash point; absent in a rehearsal.
+        point: Option<Point>,
+        /// Whether the timeouts of dead processes are skipped.
+        shortcuts: bool,
+    },
+    /// A process of the application is started.
+    Started {
+        /// Its number in the trial, from 1.
+        life: u32,
+    },
+    /// A process has ended by itself.
+    Exited {
+        /// Which one.
+        life: u32,
+        /// Its exit code or signal, in words.
+        how: String,
+    },
+    /// Records were acknowledged.
+    Fed {
+        /// The records.
+        records: Vec<Input>,
+        /// Whether they came after all faults, to show that the application works on.
+        last: bool,
+    },
+    /// The crash point is reached.
+    Reached {},
+    /// A fault.
+    Struck {
+        /// The process.
+        life: u32,
+        /// What is done to it.
+        strike: Strike,
+    },
+    /// The trial is over.
+    Ended(End),
+    /// The rehearsals are over: this trial, and another.
+    Planned {
+        /// The other one.
+        beside: u32,
+        /// The crash points, those that explain most first.
+        points: Vec<Point>,
+    },
+}

@@ -1,0 +1,23 @@
+//! From the history of an application to a report.
+//!
+//! Such a history holds trials, each on a cluster of its own and with the same input: two rehearsals, and one for each crash point.
+//! **Only effects convict**: a trial's effects are compared with the rehearsals'. The requests on the wire only explain the difference.
+#![warn(clippy::disallowed_methods)]
+
+mod cause;
+mod chain;
+mod entry;
+mod outcome;
+mod point;
+mod report;
+mod sweep;
+mod trial;
+mod wire;
+
+pub use entry::{Application, Effects, End, Entry, Input, Promise, Source, Stream, Strike};
+pub use outcome::{Expected, Outcome};
+pub use point::{Action, NoPoint, Point};
+pub use report::check;
+pub use sweep::{rehearsed, rows_of};
+pub use trial::{Exchange, Trial};
+pub use wire::suspicions;

@@ -1,0 +1,142 @@
+//! Assembles the report of an application.
+
+mod damage;
+mod points;
+
+use crate::entry::{Application, Promise};
+use crate::outcome::{Expected, Outcome};
+use crate::sweep::{Sweep, rehearsed};
+use crate::trial::Trial;
+use crate::wire::{Wire, suspicions};
+use perjury_history::History;
+use perjury_history::wire::Request;
+use perjury_report::catalogue::Rules;
+use perjury_report::catalogue::applications::MODEL;
+use perjury_report::report::{ReasonDetail, Report, Sentence, Verdict};
+use perjury_report::{phrases, words};
+use std::collections::BTreeSet;
+
+/// A trial that has ended, with what became of its input.
+struct Judged<'t> {
+    trial: &'t Trial,
+    outcome: Outcome,
+}
+
+/// What every part of the report is made from.
+struct Facts<'t> {
+    app: &'t Application,
+    expected: &'t Expected,
+    rehearsal: &'t Trial,
+    /// The rehearsals, then the trials in the order of their crash points.
+    judged: Vec<Judged<'t>>,
+}
+
+/// Checks the history of an application; `None` for any other history.
+pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Report> {
+    let app = Application::of(&history.header)?;
+    let sweep = Sweep::read(history);
+    let mut report = Report::blank(MODEL, history.operations(), history.len() as u64);
+    report.contract.name = words::list(&Vec::from_iter(&app.promises));
+    report.notes.extend(rules.note());
+    let rehearsals = sweep.rehearsals();
+    let unreadable = sweep.unreadable.map(|row| ReasonDetail {
+        code: "unknown-function".into(),
+        message: format!("Event {row} is not one that this version knows of applications."),
+    });
+    match unreadable.map_or_else(|| rehearsed(&rehearsals), Err) {
+        Err(reason) => report.reason_details.push(reason),
+        Ok(expected) => {
+            let facts = Facts::new(&app, &expected, &sweep, rules);
+            facts.tell_rehearsal(&mut report);
+            points::tell(&facts, &sweep, &mut report);
+            damage::tell(&facts, examples_max, &mut report);
+        }
+    }
+    conclude(&mut report);
+    Some(report)
+}
+
+impl<'t> Facts<'t> {
+    fn new(app: &'t Application, expected: &'t Expected, sweep: &'t Sweep, rules: &Rules) -> Self {
+        let rehearsals = sweep.rehearsals();
+        let trials = points::by_point(sweep).into_iter().flat_map(|(_, trials)| trials);
+        let judge = |trial: &'t Trial| {
+            let mut outcome = Outcome::of(expected, trial, trial.ended()?);
+            damage::keep_asked(&mut outcome, app, rules);
+            Some(Judged { trial, outcome })
+        };
+        let judged = rehearsals.iter().copied().chain(trials).filter_map(judge).collect();
+        Facts { app, expected, rehearsal: rehearsals[0], judged }
+    }
+
+    fn tell_rehearsal(&self, report: &mut Report) {
+        let inputs = &self.rehearsal.inputs;
+        let effects: u64 = inputs.iter().map(|input| self.expected.total(input.id)).sum();
+        let filtered = inputs.iter().filter(|input| self.expected.total(input.id) == 0).count();
+        let clients = self.rehearsal.requests().filter_map(|request| match request {
+            Request::ApiVersions { client } if !client.is_empty() => Some(words::value(client)),
+            _ => None,
+        });
+        let clients = Vec::from_iter(clients.collect::<BTreeSet<_>>());
+        let text = format!(
+            "Without faults, the application{} made {} of {}{}.",
+            if clients.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", words::list_some(&clients, 3))
+            },
+            words::counted(effects, "effect", "effects"),
+            words::counted(inputs.len() as u64, "record", "records"),
+            if filtered == 0 { String::new() } else { format!(", and filtered {filtered}") },
+        );
+        report.story.push(Sentence { text, ops: Vec::new() });
+        report.notes.extend(suspicions(self.app, self.rehearsal, self.expected));
+        let rehearsal = self.judged.first();
+        let both = self.judged.iter().filter(|one| one.trial.point.is_none());
+        let verdict = both.map(|one| one.outcome.verdict(self.app, one.trial)).max();
+        report.analyses.extend(verdict.map(|verdict| ("rehearsal".to_owned(), verdict)));
+        report
+            .reason_details
+            .extend(rehearsal.and_then(|one| one.outcome.doubt(self.app, one.trial)));
+        let has_position = |one: &Judged<'_>| {
+            let has_moved = |request: &Request| match request {
+                Request::Fetch { offsets } => offsets.values().any(|offset| *offset > 0),
+                _ => false,
+            };
+            let mut commits = Wire { app: self.app, trial: one.trial }.commits();
+            commits.next().is_some() || one.trial.requests().any(has_moved)
+        };
+        if !self.judged.iter().any(has_position) && !self.app.promises(Promise::AtMostOnce) {
+            let message = "The application never commits an offset, so each restart reads all of its input again. Commit after the work; \
+                           if it commits rarely, raise --patience.";
+            report
+                .reason_details
+                .push(ReasonDetail { code: "never-commits".into(), message: message.into() });
+        }
+    }
+}
+
+fn conclude(report: &mut Report) {
+    let mut codes = BTreeSet::new();
+    report.reason_details.retain(|reason| codes.insert(reason.code.clone()));
+    report.reasons = report.reason_details.iter().map(|reason| reason.code.clone()).collect();
+    report.worst_first = report.by_severity().into_iter().map(|(name, _)| name.into()).collect();
+    let is_broken = report.violations().next().is_some();
+    let (verdict, said) = match report.reason_details.first() {
+        _ if is_broken => (Verdict::Invalid, report.headline.clone()),
+        Some(reason) => {
+            let first = reason.message.split_inclusive(". ").next().unwrap_or_default();
+            (Verdict::Unknown, first.trim_end().trim_end_matches('.').to_owned())
+        }
+        None => {
+            let points =
+                words::counted(report.coverage.faults_witnessed, "crash point", "crash points");
+            (Verdict::Valid, format!("your application kept {} at {points}", report.contract.name))
+        }
+    };
+    report.verdict = verdict;
+    report.headline = format!("{} · {said}", verdict.as_str().to_uppercase());
+    if let Some((answer, ledger)) = report.answer.as_mut().zip(report.ledger.as_ref()) {
+        answer.tone = phrases::tone(verdict, &ledger.fates);
+    }
+}

@@ -1,0 +1,106 @@
+//! The crash points of a report: which were reached, and what each did.
+
+use super::{Facts, Judged};
+use crate::point::Point;
+use crate::sweep::Sweep;
+use crate::trial::Trial;
+use perjury_report::report::{FaultReport, ReasonDetail, Report, Sentence, Verdict};
+use perjury_report::words;
+use std::collections::BTreeMap;
+
+/// The planned crash points, each once and with its trials. A point has several if one was repeated.
+pub(super) fn by_point(sweep: &Sweep) -> Vec<(&Point, Vec<&Trial>)> {
+    let planned = sweep.planned.iter().flat_map(|(_, points)| points);
+    let mut trials: BTreeMap<&Point, Vec<&Trial>> =
+        planned.clone().map(|p| (p, Vec::new())).collect();
+    for trial in sweep.trials.values() {
+        if let Some(own) = trial.point.as_ref().and_then(|point| trials.get_mut(point)) {
+            own.push(trial);
+        }
+    }
+    planned.filter_map(|point| Some((point, trials.remove(point)?))).collect()
+}
+
+pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
+    let judged: BTreeMap<u32, &Judged<'_>> =
+        facts.judged.iter().map(|one| (one.trial.number, one)).collect();
+    let verdict = |one: &Judged<'_>| one.outcome.verdict(facts.app, one.trial);
+    let mut harmful = [0; 3];
+    let points = by_point(sweep);
+    for (point, trials) in &points {
+        let own = || trials.iter().filter_map(|trial| judged.get(&trial.number).copied());
+        // One violation is proof, and one trial that was decided settles those that were not.
+        let with = |wanted| own().find(|one| verdict(one) == wanted);
+        let told =
+            with(Verdict::Invalid).or_else(|| with(Verdict::Valid)).or_else(|| own().next_back());
+        let own_verdict = told.map_or(Verdict::Unknown, verdict);
+        report.analyses.insert(point.to_string(), own_verdict);
+        let doubt =
+            told.map_or_else(|| Some(untried()), |one| one.outcome.doubt(facts.app, one.trial));
+        let doubt = doubt.filter(|_| own_verdict == Verdict::Unknown);
+        for (sum, (n, promise)) in
+            harmful.iter_mut().zip(told.into_iter().flat_map(|one| one.outcome.damage()))
+        {
+            *sum += u64::from(n > 0 && facts.app.promises(promise));
+        }
+        report.availability.faults.push(row(point, told, doubt.as_ref()));
+        report.reason_details.extend(doubt.map(|ReasonDetail { code, message }| ReasonDetail {
+            code,
+            message: format!("The crash point {point} is undecided. {message}"),
+        }));
+    }
+    if points.is_empty() {
+        report.reason_details.push(untried());
+    }
+    let coverage = &mut report.coverage;
+    coverage.faults_injected = points.len() as u64;
+    coverage.faults_witnessed =
+        report.availability.faults.iter().filter(|f| f.witnessed).count() as u64;
+    coverage.final_read =
+        if report.reason_details.is_empty() { "completed" } else { "incomplete" }.into();
+    let planned = words::counted(coverage.faults_injected, "crash point", "crash points");
+    let mut text = format!("{} of {planned} reached", coverage.faults_witnessed);
+    for (n, verb) in harmful.into_iter().zip(["lose", "repeat", "reorder"]).filter(|(n, _)| *n > 0)
+    {
+        text.push_str(&format!(", {n} {verb}{} records", if n == 1 { "s" } else { "" }));
+    }
+    report.story.push(Sentence { text: text + ".", ops: Vec::new() });
+}
+
+fn untried() -> ReasonDetail {
+    ReasonDetail {
+        code: "unfinished".into(),
+        message: "The history ends before all trials do.".into(),
+    }
+}
+
+fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -> FaultReport {
+    let damage = told.into_iter().flat_map(|one| one.outcome.damage()).zip([
+        "lost",
+        "repeated",
+        "reordered",
+    ]);
+    let damage = damage.filter(|((n, _), _)| *n > 0);
+    let damage: Vec<String> =
+        damage.map(|((n, _), how)| format!("{} {how}", words::count(n as u64))).collect();
+    let result = match doubt {
+        Some(doubt) => doubt.message.clone(),
+        None if damage.is_empty() => "No damage.".to_owned(),
+        None => format!("{}.", words::list(&damage)),
+    };
+    let trial = told.map(|one| one.trial);
+    FaultReport {
+        fault: trial.map_or(0, |trial| trial.number.into()),
+        f: point.to_string(),
+        target: Some(point.told()),
+        nodes: Vec::new(),
+        key: None,
+        start: trial.map(|trial| trial.began),
+        end: trial.and_then(|trial| trial.end.as_ref()).map(|((_, time), _)| *time),
+        witnessed: trial.is_some_and(|trial| trial.is_reached),
+        why: Some(result),
+        election_ms: None,
+        first_ok_send_after_ms: None,
+        longest_gap_ms: None,
+    }
+}

@@ -1,0 +1,115 @@
+//! What is known of one trial. The recorder builds it as it goes, and a check from the rows.
+
+use crate::entry::{End, Entry, Input, Strike};
+use crate::point::Point;
+use perjury_history::wire::{Offsets, Request};
+
+/// The index of a row, and its time in nanoseconds.
+pub(crate) type At = (u64, i64);
+
+/// A request of the application, with its fate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Exchange {
+    /// Its row and its time.
+    pub at: At,
+    /// The process that sent it.
+    pub life: u32,
+    /// What it says.
+    pub request: Request,
+    /// The row and the time of its answer, and whether that was a success; absent if it never arrived.
+    pub answer: Option<(At, bool)>,
+}
+
+impl Exchange {
+    /// Whether the broker accepted it.
+    pub fn is_ok(&self) -> bool {
+        self.answer.is_some_and(|(_, is_ok)| is_ok)
+    }
+
+    /// The offsets that it commits.
+    pub fn commits(&self) -> Option<&Offsets> {
+        match &self.request {
+            Request::Commit { offsets, .. } => Some(offsets),
+            _ => None,
+        }
+    }
+}
+
+/// One trial.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Trial {
+    /// Its number in the history, from 1.
+    pub number: u32,
+    /// Its crash point; absent in a rehearsal.
+    pub point: Option<Point>,
+    /// Whether the timeouts of dead processes were skipped.
+    pub shortcuts: bool,
+    /// When it began, in nanoseconds.
+    pub began: i64,
+    /// Whether its crash point was reached.
+    pub is_reached: bool,
+    /// The records that were fed, in that order.
+    pub inputs: Vec<Input>,
+    /// Where the first of them were fed.
+    pub first_fed: Option<At>,
+    /// The position among the inputs of the first that was fed after all faults, and where.
+    pub last_fed: Option<(usize, At)>,
+    /// The requests. Of the fetches, only each process's first for a partition.
+    pub exchanges: Vec<Exchange>,
+    /// The faults, each with its process.
+    pub strikes: Vec<(At, u32, Strike)>,
+    /// The processes that ended by themselves, and how.
+    pub exits: Vec<(At, u32, String)>,
+    /// How it ended, and where; absent if the history ends before.
+    pub end: Option<(At, End)>,
+}
+
+impl Trial {
+    /// Takes note of an entry.
+    pub fn push(&mut self, at: At, entry: Entry) {
+        match entry {
+            Entry::Trial { point, shortcuts } => {
+                (self.point, self.shortcuts, self.began) = (point, shortcuts, at.1);
+            }
+            Entry::Exited { life, how } => self.exits.push((at, life, how)),
+            Entry::Fed { records, last } => {
+                self.first_fed.get_or_insert(at);
+                if last {
+                    self.last_fed.get_or_insert((self.inputs.len(), at));
+                }
+                self.inputs.extend(records);
+            }
+            Entry::Reached {} => self.is_reached = true,
+            Entry::Struck { life, strike } => self.strikes.push((at, life, strike)),
+            Entry::Ended(end) => self.end = Some((at, end)),
+            Entry::Started { .. } | Entry::Planned { .. } => {}
+        }
+    }
+
+    /// How it ended.
+    pub fn ended(&self) -> Option<&End> {
+        self.end.as_ref().map(|(_, end)| end)
+    }
+
+    /// Its requests.
+    pub fn requests(&self) -> impl Iterator<Item = &Request> {
+        self.exchanges.iter().map(|exchange| &exchange.request)
+    }
+
+    /// The first fetch of each process in a topic-partition, with its offset.
+    pub fn starts<'t>(&'t self, key: &str) -> impl Iterator<Item = (&'t Exchange, i64)> {
+        self.exchanges.iter().filter_map(move |exchange| match &exchange.request {
+            Request::Fetch { offsets } => Some((exchange, *offsets.get(key)?)),
+            _ => None,
+        })
+    }
+
+    /// The transactional ids that a process has used, or with `None` that any has.
+    pub fn transactional_ids(&self, life: Option<u32>) -> impl Iterator<Item = &str> {
+        let own = self.exchanges.iter().filter(move |one| life.is_none_or(|life| one.life == life));
+        own.filter_map(|exchange| match &exchange.request {
+            Request::InitProducerId { transactional_id, .. } => Some(transactional_id.as_str()),
+            _ => None,
+        })
+    }
+}
