@@ -82,6 +82,9 @@ pub struct AppPlan {
     /// How long it may idle before it counts as stuck [default: 15s; 6s before it connects].
     #[arg(long, value_name = "DURATION", help_heading = TRIALS)]
     pub patience: Option<String>,
+    /// Start no further trial after the first violation.
+    #[arg(long, help_heading = TRIALS)]
+    pub fail_fast: bool,
     /// Do not repeat the first violation with the real session and transaction timeouts.
     #[arg(long, help_heading = TRIALS)]
     pub no_confirm: bool,

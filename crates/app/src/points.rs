@@ -133,12 +133,13 @@ impl Lesson {
         let mut add = |action: Action, moments: &mut dyn Iterator<Item = &Moment>| {
             all.extend(moments.map(|moment| Point::At(action, moment.clone())));
         };
+        // The cause of a loss at any other point rests on this one.
+        add(Action::Delay, &mut commit.into_iter());
         add(Action::Hold, &mut writes.iter().filter(|one| one.at == 1).chain(write).chain(&inner));
         for moments in [[&commits[..], &ends].concat(), [&writes[..], &inner].concat()] {
             add(Action::KillAfter, &mut moments.iter());
             add(Action::KillBefore, &mut moments.iter());
         }
-        add(Action::Delay, &mut commit.into_iter());
         add(Action::Pause, &mut fetches.iter().filter(|_| is_outside));
         add(Action::KillBefore, &mut syncs.iter());
         add(Action::KillAfter, &mut syncs.iter());

@@ -4,7 +4,7 @@ use crate::board::Board;
 use crate::diagnosis::{self, Trouble, harness};
 use crate::points::{Lesson, QUIET};
 use crate::stage::{Stage, deadline};
-use crate::strike::strike;
+use crate::strike::{at_random, strike};
 use crate::sweep::Context;
 use parking_lot::Mutex;
 use perjury_cluster::{FaultKind, ProcessSignal, Scratch};
@@ -194,14 +194,8 @@ async fn fault(stage: &mut Stage<'_>, lesson: &Lesson, point: &Point) -> Result<
     let is_hit = |stage: &Stage<'_>| stage.board.lock().hit.is_some();
     stage.until(Duration::MAX, |stage| stage.fed > 0 || is_hit(stage)).await?;
     if let Point::Random(ms) = point {
-        let time = Duration::from_millis(*ms);
-        stage
-            .within(time, |stage| stage.first_fed.is_some_and(|fed| fed.elapsed() >= time))
-            .await?;
-        stage.note(Entry::Reached {});
         wait_for_timeouts(stage);
-        let victim = stage.lives.first().map_or(0, |life| life.watch.life);
-        return stage.replace(victim).await;
+        return at_random(stage, Duration::from_millis(*ms)).await;
     }
     stage.until(stage.patience, is_hit).await?;
     wait_for_timeouts(stage);

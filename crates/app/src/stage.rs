@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 const TICK: Duration = Duration::from_millis(20);
 /// The time between two waves of input.
-pub(crate) const WAVE: Duration = Duration::from_millis(120);
+const WAVE: Duration = Duration::from_millis(120);
 /// How long a request of Perjury's own may take.
 const REQUEST: Duration = Duration::from_secs(30);
 const RESET: Duration = Duration::from_secs(120);

@@ -17,7 +17,7 @@ const ANSWER: Duration = Duration::from_secs(2);
 /// How long a process goes on while its request is delayed: longer than producers linger.
 const DELAY: Duration = Duration::from_millis(600);
 /// How long a process has after SIGTERM.
-pub(crate) const GRACE: Duration = Duration::from_secs(10);
+const GRACE: Duration = Duration::from_secs(10);
 /// How long instances are given to take over, and a zombie to do its harm.
 const TAKEOVER: Duration = Duration::from_secs(1);
 
@@ -49,6 +49,23 @@ pub(crate) async fn strike(
         Action::Zombie => return zombie(stage, life).await,
         Action::Rebalance => return rebalance(stage, life).await,
     }
+    stage.replace(life).await
+}
+
+/// Kills the first process this long after the first record was fed.
+pub(crate) async fn at_random(stage: &mut Stage<'_>, after: Duration) -> Result<(), Trouble> {
+    let Some((fed, life)) = stage.first_fed.zip(stage.lives.first()) else { return Ok(()) };
+    let (watch, life) = (Arc::clone(&life.watch), life.watch.life);
+    // The trial's own ticks also feed the input, so a kill on one of them would not be random.
+    let stop = tokio::spawn(async move {
+        tokio::time::sleep_until(fed + after).await;
+        watch.gate.send_replace(Gate::Closed);
+        watch.signal(ProcessSignal::Stop);
+    });
+    let waited = stage.until(Duration::MAX, |_| stop.is_finished()).await;
+    stop.abort();
+    waited?;
+    stage.note(Entry::Reached {});
     stage.replace(life).await
 }
 

@@ -201,6 +201,9 @@ impl Trials<'_> {
         let (mut running, mut undecided) = (FuturesUnordered::new(), Vec::<Trial>::new());
         let (mut has_confirmed, mut beside) = (cx.plan.no_confirm, 0);
         loop {
+            if cx.plan.fail_fast && self.broken.is_some() {
+                waiting.clear();
+            }
             // A confirmation mostly waits, so it takes no place among several.
             if let Some(point) =
                 self.to_confirm().filter(|_| !has_confirmed && (jobs > 1 || waiting.is_empty()))
@@ -227,7 +230,7 @@ impl Trials<'_> {
         let again =
             undecided.into_iter().filter(|_| self.broken.is_none()).filter_map(|trial| trial.point);
         for point in again.collect::<Vec<_>>().into_iter().chain(waiting) {
-            if cx.stop.is_cancelled() {
+            if cx.stop.is_cancelled() || cx.plan.fail_fast && self.broken.is_some() {
                 break;
             }
             let trial = test(point, true).await;

@@ -142,5 +142,8 @@ pub fn suspicions(app: &Application, rehearsal: &Trial, expected: &Expected) -> 
             "a commit was ahead of its output, of which {acknowledged} of {vouched} records were acknowledged"
         ));
     }
+    if wire.commits().next().is_none() {
+        all.push("the application committed no offset".into());
+    }
     all.into_iter().map(|what| format!("Even without a fault, {what}.")).collect()
 }

@@ -26,6 +26,12 @@ pub enum EvidenceError {
         /// The anomalies that are there.
         found: Vec<String>,
     },
+    /// The keys or values of an application's run were to be redacted.
+    #[error(
+        "the run of an application cannot hide its keys or values, which its commands and its output name in their own ways: redact \
+         only hosts, or repeat the run with --value and topics that may be shown"
+    )]
+    NotRedactable,
     /// Redaction would change what the history shows.
     #[error(
         "redacting {redaction} would change the verdict from {before} to {after}: the check depends on the meaning of its {redaction}, so redact less"

@@ -79,6 +79,9 @@ impl Prepared {
     pub(crate) fn new(source: Source, wanted: &EvidenceOptions) -> Result<Prepared, EvidenceError> {
         let Source { id, text, history, mut summary, mut plan, judged, dir } = source;
         let before = judged.check(&history);
+        if before.is_of_application() && (wanted.redaction.keys || wanted.redaction.values) {
+            return Err(EvidenceError::NotRedactable);
+        }
         let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
         let lines = match &dir {
             Some(dir) => lines(dir, &history, &windows(&history, &before, focus.as_ref()))?,

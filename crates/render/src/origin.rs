@@ -88,6 +88,7 @@ mod tests {
 
     #[test]
     fn a_history_brings_no_command_of_its_own_into_a_ticket() {
+        assert!(is_one_run(r"perjury app --effects 'command:sqlite3 db '\''SELECT 1'\'''"));
         assert!(is_one_run("perjury run --seed 7 --schedule 'kill leader at 1s; more'"));
         for other in
             ["sh x", "perjury run --seed 7; sh x", "perjury run $(x)", "perjury run \\'; x '"]

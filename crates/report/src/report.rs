@@ -547,7 +547,8 @@ impl Report {
             answer.tone = phrases::tone(self.verdict, &ledger.fates);
         }
         if self.verdict == Verdict::Unknown {
-            let fates = self.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+            let of_cluster = self.ledger.as_ref().filter(|_| !self.is_of_application());
+            let fates = of_cluster.map(|ledger| ledger.fates).unwrap_or_default();
             let lost = (fates.lost > 0).then(|| phrases::lost(&fates));
             let twice = (fates.duplicated > 0).then(|| phrases::duplicated(&fates));
             self.headline = phrases::unknown_headline(lost.into_iter().chain(twice), message);

@@ -75,7 +75,7 @@ enum Command {
     Secured,
     /// Test Apache Kafka in containers, the image and the GitHub Action. Needs root.
     Containers,
-    /// Compare what Java's clients and Kafka Streams see on the embedded cluster and on Apache Kafka.
+    /// Sweep the example applications, and compare what Java's clients see on the embedded cluster and on Apache Kafka.
     Applications,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),

@@ -44,11 +44,16 @@ pub(crate) fn secured() -> Result<()> {
     sh(&cargo(), &["test", "--workspace", "--test", "it", "--", "secured::", "--include-ignored"])
 }
 
-/// Runs the tests that compile Java.
+/// Runs the tests that compile Java and Go, or install Python's clients.
 pub(crate) fn applications() -> Result<()> {
     java()?;
     if !exists("javac") {
         debian("default-jdk-headless")?;
+    }
+    for (program, package) in [("go", "golang-go"), ("sqlite3", "sqlite3")] {
+        if !exists(program) {
+            debian(package)?;
+        }
     }
     sh(
         &cargo(),

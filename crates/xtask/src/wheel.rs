@@ -20,7 +20,8 @@ pub(crate) fn test(program: &Path) -> Result<()> {
     let place = tempfile::tempdir()?;
     let wheel = pack(Some(program), &place.path().join("wheel"))?;
     let with_spark = format!("{}[spark]", wheel.display());
-    let bin = environment(&place.path().join("python"), &[&with_spark, "pytest"])?;
+    let bin =
+        environment(&place.path().join("python"), &[&with_spark, "pytest", "confluent-kafka"])?;
     let mut demo = Command::new(bin.join("perjury"));
     // Without PATH it finds no other program, and in this folder it finds nothing of the repository.
     demo.args(["demo", "--no-serve"]).current_dir(place.path()).env_clear();

@@ -344,7 +344,11 @@ function ExampleTools({
 }) {
   const { detail, report } = useRun();
   const line =
-    focus.key !== null && focus.offset !== null && report && isDamage(report, name, focus.key, focus.offset)
+    focus.key !== null &&
+    focus.offset !== null &&
+    report &&
+    !isOfApplication(report) &&
+    isDamage(report, name, focus.key, focus.offset)
       ? kcat(
           focus.key,
           focus.offset,

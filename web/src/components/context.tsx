@@ -154,7 +154,10 @@ function NodeLog() {
   if (detail.nodes.length === 0) return null;
   return (
     <details onToggle={(e) => setShown(e.currentTarget.open)}>
-      <summary>{title}{window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}</summary>
+      <summary>
+        {title}
+        {window === null ? "" : ` from ${clock(window.from)} to ${clock(window.to)}`}
+      </summary>
       {shown && <NodeLines from={window?.from ?? null} to={window?.to ?? null} limit={500} />}
     </details>
   );

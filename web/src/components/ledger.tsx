@@ -79,7 +79,9 @@ const isHarm = (fate: string): boolean => fate === "lost" || fate === "duplicate
 function Partitions({ ledger, ofApplication }: { ledger: Records; ofApplication: boolean }) {
   const [all, setAll] = useState(false);
   const total = ofApplication ? "Fed" : "Acknowledged";
-  const fates = (ofApplication ? OF_INPUT : FATES).filter(({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0);
+  const fates = (ofApplication ? OF_INPUT : FATES).filter(
+    ({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0,
+  );
   const worstFirst = ledger.partitions.toSorted((a, b) => b.lost - a.lost || b.duplicated - a.duplicated);
   const shown = all ? worstFirst : worstFirst.slice(0, FIRST);
   return (

@@ -25,7 +25,9 @@ export function SpaceTime({ finding, links = true }: { finding: Finding; links?:
       )}
       <Picture finding={finding} />
       <details class="data-table" open={printing.value}>
-        <summary>Step by step{finding.chain.some((link) => link.node !== undefined) && ", with the brokers’ log lines"}</summary>
+        <summary>
+          Step by step{finding.chain.some((link) => link.node !== undefined) && ", with the brokers’ log lines"}
+        </summary>
         <ol class="story">
           {finding.chain.map((link, i) => (
             <li key={i}>

@@ -263,7 +263,9 @@ function Files({ id, files }: { id: string; files: FileEntry[] }) {
       <FileList id={id} files={top} />
       {node.length > 0 && (
         <details>
-          <summary>{node.length} files of {node[0]?.path.includes("/trial-") ? "the trials" : "the brokers"}</summary>
+          <summary>
+            {node.length} files of {node[0]?.path.includes("/trial-") ? "the trials" : "the brokers"}
+          </summary>
           <FileList id={id} files={node} />
         </details>
       )}

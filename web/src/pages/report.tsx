@@ -128,15 +128,29 @@ export function ReportPage({ id }: { id: string }) {
         body: <Log report={report} />,
       },
     hasHistory && { id: "operations", title: "Operations", folded: true, body: <Operations /> },
-    report && !isApplication && {
-      id: "figures",
-      title: "Figures and faults",
+    report &&
+      !isApplication && {
+        id: "figures",
+        title: "Figures and faults",
+        folded: true,
+        printed: true,
+        body: <Figures report={report} />,
+      },
+    {
+      id: "context",
+      title: isApplication ? "Configuration and output" : "Configuration and brokers",
       folded: true,
       printed: true,
-      body: <Figures report={report} />,
+      body: <Context />,
     },
-    { id: "context", title: isApplication ? "Configuration and output" : "Configuration and brokers", folded: true, printed: true, body: <Context /> },
-    report && !isApplication && { id: "sure", title: "Confidence", folded: true, printed: true, body: <HowSure report={report} /> },
+    report &&
+      !isApplication && {
+        id: "sure",
+        title: "Confidence",
+        folded: true,
+        printed: true,
+        body: <HowSure report={report} />,
+      },
     { id: "take-away", title: "Share and export", folded: true, body: <TakeAway /> },
   ].filter((part) => !!part);
   return (

@@ -10,7 +10,6 @@ app = faust.App(
     processing_guarantee=os.environ.get("GUARANTEE", "at_least_once"),
     value_serializer="raw",
     datadir=os.environ["PERJURY_DIR"],
-    web_enabled=False,
     topic_disable_leader=True,
 )
 orders = app.topic("orders")

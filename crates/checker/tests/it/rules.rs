@@ -15,6 +15,8 @@ fn is_derived(name: &str) -> bool {
     name.ends_with("-cycle-exists")
         // These describe whole searches, not operations: the tests of the reference's quirks cover them.
         || matches!(name, "empty-transaction-graph" | "cycle-search-timeout")
+        // Those of applications have their histories in `perjury-effects`.
+        || name.ends_with("-effect")
 }
 
 /// The rules of the catalogue.

@@ -7,12 +7,9 @@ use perjury_checker::Report;
 pub(super) fn entries(report: &Report) -> Vec<Entry> {
     let mut all = Vec::new();
     if let Some(finding) = report.findings.first() {
-        all.extend(
-            finding
-                .fault
-                .iter()
-                .map(|when| Entry::new("When", PLAIN).with(&format!("{}.", capital(when)), PLAIN)),
-        );
+        all.extend(finding.fault.iter().map(|when| {
+            Entry::new("When", PLAIN).with(&format!("{}.", capital(when)), PLAIN).first()
+        }));
         all.push(Entry::new("Cause", RED).with(&finding.why, PLAIN).first());
     } else if let Some(answer) = &report.answer {
         let style = if report.anomalies.is_empty() { PLAIN } else { AMBER };

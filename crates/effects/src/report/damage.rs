@@ -92,7 +92,7 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
             let (what, when) = (words::capital(&what), when(one));
             answer.records = match anomaly.judgement {
                 Judgement::Violation => format!("{what}: {places}. That was {when}."),
-                _ => format!("{what}, which {} allows. That was {when}.", report.contract.name),
+                _ => format!("{what}, which its promise allows. That was {when}."),
             };
             answer.remedy = found.as_ref().and_then(|(_, remedy)| remedy.map(str::to_owned));
             report.notes.extend(confirmation(kind, facts, one).filter(|_| anomaly.violations > 0));

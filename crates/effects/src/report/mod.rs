@@ -3,7 +3,7 @@
 mod damage;
 mod points;
 
-use crate::entry::{Application, Promise};
+use crate::entry::Application;
 use crate::outcome::{Expected, Outcome};
 use crate::sweep::{Sweep, rehearsed};
 use crate::trial::Trial;
@@ -52,7 +52,7 @@ pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Re
             damage::tell(&facts, examples_max, &mut report);
         }
     }
-    conclude(&mut report);
+    conclude(&mut report, rules);
     Some(report)
 }
 
@@ -106,7 +106,7 @@ impl<'t> Facts<'t> {
             let mut commits = Wire { app: self.app, trial: one.trial }.commits();
             commits.next().is_some() || one.trial.requests().any(has_moved)
         };
-        if !self.judged.iter().any(has_position) && !self.app.promises(Promise::AtMostOnce) {
+        if !self.judged.iter().any(has_position) {
             let message = "The application never commits an offset, so each restart reads all of its input again. Commit after the work; \
                            if it commits rarely, raise --patience.";
             report
@@ -116,7 +116,7 @@ impl<'t> Facts<'t> {
     }
 }
 
-fn conclude(report: &mut Report) {
+fn conclude(report: &mut Report, rules: &Rules) {
     let mut codes = BTreeSet::new();
     report.reason_details.retain(|reason| codes.insert(reason.code.clone()));
     report.reasons = report.reason_details.iter().map(|reason| reason.code.clone()).collect();
@@ -131,7 +131,9 @@ fn conclude(report: &mut Report) {
         None => {
             let points =
                 words::counted(report.coverage.faults_witnessed, "crash point", "crash points");
-            (Verdict::Valid, format!("your application kept {} at {points}", report.contract.name))
+            let kept = format!("your application kept {} at {points}", report.contract.name);
+            let unchecked = rules.note().map(|note| note.trim_end_matches('.').to_owned());
+            (Verdict::Valid, unchecked.unwrap_or(kept))
         }
     };
     report.verdict = verdict;

@@ -1,9 +1,10 @@
-"""Checks recorded histories of Kafka-compatible clusters, and of other concurrent systems."""
+"""Tests Kafka applications, and checks recorded histories of Kafka-compatible clusters and of other concurrent systems."""
 
 from __future__ import annotations
 
 import json
 import os
+import shlex
 import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
@@ -12,7 +13,7 @@ from html import escape
 from pathlib import Path
 from typing import Any, Literal, TextIO
 
-__all__ = ["PROGRAM", "CheckError", "InputError", "Report", "check"]
+__all__ = ["PROGRAM", "CheckError", "InputError", "Report", "app", "check"]
 
 #: The program that is bundled with this package.
 PROGRAM = Path(__file__).parent / "bin" / "perjury"
@@ -79,7 +80,12 @@ class Report:
         return f"<{self.failure}: {self.headline}>" if self.failure else f"<{self.headline}>"
 
     def __str__(self) -> str:
-        return "\n- ".join([self.headline, *(sentence["text"] for sentence in self.data["story"])])
+        told = [sentence["text"] for sentence in self.data["story"]]
+        if self.data.get("model") == "application":
+            remedy = self.data.get("answer", {}).get("remedy")
+            doubts = [reason["message"] for reason in self.data["reason_details"]]
+            told = [*(finding["why"] for finding in self.findings), *filter(None, [remedy]), *told, *doubts]
+        return "\n- ".join([self.headline, *told])
 
     def _repr_html_(self) -> str:
         story = _items(self.data["story"])
@@ -112,6 +118,30 @@ def check(
         events.seek(0)
         command = [str(PROGRAM), "--quiet", "check", "--output=json", *_arguments(options), "--", *paths]
         done = subprocess.run(command, stdin=events, capture_output=True, encoding="utf-8")
+    return _report(done.returncode, done.stdout, done.stderr)
+
+
+def app(
+    run: str | Iterable[str | os.PathLike[str]],
+    *,
+    input: str | Iterable[str],
+    effects: str | Iterable[str],
+    promise: str | Iterable[str] = "at-least-once",
+    **options: Any,
+) -> Report:
+    """Crashes an application at every point that matters, and checks what it made of its input.
+
+    ``run`` is a shell command, or the words of one. ``input`` names the topics that it reads, and ``effects`` where its
+    effects are: ``"topic:NAME"``, ``"file:PATH"`` or ``"command:CMD"``. ``options`` are the other options of ``perjury app``,
+    with underscores: ``value='{"id":{id}}'``, ``reset="rm -f orders.db"``, ``instances=2``, ``fail_fast=True``, ``store=tmp_path``.
+
+    The report is true only if the promise was kept at every crash point, so a test can end in ``assert report, str(report)``.
+    Raises `InputError` if an option is wrong.
+    """
+    line = run if isinstance(run, str) else shlex.join(map(os.fspath, run))
+    named = {"run": line, "input": input, "effects": effects, "promise": promise, **options}
+    command = [str(PROGRAM), "--quiet", "app", "--output=json", *_arguments(named)]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8")
     return _report(done.returncode, done.stdout, done.stderr)
 
 

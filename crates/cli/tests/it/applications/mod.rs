@@ -1,4 +1,9 @@
-//! The embedded cluster by itself, as people's own tests use it. `cargo xtask applications` also runs the ignored test.
+//! People's own applications: on the embedded cluster by itself, and under `perjury app`. `cargo xtask applications` also runs the ignored
+//! tests.
+
+mod consumer;
+mod examples;
+mod sweeps;
 
 use crate::support::{alone, binary, ended, ended_within, stderr, stdout, turn};
 use std::io::{BufRead, BufReader};

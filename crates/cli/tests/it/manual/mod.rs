@@ -20,6 +20,9 @@ const BUILDS: [&str; 4] = [
     "cargo xtask test",
 ];
 
+/// The guide whose commands need Python's client. `cargo xtask applications` follows it, and other pages may only repeat its commands.
+pub(crate) const APPLICATIONS: &str = "web/manual/test-my-application.md";
+
 /// How often a run is tried. On a busy machine it may miss a bug, or do too little for a verdict.
 const TRIES: usize = 5;
 
@@ -28,7 +31,7 @@ fn root() -> PathBuf {
 }
 
 /// Does what a page says, from top to bottom. If a command shows something else, the last run before it is tried again.
-fn follow(path: &str) {
+pub(crate) fn follow(path: &str) {
     let page = Page::parse(&std::fs::read_to_string(root().join(path)).unwrap());
     for mention in &page.mentions {
         let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
@@ -43,6 +46,10 @@ fn follow(path: &str) {
         match step {
             Step::Save { name, text } => reader.save(name, text),
             Step::Type(typed) if BUILDS.contains(&typed.line.as_str()) => {}
+            Step::Type(typed) if typed.line.starts_with("perjury app ") && path != APPLICATIONS => {
+                let guide = std::fs::read_to_string(root().join(APPLICATIONS)).unwrap();
+                assert!(guide.contains(&typed.line), "{path}: the guide lacks `{}`", typed.line);
+            }
             Step::Type(typed) if typed.starts_kafka() && !reader.has(&["java", "mvn"]) => {
                 left_out(&format!("`{}` needs java and mvn", typed.line));
             }

@@ -103,7 +103,7 @@ impl Typed {
     }
 
     pub(super) fn needs_cluster(&self) -> bool {
-        let starts = ["perjury demo", "perjury run ", "perjury campaign run "];
+        let starts = ["perjury demo", "perjury run ", "perjury app ", "perjury campaign run "];
         self.attaches() || starts.iter().any(|start| self.line.starts_with(start))
     }
 

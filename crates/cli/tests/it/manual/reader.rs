@@ -60,9 +60,8 @@ impl Reader {
         fs::write(bin.join("docker"), DOCKER).unwrap();
         fs::set_permissions(bin.join("docker"), fs::Permissions::from_mode(0o755)).unwrap();
         let histories = root().join("histories");
-        assert!(
-            ended(Command::new("cp").arg("-R").args([&histories, home.path()])).status.success()
-        );
+        let copied = [&histories, &root().join("crates/app/examples"), home.path()];
+        assert!(ended(Command::new("cp").arg("-R").args(copied)).status.success());
 
         let history = fs::read(histories.join("lost-write/passed-over.jsonl")).unwrap();
         let bucket = bucket::Server::start([("nightly/history.jsonl".into(), history)].into());

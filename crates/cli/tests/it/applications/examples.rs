@@ -1,0 +1,153 @@
+//! The examples in `crates/app/examples`: each wrong one is caught with its cause, and each right one is valid.
+//!
+//! `PERJURY_SWEEPS` repeats the wrong ones, and `PERJURY_TRIALS` repeats each right one until it has had so many trials.
+
+use crate::support::{alone, binary, ended_within, stderr, stdout};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+const LIMIT: Duration = Duration::from_secs(1800);
+const AT_LEAST_ONCE: &[&str] = &["--effects", "topic:invoices", "--promise", "at-least-once,order"];
+const EXACTLY_ONCE: &[&str] = &["--effects", "topic:invoices", "--promise", "exactly-once"];
+
+fn examples(language: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../app/examples").join(language)
+}
+
+fn built(name: &str) -> String {
+    format!("{}/examples-{name}", env!("CARGO_TARGET_TMPDIR"))
+}
+
+fn prepare(language: &str, script: &str) {
+    let output = ended_within(
+        Command::new("sh").args(["-ec", script]).current_dir(examples(language)),
+        LIMIT,
+    );
+    assert!(output.status.success(), "{script}: {}{}", stdout(&output), stderr(&output));
+}
+
+fn wanted(variable: &str) -> u64 {
+    std::env::var(variable).map_or(1, |text| text.parse().unwrap())
+}
+
+fn sweep(language: &str, run: &str, options: &[&str]) -> Value {
+    let (_turn, store) = (alone(), tempfile::tempdir().unwrap());
+    let mut command = binary();
+    command
+        .args(["--quiet", "app", "--input", "orders", "--no-confirm", "-o", "json", "--run", run])
+        .args(options);
+    let output = ended_within(
+        command.arg("--store").arg(store.path()).current_dir(examples(language)),
+        LIMIT,
+    );
+    let report: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", stderr(&output)));
+    eprintln!("{run}: {} in {} ms", report["headline"], report["timings"]["recorded_ms"]);
+    report
+}
+
+fn is_right(language: &str, run: &str, options: &[&str]) {
+    let mut trials = 0;
+    while trials < wanted("PERJURY_TRIALS") {
+        let report = sweep(language, run, options);
+        assert_eq!(
+            report["verdict"], "valid",
+            "{run}: {:#} {:#}",
+            report["reason_details"], report["findings"]
+        );
+        trials += report["coverage"]["faults_witnessed"].as_u64().unwrap();
+    }
+}
+
+fn is_wrong(language: &str, run: &str, options: &[&str], cause: &str) {
+    for _ in 0..wanted("PERJURY_SWEEPS") {
+        let report = sweep(language, run, &[options, &["--fail-fast"]].concat());
+        assert_eq!(
+            report["findings"][0]["cause"], cause,
+            "{run}: {:#} {:#}",
+            report["reason_details"], report["findings"]
+        );
+    }
+}
+
+#[test]
+#[ignore = "installs confluent-kafka: cargo xtask applications"]
+fn python() {
+    let venv = built("python");
+    prepare(
+        "python",
+        &format!("python3 -m venv '{venv}'; '{venv}/bin/pip' install --quiet confluent-kafka"),
+    );
+    let run = |words: &str| format!("'{venv}/bin/python' {words}");
+    is_wrong("python", &run("consumer.py no-flush"), AT_LEAST_ONCE, "commit-before-flush");
+    is_wrong("python", &run("consumer.py commit-first"), AT_LEAST_ONCE, "commit-before-work");
+    is_right("python", &run("consumer.py flush"), AT_LEAST_ONCE);
+    let few = [EXACTLY_ONCE, &["--records", "40"]].concat();
+    is_wrong("python", &run("transactions.py outside"), &few, "offsets-outside-transaction");
+    is_right("python", &run("transactions.py inside"), &few);
+    let rows = [
+        "--effects",
+        "command:sqlite3 -readonly {dir}/db 'SELECT id FROM invoices'",
+        "--promise",
+        "exactly-once",
+    ];
+    is_wrong("python", &run("database.py insert {dir}/db"), &rows, "effect-not-idempotent");
+    is_right("python", &run("database.py idempotent {dir}/db"), &rows);
+}
+
+#[test]
+#[ignore = "needs Go: cargo xtask applications"]
+fn go() {
+    let program = built("go");
+    prepare("go", &format!("test -z \"$(gofmt -l .)\"; go vet .; go build -o '{program}' ."));
+    is_wrong("go", &format!("'{program}' no-flush"), AT_LEAST_ONCE, "commit-before-flush");
+    is_right("go", &format!("'{program}' flush"), &[AT_LEAST_ONCE, &["--instances", "2"]].concat());
+}
+
+/// Compiles the examples, and returns the command that runs one.
+fn compiled(name: &str) -> impl Fn(&str) -> String {
+    let into = built(name);
+    let fetch =
+        format!("mvn --quiet --batch-mode dependency:copy-dependencies '-DoutputDirectory={into}'");
+    prepare(
+        "java",
+        &format!("{fetch}; javac -Xlint:all,-path -Werror -cp '{into}/*' -d '{into}' *.java"),
+    );
+    move |words| {
+        format!(
+            "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir={{dir}} -cp '{into}:{into}/*' {words}"
+        )
+    }
+}
+
+#[test]
+#[ignore = "needs a JDK and Maven: cargo xtask applications"]
+fn java() {
+    let run = compiled("java");
+    for class in ["Plain", "Spring"] {
+        is_wrong("java", &run(&format!("{class} no-wait")), AT_LEAST_ONCE, "commit-before-flush");
+        is_right("java", &run(&format!("{class} wait")), AT_LEAST_ONCE);
+    }
+    is_wrong("java", &run("Streams at_least_once"), EXACTLY_ONCE, "no-transaction");
+    is_right("java", &run("Streams exactly_once_v2"), EXACTLY_ONCE);
+}
+
+#[test]
+#[ignore = "needs a JDK and Maven: cargo xtask applications"]
+fn streams_on_apache_kafka() {
+    let options = [EXACTLY_ONCE, &["--cluster", "kafka"]].concat();
+    let report = sweep("java", &compiled("kafka")("Streams exactly_once_v2"), &options);
+    assert_eq!(
+        report["verdict"], "valid",
+        "{:#} {:#}",
+        report["reason_details"], report["findings"]
+    );
+}
+
+#[test]
+#[ignore = "installs confluent-kafka: cargo xtask applications"]
+fn the_guide() {
+    crate::manual::follow(crate::manual::APPLICATIONS);
+}
