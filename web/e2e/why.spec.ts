@@ -49,3 +49,18 @@ for (const { history, lane, conclusion } of FAMILIES) {
     expect(complained).toEqual([]);
   });
 }
+
+test("the report of an application shows its crash points, and speaks of no broker", async ({ page }) => {
+  const complained = complaints(page);
+  await page.goto("/");
+  await page.getByRole("button", { name: "Check a history" }).click();
+  await page.locator(".upload input[type=file]").setInputFiles("../crates/effects/tests/no-flush.jsonl");
+  await page.getByRole("button", { name: "Check it" }).click();
+  await expect(page.getByTestId("verdict")).toContainText("Your application lost 2 of 20 records");
+  await expect(page.getByTestId("answer")).toContainText("Flush the producer before you commit.");
+  await expect(page.getByTestId("crash-points").getByRole("row").nth(1)).toContainText(/hold-produce.*invalid.*2 lost/);
+  await expect(page.locator(".report")).not.toContainText("roker");
+  await expect.poll(() => spoilt(page)).toEqual([]);
+  await expectAccessibleInBoth(page);
+  expect(complained).toEqual([]);
+});

@@ -137,7 +137,7 @@ pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
             format!("{} were there before it started: clear them with --reset.", odd.earlier)
         }
         Some(example) => format!(
-            "An effect must contain the id of its input, such as {}, but one is: {example}",
+            "An effect must contain the id of its input, such as {}, but one is {example:?}.",
             crate::ids::FIRST_ID
         ),
         None if written.is_empty() => {

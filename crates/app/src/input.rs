@@ -119,7 +119,8 @@ pub(crate) fn producer(address: &str) -> KafkaResult<FutureProducer> {
     config.set("message.timeout.ms", "30000").create()
 }
 
-fn samples(path: &Path) -> Result<Vec<String>, String> {
+/// The lines of a text file that are not blank, with their numbers.
+pub(crate) fn lines(path: &Path) -> Result<Vec<(u32, String)>, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path)
         .and_then(|file| file.take(SAMPLES_BYTES_MAX + 1).read_to_end(&mut bytes));
@@ -128,18 +129,24 @@ fn samples(path: &Path) -> Result<Vec<String>, String> {
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
     let text = text.ok_or("it is not UTF-8; save it as that")?.replace("\r\n", "\n");
-    let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).zip(1..);
-    let value = |(line, n): (&str, u32)| match line {
+    let lines = (1..).zip(text.trim_start_matches('\u{feff}').split(['\n', '\r']));
+    Ok(lines
+        .filter(|(_, line)| !line.trim().is_empty())
+        .map(|(n, line)| (n, line.to_owned()))
+        .collect())
+}
+
+fn samples(path: &Path) -> Result<Vec<String>, String> {
+    let value = |(n, line): (u32, String)| match line {
         _ if !line.contains("{id}") => {
             Err(format!("line {n} has no {{id}}, by which effects are matched to their input"))
         }
         _ if line.len() > VALUE_BYTES_MAX => {
             Err(format!("line {n} has more than {VALUE_BYTES_MAX} bytes"))
         }
-        _ => Ok(line.to_owned()),
+        _ => Ok(line),
     };
-    let values: Vec<String> =
-        lines.filter(|(line, _)| !line.trim().is_empty()).map(value).collect::<Result<_, _>>()?;
+    let values: Vec<String> = lines(path)?.into_iter().map(value).collect::<Result<_, _>>()?;
     if values.is_empty() { Err("the file is empty".into()) } else { Ok(values) }
 }
 

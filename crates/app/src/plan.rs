@@ -14,6 +14,7 @@ const RECORDS: u32 = 200;
 const RECORDS_MAX: u32 = 10_000;
 const PARTITIONS: u32 = 2;
 const KEYS: u32 = 8;
+const PROGRAM_LINES_MAX: usize = 30;
 
 /// An application, and how it is tested.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
@@ -45,6 +46,9 @@ pub struct AppPlan {
     /// How many instances run at once. From two on, rebalances and zombies are tried [default: 1].
     #[arg(long, value_name = "N")]
     pub instances: Option<u32>,
+    /// Source file of at most 30 lines that tickets show, so that others can repeat the trial.
+    #[arg(long, value_name = "FILE")]
+    pub attach: Option<PathBuf>,
 
     /// Value of each record, with {id} for its number [default: {id}].
     #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
@@ -108,7 +112,29 @@ impl AppPlan {
     pub fn application(&self) -> Application {
         let usual = self.promise.is_empty().then_some(Promise::AtLeastOnce);
         let promises = self.promise.iter().copied().chain(usual).collect();
-        Application { promises, inputs: self.input.clone(), effects: self.effects.clone() }
+        Application {
+            promises,
+            inputs: self.input.clone(),
+            effects: self.effects.clone(),
+            program: Vec::new(),
+        }
+    }
+
+    /// The same with the source that is attached.
+    ///
+    /// # Errors
+    /// Why that cannot be read, or would not fit a ticket.
+    pub fn with_program(&self) -> Result<Application, String> {
+        let Some(path) = &self.attach else { return Ok(self.application()) };
+        let failed = |why: String| format!("{} cannot be attached: {why}", path.display());
+        let lines = crate::input::lines(&crate::shell::path(self, path)).map_err(failed)?;
+        if lines.len() > PROGRAM_LINES_MAX || lines.iter().any(|(_, line)| line.len() > 200) {
+            return Err(failed(format!(
+                "a ticket has room for {PROGRAM_LINES_MAX} lines of 200 bytes"
+            )));
+        }
+        let program = lines.into_iter().map(|(_, line)| line.replace('\t', "    ")).collect();
+        Ok(Application { program, ..self.application() })
     }
 
     /// The partitions of each topic.
@@ -219,7 +245,7 @@ impl AppPlan {
     /// The options that make this plan, as words of a command line.
     #[must_use]
     pub fn words(&self) -> Vec<String> {
-        let plan = AppPlan { directory: None, described_as: None, ..self.clone() };
+        let plan = AppPlan { attach: None, directory: None, described_as: None, ..self.clone() };
         let serde_json::Value::Object(fields) = serde_json::json!(plan) else { return Vec::new() };
         let mut words = Vec::new();
         for (name, value) in fields {

@@ -98,6 +98,9 @@ pub struct Application {
     pub inputs: Vec<String>,
     /// Where its effects are.
     pub effects: Vec<Source>,
+    /// The lines of its source, if tickets are to show it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub program: Vec<String>,
 }
 
 impl Application {

@@ -86,7 +86,10 @@ impl Point {
             Action::KillBefore => format!("it was killed before {request} arrived"),
             Action::KillAfter => format!("it was killed right after {request}"),
             Action::KillTwice => format!("it was killed before {request}, and again in recovery"),
-            Action::Hold => format!("it was killed while its output was delayed from {request} on"),
+            Action::Hold if *at <= 1 => "it was killed while its output was delayed".to_owned(),
+            Action::Hold => {
+                format!("it was killed while its output was delayed from record {at} on")
+            }
             Action::Delay => format!("it was killed while {request} was delayed"),
             Action::Pause => "it was paused at work, and killed after its next commit".to_owned(),
             Action::Term => format!("it got SIGTERM at {request}"),

@@ -37,6 +37,13 @@ pub(crate) fn title(report: &Report) -> Option<String> {
     Some(format!("Records {verb} under {}{}", report.contract.name, cause.unwrap_or_default()))
 }
 
+/// The source that was attached to the run.
+pub(crate) fn program(report: &Report) -> Option<Vec<String>> {
+    const LINES_MAX: usize = 30;
+    let lines = report.worst()?.1.examples.first()?.more.get("program")?.as_array()?;
+    Some(lines.iter().filter_map(|line| Some(line.as_str()?.to_owned())).take(LINES_MAX).collect())
+}
+
 /// The ledger in a sentence.
 pub(crate) fn records(report: &Report) -> Option<String> {
     let fates = report.ledger.as_ref()?.fates;

@@ -105,6 +105,9 @@ fn blocks(
     blocks.push(Block::Table(settings(report, origin)));
     if report.is_of_application() {
         blocks.extend(trial_again(report, origin));
+        blocks.extend(
+            application::program(report).map(|lines| Block::Literally("The program:", lines)),
+        );
     }
     let again = match (&origin.command, &origin.bundle) {
         _ if report.is_of_application() => Vec::new(),

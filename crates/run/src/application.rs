@@ -70,7 +70,9 @@ pub(crate) async fn record(
     let machine = Machine { plan, this, console };
     drivers::fetch(&plan.cluster, console).await?;
     let version = machine.unformed(dir.path()).await?.driver().version();
-    let header = header(plan, app, started, &version);
+    let mut header = header(plan, app, started, &version);
+    let described = app.with_program().map_err(RunError::Preflight)?;
+    header.other.insert(Application::FIELD.into(), json!(described));
     let recorder = Arc::new(Recorder::create(&dir.history_path(), &header, origin)?);
     let swept = perjury_app::sweep(
         (app, plan.worker.seed),
@@ -93,10 +95,9 @@ fn header(plan: &RunPlan, app: &AppPlan, started: DateTime<Utc>, version: &str) 
         seed: Some(plan.worker.seed),
         workload: Some(Application::FIELD.into()),
         check_options: plan.check_options.clone(),
-        plan: json!({"cluster": plan.cluster, "application": app, "command": command(plan, app)}),
+        plan: json!({"cluster": plan.cluster, "command": command(plan, app)}),
         cluster: json!({"driver": driver, "version": version, "size": 1}),
         versions: versions.into_iter().map(|(name, v)| (name.to_owned(), json!(v))).collect(),
-        other: [(Application::FIELD.to_owned(), json!(app.application()))].into_iter().collect(),
         ..Header::default()
     }
 }

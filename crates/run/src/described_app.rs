@@ -40,7 +40,7 @@ pub(crate) fn accesses(app: &AppPlan) -> BTreeSet<Access> {
     });
     let commands =
         [&app.run].into_iter().chain(&app.reset).map(|command| access("command", command));
-    let samples = app.samples.iter().map(|file| path("file", file));
+    let samples = app.samples.iter().chain(&app.attach).map(|file| path("file", file));
     let directory = app.directory.iter().map(|directory| path("working directory", directory));
     commands.chain(effects).chain(samples).chain(directory).collect()
 }

@@ -50,11 +50,14 @@ pub(crate) fn applications() -> Result<()> {
     if !exists("javac") {
         debian("default-jdk-headless")?;
     }
-    for (program, package) in [("go", "golang-go"), ("sqlite3", "sqlite3")] {
-        if !exists(program) {
-            debian(package)?;
-        }
+    if !exists("sqlite3") {
+        debian("sqlite3")?;
     }
+    // Debian's own is too old for franz-go.
+    ensure!(
+        exists("go"),
+        "install Go 1.21 or newer, which fetches the version that the example needs"
+    );
     sh(
         &cargo(),
         &["test", "--workspace", "--test", "it", "--", "applications::", "--include-ignored"],

@@ -293,7 +293,7 @@ function showWindow(window: { from: number; to: number } | null): void {
 }
 
 /** What the drawing of the case shows already. */
-const DRAWN = new Set(["steps", "prefix", "prefix_end", "prefix_length", "attempts"]);
+const DRAWN = new Set(["steps", "prefix", "prefix_end", "prefix_length", "attempts", "program"]);
 
 /** A human-readable field of a case: durations with their unit, times on the run's clock, lists as words. */
 function told(name: string, value: Json): [string, string] {

@@ -1,6 +1,6 @@
 module billing
 
-go 1.26
+go 1.26.0
 
 require github.com/twmb/franz-go v1.22.4
 

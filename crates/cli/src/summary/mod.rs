@@ -213,7 +213,11 @@ fn reasons(report: &Report) -> Vec<Entry> {
     let is_new = |message: &str| !report.headline.contains(message.trim_end_matches('.'));
     let mut all: Vec<_> = report.reason_details.iter().filter(|r| is_new(&r.message)).collect();
     let rest = all.split_off(all.len().min(REASONS_MAX));
-    let mut texts: Vec<String> = all.iter().map(|reason| reason.message.clone()).collect();
+    // The headline of an application has the first sentence of its diagnosis.
+    let said =
+        report.headline.split_once(" · ").map_or(String::new(), |(_, said)| format!("{said}. "));
+    let rest_of = |message: &str| message.strip_prefix(&said).unwrap_or(message).to_owned();
+    let mut texts: Vec<String> = all.iter().map(|reason| rest_of(&reason.message)).collect();
     if !rest.is_empty() {
         let codes: Vec<&str> = rest.iter().map(|reason| reason.code.as_str()).collect();
         texts.push(format!("{}: {}", counted(rest.len() as u64, "more reason"), codes.join(", ")));

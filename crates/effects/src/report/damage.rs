@@ -107,10 +107,7 @@ fn ruling(kind: &Kind, app: &Application, promised: &str) -> (Judgement, String)
     if app.promises(kind.promise) {
         (Judgement::Violation, format!("The application promises {promised}: {}.", kind.rule))
     } else {
-        (
-            Judgement::Allowed,
-            format!("The application promises {promised}, and not that {}.", kind.rule),
-        )
+        (Judgement::Allowed, format!("The application promises {promised}, which allows this."))
     }
 }
 
@@ -160,6 +157,9 @@ fn anomaly(
     let count = examples.len() as u64;
     let places = phrases::ranked(phrases::places_of(examples.iter()), count);
     examples.truncate(examples_max);
+    if let Some(first) = examples.first_mut().filter(|_| !facts.app.program.is_empty()) {
+        first.more.insert("program".into(), json!(facts.app.program));
+    }
     Anomaly {
         count,
         violations: if judgement == Judgement::Violation { count } else { 0 },

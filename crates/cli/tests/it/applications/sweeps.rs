@@ -76,7 +76,9 @@ fn an_application_that_filters_and_has_several_effects_is_valid_at_every_point()
 #[test]
 fn a_loss_is_explained_recounted_replayed_and_packed() {
     let home = Home::new();
-    let points = ["--at", "delay-commit@12", "--at", "hold-produce:invoices@1"];
+    std::fs::write(home.path().join("app.py"), "while True:\r\n\tbill()\r\n").unwrap();
+    let points =
+        ["--at", "delay-commit@12", "--at", "hold-produce:invoices@1", "--attach", "app.py"];
     let (code, report) = home.sweep(&consumer::command("no-flush"), &[&SMALL, &TOPIC, &points]);
     assert_eq!(
         (code, &report["findings"][0]["cause"]),
@@ -118,6 +120,7 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
             && !ticket.contains("roker"),
         "{ticket}"
     );
+    assert!(ticket.contains("```\nwhile True:\n    bill()\n```"), "{ticket}");
     assert!(
         said(&["check", "store/latest", "-o", "junit"], 1)
             .contains(r#"name="hold-produce:invoices@1">"#)

@@ -1,0 +1,182 @@
+//! What convicts an application, and what does not. The histories are model-labelled, but for the recorded one.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use perjury_history::{Event, Header, History, HistoryBuilder};
+use perjury_report::catalogue::Rules;
+use perjury_report::report::{Report, Verdict};
+use serde_json::{Value, json};
+
+fn history(header: Header, rows: impl IntoIterator<Item = Event>) -> History {
+    let mut builder = HistoryBuilder::new(header);
+    rows.into_iter().for_each(|row| builder.push(&row));
+    builder.finish()
+}
+
+fn check(history: &History) -> Report {
+    perjury_effects::check(history, &Rules::default(), 8).unwrap()
+}
+
+/// Records 1 to 4 have one key, and 4 comes after the fault. Each stream is a source with its ids.
+fn end(streams: &[(usize, &[i64])], committed: i64) -> Value {
+    let effects: Vec<Value> =
+        streams.iter().map(|(source, ids)| json!({"source": source, "ids": ids})).collect();
+    json!({"effects": effects, "committed": {"in-0": committed}})
+}
+
+/// Two rehearsals that end like this, and a trial with these further rows.
+fn sweep(promises: &[&str], rehearsals: [Value; 2], trial: &[(&str, Value)]) -> Report {
+    let application =
+        json!({"promises": promises, "inputs": ["in"], "effects": ["topic:out", "topic:dead"]});
+    let header = Header {
+        other: [("application".into(), application)].into_iter().collect(),
+        ..Header::default()
+    };
+    let record = |id: i64| json!({"id": id, "partition": "in-0", "offset": id - 1, "key": "k"});
+    let begin = |point: Value| {
+        vec![
+            ("trial", json!({"point": point, "shortcuts": true})),
+            ("fed", json!({"records": ([1, 2, 3].map(record)), "last": false})),
+            ("fed", json!({"records": [record(4)], "last": true})),
+        ]
+    };
+    let commit = (
+        "commit",
+        json!({"life": 1, "group": "g", "offsets": {"in-0": 4}, "transactional": false}),
+    );
+    let [one, other] =
+        rehearsals.map(|end| [begin(Value::Null), vec![commit.clone(), ("ended", end)]].concat());
+    let planned = ("planned", json!({"beside": 2, "points": ["kill-after-commit@1"]}));
+    let trials = [
+        [one, vec![planned]].concat(),
+        other,
+        [&begin(json!("kill-after-commit@1")), trial].concat(),
+    ];
+    let rows =
+        trials.into_iter().zip(1..).flat_map(|(rows, n)| rows.into_iter().map(move |row| (n, row)));
+    let event = |((trial, (f, mut value)), index): ((u32, (&str, Value)), u32)| {
+        value["trial"] = trial.into();
+        let (process, kind) = if value["life"].is_null() {
+            (json!("nemesis"), "info")
+        } else {
+            (json!(index), "invoke")
+        };
+        let row = json!({"index": index, "process": process, "type": kind, "f": f, "value": value});
+        serde_json::from_str(&row.to_string()).unwrap()
+    };
+    check(&history(header, rows.zip(0..).map(event)))
+}
+
+fn judged(promises: &[&str], without_faults: &[i64], trial: Value) -> (Verdict, String) {
+    let rehearsal = end(&[(0, without_faults)], 4);
+    let report = sweep(
+        promises,
+        [rehearsal.clone(), rehearsal],
+        &[("reached", json!({})), ("ended", trial)],
+    );
+    let found = report.violations().map(|(name, anomaly)| format!("{name} {}", anomaly.count));
+    (report.verdict, found.chain(report.reasons.clone()).collect::<Vec<_>>().join(", "))
+}
+
+const ALL: &[i64] = &[1, 2, 3, 4];
+
+#[test]
+fn each_promise_prohibits_its_own_damage() {
+    let damages: [(&[i64], &str, &[&str]); 3] = [
+        (&[1, 4], "lost-effect 2", &["at-least-once", "exactly-once"]),
+        (&[1, 2, 3, 2, 4], "repeated-effect 1", &["at-most-once", "exactly-once"]),
+        (&[1, 3, 2, 4], "reordered-effect 1", &["order"]),
+    ];
+    for (ids, anomaly, broken) in damages {
+        for promise in ["at-least-once", "at-most-once", "exactly-once", "order"] {
+            let expected = if broken.contains(&promise) {
+                (Verdict::Invalid, anomaly)
+            } else {
+                (Verdict::Valid, "")
+            };
+            let (verdict, found) = judged(&[promise], ALL, end(&[(0, ids)], 4));
+            assert_eq!((verdict, &*found), expected, "{ids:?} under {promise}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_effect_is_lost_only_if_it_cannot_come_any_more() {
+    let mut open = end(&[(0, &[1, 3, 4])], 4);
+    open["trouble"] = json!({"code": "application-stuck", "message": "A transaction is open."});
+    let not_committed = end(&[(0, &[1, 3, 4])], 1);
+    let not_worked_on = end(&[(0, &[1, 3])], 4);
+    for trial in [open, not_committed, not_worked_on] {
+        assert_eq!(
+            judged(&["at-least-once"], ALL, trial),
+            (Verdict::Unknown, "application-stuck".into())
+        );
+    }
+}
+
+#[test]
+fn the_rehearsal_says_how_many_effects_a_record_has() {
+    let (twice, promise) = (&[1, 1, 3, 3, 4, 4], &["exactly-once"]);
+    assert_eq!(judged(promise, twice, end(&[(0, twice)], 4)).0, Verdict::Valid);
+    assert_eq!(judged(promise, twice, end(&[(0, &[1, 3, 3, 4, 4])], 4)).1, "lost-effect 1");
+    assert_eq!(
+        judged(promise, twice, end(&[(0, &[1, 1, 3, 3, 3, 4, 4])], 4)).1,
+        "repeated-effect 1"
+    );
+    let dead_letter = end(&[(0, &[1, 1, 4, 4]), (1, &[3])], 4);
+    assert_eq!(judged(promise, twice, dead_letter).0, Verdict::Valid);
+}
+
+#[test]
+fn nothing_is_valid_that_was_not_tested() {
+    let whole = || end(&[(0, ALL)], 4);
+    let (reached, ended) = (("reached", json!({})), ("ended", whole()));
+    let reason = |second: Value, trial: &[(&str, Value)]| {
+        let report = sweep(&["exactly-once", "order"], [whole(), second], trial);
+        assert_eq!(report.verdict, Verdict::Unknown);
+        report.reasons.join(", ")
+    };
+    assert_eq!(reason(whole(), std::slice::from_ref(&ended)), "point-not-reached");
+    assert_eq!(
+        reason(end(&[(0, &[1, 4])], 4), &[reached.clone(), ended.clone()]),
+        "rehearsals-differ"
+    );
+    let unreadable = ("unreadable", json!({"life": 1, "why": "Produce version 99"}));
+    assert_eq!(
+        reason(whole(), &[reached.clone(), unreadable, ended.clone()]),
+        "request-not-understood"
+    );
+    assert_eq!(
+        reason(whole(), &[reached.clone(), ("teleported", json!({})), ended]),
+        "unknown-function"
+    );
+    let spread = ("ended", end(&[(0, &[3, 1]), (0, &[2, 4])], 4));
+    assert_eq!(reason(whole(), &[reached, spread]), "effects-without-order");
+}
+
+/// `perjury app --run 'python consumer.py no-flush' --input orders --effects topic:invoices --records 20 --no-confirm --at delay-commit@1
+/// --at hold-produce:invoices@1`, unedited.
+#[test]
+fn a_recorded_loss_has_its_cause_and_is_proved_by_its_effects_alone() {
+    let mut lines = include_str!("no-flush.jsonl").lines();
+    let header: Header = serde_json::from_str(lines.next().unwrap()).unwrap();
+    let rows: Vec<Event> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    let report = check(&history(header.clone(), rows.clone()));
+    assert_eq!(report.findings[0].cause.as_deref(), Some("commit-before-flush"));
+
+    let without_requests = rows.iter().filter(|row| !row.process.unwrap().is_client());
+    let renumbered = without_requests.zip(0..).map(|(row, index)| Event { index, ..row.clone() });
+    let bare = check(&history(header.clone(), renumbered));
+    assert_eq!(
+        (bare.verdict, &bare.ledger, &bare.findings[0].cause),
+        (Verdict::Invalid, &report.ledger, &None)
+    );
+
+    for rows in (0..rows.len()).map(|len| &rows[..len]) {
+        assert_ne!(
+            check(&history(header.clone(), rows.to_vec())).verdict,
+            Verdict::Valid,
+            "{}",
+            rows.len()
+        );
+    }
+}
