@@ -55,7 +55,7 @@ const PAGES: &[Page] = &[
     },
     Page {
         command: &["app"],
-        examples: &[("app --run ./bill --input orders --effects topic:bills", "does it lose any?")],
+        examples: &[("app --run ./bill --input in --effects topic:out", "at least once?")],
         common: &[
             "run",
             "input",

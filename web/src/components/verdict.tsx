@@ -1,6 +1,7 @@
 // The first screen: the verdict and the answer, what can be done with it, four facts, and the picture that proves it.
 
 import type { Report, RunSummary } from "../api/types";
+import { isOfApplication } from "../lib/application";
 import { settlement } from "../lib/claims";
 import { factsOf } from "../lib/facts";
 import { lookOf } from "../lib/ledger";
@@ -94,9 +95,12 @@ function Settlement({ report }: { report: Report }) {
   );
 }
 
-/** What else kept the run from a verdict, and what a reader should know. The first reason is the headline. */
+/**
+ * What else kept the run from a verdict, and what a reader should know. The first reason is the headline, but
+ * for an application only its first sentence.
+ */
 function Beside({ report }: { report: Report }) {
-  const reasons = report.reason_details.slice(report.verdict === "unknown" ? 1 : 0);
+  const reasons = report.reason_details.slice(report.verdict === "unknown" && !isOfApplication(report) ? 1 : 0);
   if (reasons.length + report.notes.length === 0) return null;
   return (
     <ul class="hero-notes">

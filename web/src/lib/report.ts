@@ -101,7 +101,8 @@ export function leadOf(run: Report | RunSummary): string[] {
   const records = run.answer?.records;
   if (!records) return headlineParts(run.headline ?? "").slice(0, 1);
   const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
-  const why = reasonOf(run);
+  // The answer about an application begins with its headline.
+  const why = reasonOf(run).filter((text) => !records.startsWith(text));
   return run.verdict === "invalid" && harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
 }
 

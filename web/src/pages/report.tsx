@@ -107,12 +107,13 @@ export function ReportPage({ id }: { id: string }) {
     isApplication && report?.ledger && { id: "points", title: "Crash points", body: <CrashPoints report={report} /> },
     report?.ledger && {
       id: "ledger",
-      title: isApplication ? "Ledger of the worst trial" : "Ledger",
+      title: isApplication ? "Ledger of one trial" : "Ledger",
       body: <Ledger ledger={report.ledger} verdict={report.verdict} ofApplication={isApplication} />,
     },
     hasTimeline && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
     report?.goals && { id: "goals", title: "Goals", body: <Goals goals={report.goals} /> },
-    report && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
+    report &&
+      (!isApplication || report.ledger) && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
     observed.length > 0 && {
       id: "observations",
       title: "Harmless observations",

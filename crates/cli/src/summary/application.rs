@@ -17,11 +17,8 @@ pub(super) fn entries(report: &Report) -> Vec<Entry> {
     }
     let remedy = report.answer.as_ref().and_then(|answer| answer.remedy.as_ref());
     all.extend(remedy.map(|remedy| Entry::new("Remedy", PLAIN).with(remedy, BOLD).first()));
-    let also = report
-        .findings
-        .iter()
-        .skip(1)
-        .filter_map(|finding| report.anomalies.get(&finding.anomaly)?.examples.first());
+    let others = report.by_severity().into_iter().skip(1).filter(|(_, other)| other.violations > 0);
+    let also = others.filter_map(|(_, other)| other.examples.first());
     all.extend(also.map(|example| Entry::new("Also", RED).with(&example.sentence, PLAIN)));
     if !report.story.is_empty() {
         let story = report.story.iter().rev();

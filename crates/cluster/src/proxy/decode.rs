@@ -39,8 +39,10 @@ pub(super) fn body<R: Decodable + HeaderVersion>(
 pub(super) fn request(head: RequestHead, frame: &Frame) -> Option<Request> {
     let api = ApiKey::try_from(head.api).ok()?;
     let read = match api {
-        // Clients begin with the newest version that they know, which may be too new.
-        ApiKey::ApiVersions => Ok(Some(greeting(body(head, frame).ok()))),
+        _ if READABLE.iter().any(|(key, most)| *key == api && head.version > *most) => {
+            Err("it is newer than what was offered".to_owned())
+        }
+        ApiKey::ApiVersions => Ok(body(head, frame).ok().map(greeting)),
         ApiKey::Produce => body(head, frame).map(|(_, body)| Some(produce(&body))),
         ApiKey::Fetch | ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => offsets(api, head, frame),
         ApiKey::EndTxn => body::<EndTxnRequest>(head, frame)
@@ -56,14 +58,12 @@ pub(super) fn request(head: RequestHead, frame: &Frame) -> Option<Request> {
     read.unwrap_or_else(|problem| Some(Request::Unreadable { why: why(problem) }))
 }
 
-fn greeting(read: Option<(RequestHeader, ApiVersionsRequest)>) -> Request {
-    let client = read.map_or_else(String::new, |(header, body)| {
-        if body.client_software_name.is_empty() {
-            header.client_id.unwrap_or_default().to_string()
-        } else {
-            format!("{} {}", body.client_software_name, body.client_software_version)
-        }
-    });
+fn greeting((header, body): (RequestHeader, ApiVersionsRequest)) -> Request {
+    let client = if body.client_software_name.is_empty() {
+        header.client_id.unwrap_or_default().to_string()
+    } else {
+        format!("{} {}", body.client_software_name, body.client_software_version)
+    };
     Request::ApiVersions { client }
 }
 

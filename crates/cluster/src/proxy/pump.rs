@@ -117,6 +117,10 @@ impl Connection<'_> {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;
             };
+            if let Some(older) = rewrite::older_greeting(head) {
+                self.forge(older.map(Some), (head, UNSEEN), &down).await?;
+                continue;
+            }
             let passage = self.tapped(head, &outgoing.frame).await;
             if passage.fate == Fate::Refuse {
                 let refusal = rewrite::refusal(head, &outgoing.frame);

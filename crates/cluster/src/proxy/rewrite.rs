@@ -5,6 +5,7 @@ use super::decode;
 use super::frame::{Frame, RequestHead};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
@@ -117,6 +118,21 @@ fn cap(body: &mut ApiVersionsResponse, readable: &[(ApiKey, i16)]) -> bool {
     any
 }
 
+/// The answer to an ApiVersions whose response could not be read here, and so not be capped: the one of an older broker, after which the client
+/// asks again (KIP-511).
+pub(super) fn older_greeting(head: RequestHead) -> Option<Result<Frame, RewriteError>> {
+    let (api, most) = (ApiKey::ApiVersions as i16, ApiVersionsResponse::VERSIONS.max);
+    (head.api == api && head.version > most).then(|| {
+        let served = ApiVersion::default().with_api_key(api).with_max_version(most);
+        let error = ResponseError::UnsupportedVersion.code();
+        let answer =
+            ApiVersionsResponse::default().with_error_code(error).with_api_keys(vec![served]);
+        let header = ResponseHeader::default().with_correlation_id(head.correlation);
+        let failed = |problem| RewriteError { what: "ApiVersions", version: 0, problem };
+        encode(0, &header, &answer, &Bytes::new()).map_err(failed)
+    })
+}
+
 /// Decodes a response, and encodes it again when `change` says that it changed it.
 fn edit<R: Decodable + Encodable + HeaderVersion>(
     what: &'static str,
@@ -226,7 +242,6 @@ pub(super) fn refusal(head: RequestHead, request: &Frame) -> Result<Option<Frame
 mod tests {
     use super::*;
     use kafka_protocol::messages::BrokerId;
-    use kafka_protocol::messages::api_versions_response::ApiVersion;
     use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 
     fn head(api: ApiKey, version: i16) -> RequestHead {
@@ -297,6 +312,15 @@ mod tests {
         assert_eq!(got.port, 7001);
         let none = FindCoordinatorResponse::default().with_node_id(BrokerId(-1));
         assert_eq!(response(request, &framed(2, &none), &detours, &[]).unwrap(), None);
+    }
+
+    #[test]
+    fn a_client_that_is_newer_than_the_proxy_is_asked_to_greet_again() {
+        let most = ApiVersionsResponse::VERSIONS.max;
+        assert!(older_greeting(head(ApiKey::ApiVersions, most)).is_none());
+        let answer = older_greeting(head(ApiKey::ApiVersions, most + 1)).unwrap().unwrap();
+        let got: ApiVersionsResponse = body(0, &answer);
+        assert_eq!((got.error_code, got.api_keys[0].max_version), (35, most));
     }
 
     #[test]

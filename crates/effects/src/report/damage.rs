@@ -95,9 +95,15 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
                 _ => format!("{what}, which its promise allows. That was {when}."),
             };
             answer.remedy = found.as_ref().and_then(|(_, remedy)| remedy.map(str::to_owned));
-            report.notes.extend(confirmation(kind, facts, one).filter(|_| anomaly.violations > 0));
+            report.notes.extend(confirmation(facts).filter(|_| anomaly.violations > 0));
         }
-        report.findings.extend(found.map(|(finding, _)| finding));
+        if let Some((finding, _)) = found {
+            match report.findings.iter_mut().find(|earlier| earlier.signature == finding.signature)
+            {
+                Some(earlier) => earlier.explains.push(finding.anomaly),
+                None => report.findings.push(finding),
+            }
+        }
         report.anomalies.insert(kind.entry.name.into(), anomaly);
     }
     (report.answer, report.ledger) = (Some(answer), Some(ledger));
@@ -116,9 +122,16 @@ fn when(one: &Judged<'_>) -> String {
     point.map_or("without any fault".into(), |point| format!("when {}", point.told()))
 }
 
+fn offsets(place: &Place) -> String {
+    match place.offsets.ranges[..] {
+        [[first, _], _, _, ..] => format!("{} offsets from {first} on", words::count(place.count)),
+        _ => words::offset_ranges(&place.offsets, 2),
+    }
+}
+
 /// "orders-1, offsets 20–29".
 fn places(places: &[Place]) -> String {
-    let one = |place: &Place| format!("{}, {}", place.key, words::offset_ranges(&place.offsets, 2));
+    let one = |place: &Place| format!("{}, {}", place.key, offsets(place));
     words::clauses(&places.iter().map(one).collect::<Vec<_>>(), 2)
 }
 
@@ -217,7 +230,7 @@ fn finding(
         key: place.key.clone(),
         cells: place.offsets.ranges.iter().take(4).map(cell).collect(),
     };
-    let end = format!("{} of {} {}", words::offset_ranges(&place.offsets, 2), place.key, kind.verb);
+    let end = format!("{} of {} {}", offsets(place), place.key, kind.verb);
     let (chain, diagram) = chain::tell(&case, &end, log);
     let finding = Finding {
         signature: cause.as_ref().map_or(kind.entry.name, |cause| cause.name).into(),
@@ -239,17 +252,19 @@ fn finding(
 }
 
 /// What the trial without shortcuts showed, if there was one.
-fn confirmation(kind: &Kind, facts: &Facts<'_>, told: &Judged<'_>) -> Option<String> {
-    let slow =
-        facts.judged.iter().find(|one| !one.trial.shortcuts).filter(|_| told.trial.shortcuts)?;
+fn confirmation(facts: &Facts<'_>) -> Option<String> {
+    let slow = facts.judged.iter().find(|one| !one.trial.shortcuts)?;
     let point = slow.trial.point.as_ref()?;
-    Some(match (kind.records)(&slow.outcome).len() as u64 {
-        0 => format!("A trial of {point} that waited for the real timeouts did not show it again."),
-        n => format!(
-            "Confirmed with the real timeouts: {point} {} {}.",
-            kind.verb,
+    let broken = KINDS.iter().filter(|kind| facts.app.promises(kind.promise));
+    let mut counts = broken.map(|kind| (kind.verb, (kind.records)(&slow.outcome).len() as u64));
+    Some(match counts.find(|(_, n)| *n > 0) {
+        Some((verb, n)) => format!(
+            "Confirmed with the real timeouts: {point} {verb} {}.",
             words::counted(n, "record", "records")
         ),
+        None => {
+            format!("A trial of {point} that waited for the real timeouts did not show it again.")
+        }
     })
 }
 

@@ -1,6 +1,7 @@
 //! `perjury app` from its options to its evidence.
 
 use super::consumer;
+use crate::support::service::Service;
 use crate::support::{binary, ended, latest, processes_of, stderr, stdout, turn};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -134,6 +135,11 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
             .contains("only hosts")
     );
     assert!(said(&["replay", "loss.zip"], 254).contains("command MODE=no-flush"));
+    let id = run.strip_prefix(run.ancestors().nth(2).unwrap()).unwrap().display();
+    let service = Service::start(&home.path().join("store"), &[]);
+    let (status, refusal) = service.post(&format!("/api/v1/runs/{id}/replay"), b"");
+    assert!(status >= 400 && refusal.to_string().contains("command MODE="), "{status} {refusal}");
+    drop(service);
     let _turn = turn();
     assert!(
         said(&["replay", "loss.zip", "--yes", "--at", "hold-produce:invoices@1"], 1)
