@@ -1,6 +1,7 @@
-//! `cargo xtask lint`: oxlint on TypeScript, ruff on Python and mypy on Python source, but for the files that are exempt.
+//! `cargo xtask lint`: oxlint on TypeScript, ruff on Python and mypy on Python source, but for the files that are exempt; go vet
+//! and javac on the examples.
 
-use crate::process::{command, root, run as step, target};
+use crate::process::{command, exists, exists_as, root, run as step, target};
 use crate::{python, tidy, web};
 use anyhow::{Result, ensure};
 use std::path::{Path, PathBuf};
@@ -19,6 +20,35 @@ struct Work<'f> {
 
 /// Runs the tools and stops at the first that objects.
 pub(crate) fn run() -> Result<()> {
+    // Both mostly wait for downloads.
+    std::thread::scope(|scope| {
+        let examples = scope.spawn(examples);
+        scripts().and(examples.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
+/// Nothing else needs Go or a Java compiler, so a machine without one is told, and not set up.
+fn examples() -> Result<()> {
+    let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
+                javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java";
+    let go = "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet .";
+    let (has_go, has_java) = (exists_as("go", "version"), exists("mvn") && exists("javac"));
+    for (folder, has_tools, script) in [("go", has_go, go), ("java", has_java, java)] {
+        if !has_tools {
+            println!("lint: the examples in {folder} are not checked, for want of its tools");
+            continue;
+        }
+        let mut shell = command("sh", &["-c", script]);
+        step(
+            shell
+                .arg(target("lint-java"))
+                .current_dir(root().join("crates/app/examples").join(folder)),
+        )?;
+    }
+    Ok(())
+}
+
+fn scripts() -> Result<()> {
     let files = tidy::tracked()?;
     let work = divide(&files, &std::fs::read_to_string(root().join(EXEMPT))?)?;
     let check = |program: PathBuf, options: &[&str], files: &[&Path]| {

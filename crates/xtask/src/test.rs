@@ -55,7 +55,7 @@ pub(crate) fn applications() -> Result<()> {
     }
     // Debian's own is too old for franz-go.
     ensure!(
-        exists("go"),
+        crate::process::exists_as("go", "version"),
         "install Go 1.21 or newer, which fetches the version that the example needs"
     );
     sh(

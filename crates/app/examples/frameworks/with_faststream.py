@@ -1,4 +1,5 @@
 """Copies orders to invoices with FastStream. The argument is its policy: ACK_FIRST (its default) or NACK_ON_ERROR."""
+# mypy: allow-untyped-decorators
 
 import asyncio
 import os

@@ -1,4 +1,5 @@
 """Copies orders to invoices with faust-streaming. GUARANTEE is at_least_once (its default) or exactly_once."""
+# mypy: allow-untyped-decorators
 
 import os
 

@@ -199,6 +199,7 @@ mod tests {
             state: 'T',
             parent: 1,
             group: 4242,
+            used_ticks: 10,
             start_ticks: 987_654_321,
         };
         assert_eq!(stat, expected);

@@ -101,7 +101,7 @@ fn python() {
 #[ignore = "needs Go: cargo xtask applications"]
 fn go() {
     let program = built("go");
-    prepare("go", &format!("test -z \"$(gofmt -l .)\"; go vet .; go build -o '{program}' ."));
+    prepare("go", &format!("go build -o '{program}' ."));
     is_wrong("go", &format!("'{program}' no-flush"), AT_LEAST_ONCE, "commit-before-flush");
     is_right("go", &format!("'{program}' flush"), &[AT_LEAST_ONCE, &["--instances", "2"]].concat());
 }
@@ -111,10 +111,7 @@ fn compiled(name: &str) -> impl Fn(&str) -> String {
     let into = built(name);
     let fetch =
         format!("mvn --quiet --batch-mode dependency:copy-dependencies '-DoutputDirectory={into}'");
-    prepare(
-        "java",
-        &format!("{fetch}; javac -Xlint:all,-path -Werror -cp '{into}/*' -d '{into}' *.java"),
-    );
+    prepare("java", &format!("{fetch}; javac -cp '{into}/*' -d '{into}' *.java"));
     move |words| {
         format!(
             "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir={{dir}} -cp '{into}:{into}/*' {words}"
