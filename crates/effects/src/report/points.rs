@@ -44,10 +44,13 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
             *sum += u64::from(n > 0 && facts.app.promises(promise));
         }
         report.availability.faults.push(row(point, told, doubt.as_ref()));
-        report.reason_details.extend(doubt.map(|ReasonDetail { code, message }| ReasonDetail {
+        let named = |ReasonDetail { code, message }| ReasonDetail {
             code,
             message: format!("The crash point {point} is undecided. {message}"),
-        }));
+        };
+        report
+            .reason_details
+            .extend(doubt.map(|doubt| if told.is_some() { named(doubt) } else { doubt }));
     }
     if points.is_empty() {
         report.reason_details.push(untried());
@@ -68,10 +71,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
 }
 
 fn untried() -> ReasonDetail {
-    ReasonDetail {
-        code: "unfinished".into(),
-        message: "The history ends before all trials do.".into(),
-    }
+    ReasonDetail { code: "unfinished".into(), message: "Not every crash point was tried.".into() }
 }
 
 fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -> FaultReport {
@@ -84,6 +84,7 @@ fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -
     let damage: Vec<String> =
         damage.map(|((n, _), how)| format!("{} {how}", words::count(n as u64))).collect();
     let result = match doubt {
+        _ if told.is_none() => "Not tried.".to_owned(),
         Some(doubt) => doubt.message.clone(),
         None if damage.is_empty() => "No damage.".to_owned(),
         None => format!("{}.", words::list(&damage)),
