@@ -183,13 +183,18 @@ impl<'t> Case<'t> {
     }
 
     pub(crate) fn of_repetition(&self) -> Option<Cause> {
-        let (app, resumed) = (self.wire.app, self.resumed());
+        let app = self.wire.app;
         if let Some(cause) = self.retry("retried a write that had arrived") {
             return Some(cause);
         }
-        // All other causes need a process that read the record once more.
+        // All other causes need a process that read the record once more: from the input, or from a topic on its way.
         let mut starts = self.wire.trial.starts(&self.record.partition).skip(1);
-        starts.find(|(_, start)| *start <= self.record.offset)?;
+        let is_read_again = starts.any(|(_, start)| start <= self.record.offset);
+        let has_detour = self.wire.has_inner_topics() && self.resumption().is_some();
+        if !is_read_again && !has_detour {
+            return None;
+        }
+        let resumed = if is_read_again { self.resumed() } else { String::new() };
         let source = app.effects.get(self.expected.exceeded(&self.outcome.got, self.record.id)?)?;
         if self.rehearsed().commits_last_offset() {
             let why = format!(

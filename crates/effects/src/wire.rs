@@ -46,6 +46,16 @@ impl<'t> Wire<'t> {
         all.filter(move |one| one.commits().is_some_and(|offsets| offsets.keys().any(is_input)))
     }
 
+    /// Whether the application writes to topics that are not among its effects, such as those of a repartition.
+    pub(crate) fn has_inner_topics(self) -> bool {
+        self.trial.requests().any(|request| match request {
+            Request::Produce { records, .. } => {
+                records.keys().any(|topic| self.app.outputs().all(|own| own != topic))
+            }
+            _ => false,
+        })
+    }
+
     fn has_transactions(self) -> bool {
         self.trial.transactional_ids(None).next().is_some()
     }
@@ -99,8 +109,7 @@ impl<'t> Wire<'t> {
     /// The first commit that vouches for more output than was acknowledged when it was sent. Where records pass through other topics on
     /// their way, their count proves nothing.
     fn commit_ahead(self, expected: &Expected) -> Option<(u64, u64)> {
-        let is_produce = |request: &&Request| matches!(request, Request::Produce { .. });
-        if self.trial.requests().filter(is_produce).count() > self.writes().count() {
+        if self.has_inner_topics() {
             return None;
         }
         let accepted = self.writes().filter(|write| write.exchange.is_ok());

@@ -55,7 +55,7 @@ fn sweep(promises: &[&str], rehearsals: [Value; 2], trial: &[(&str, Value)]) -> 
         trials.into_iter().zip(1..).flat_map(|(rows, n)| rows.into_iter().map(move |row| (n, row)));
     let event = |((trial, (f, mut value)), index): ((u32, (&str, Value)), u32)| {
         value["trial"] = trial.into();
-        let (process, kind) = if value["life"].is_null() {
+        let (process, kind) = if value["life"].is_null() || f == "struck" {
             (json!("nemesis"), "info")
         } else {
             (json!(index), "invoke")
@@ -151,6 +151,30 @@ fn nothing_is_valid_that_was_not_tested() {
     );
     let spread = ("ended", end(&[(0, &[3, 1]), (0, &[2, 4])], 4));
     assert_eq!(reason(whole(), &[reached, spread]), "effects-without-order");
+}
+
+#[test]
+fn a_repetition_behind_a_repartition_has_its_cause() {
+    let cause = |inner: &str| {
+        let produce = |topic: &str| {
+            let records = json!({ topic: 3 });
+            (
+                "produce",
+                json!({"life": 1, "records": records, "acks": -1, "idempotent": true, "transactional": false}),
+            )
+        };
+        let trial = [
+            produce(inner),
+            produce("out"),
+            ("reached", json!({})),
+            ("struck", json!({"life": 1, "strike": "kill"})),
+            ("fetch", json!({"life": 2, "offsets": {"in-0": 3}})),
+            ("ended", end(&[(0, &[1, 2, 3, 3, 4])], 4)),
+        ];
+        let report = sweep(&["exactly-once"], [end(&[(0, ALL)], 4), end(&[(0, ALL)], 4)], &trial);
+        report.findings[0].cause.clone()
+    };
+    assert_eq!((cause("repartition").as_deref(), cause("out")), (Some("no-transaction"), None));
 }
 
 /// `perjury app --run 'python consumer.py no-flush' --input orders --effects topic:invoices --records 20 --no-confirm --at delay-commit@1

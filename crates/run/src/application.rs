@@ -67,6 +67,7 @@ pub(crate) async fn record(
     stop: &Stop,
     console: &dyn Console,
 ) -> Result<(), RunError> {
+    let app = &AppPlan { fail_fast: app.fail_fast || plan.fail_fast, ..app.clone() };
     let machine = Machine { plan, this, console };
     drivers::fetch(&plan.cluster, console).await?;
     let version = machine.unformed(dir.path()).await?.driver().version();

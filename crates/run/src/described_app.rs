@@ -17,8 +17,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The settings that have a meaning beside an application.
-const BESIDE: [&str; 6] =
-    ["app", "label", "cluster", "cluster_version", "cluster_set", "formation_time_limit"];
+const BESIDE: [&str; 7] = [
+    "app",
+    "label",
+    "cluster",
+    "cluster_version",
+    "cluster_set",
+    "formation_time_limit",
+    "fail_fast",
+];
 
 /// How a broker is set for an application. Topics are created on demand, as in Apache Kafka.
 pub(crate) fn broker_settings(app: &AppPlan) -> BTreeMap<String, String> {

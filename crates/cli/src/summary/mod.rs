@@ -39,11 +39,11 @@ impl Next {
         has_details.then_some(details).into_iter().chain([report]).collect()
     }
 
-    /// The way to see the worst violation of an application again.
+    /// The way to see the worst violation of an application again. The user has just run its commands, so need not be asked.
     pub(crate) fn of_crash_point(dir: &Path, report: &Report) -> Option<Next> {
         let (_, worst) = report.worst().filter(|_| report.verdict == Verdict::Invalid)?;
         let point = worst.examples.first()?.more.get("point")?.as_str()?;
-        Some(Next("Again", format!("perjury replay {} --at {point}", stores::typed(dir))))
+        Some(Next("Again", format!("perjury replay {} --yes --at {point}", stores::typed(dir))))
     }
 
     fn rows(&self) -> usize {
