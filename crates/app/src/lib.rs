@@ -25,5 +25,5 @@ mod sweep;
 mod watch;
 
 pub use perjury_effects::{Application, Point, Source};
-pub use plan::AppPlan;
+pub use plan::{AppPlan, promise};
 pub use sweep::{Host, SweepError, sweep};

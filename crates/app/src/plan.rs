@@ -101,7 +101,11 @@ pub struct AppPlan {
     pub described_as: Option<String>,
 }
 
-fn promise(text: &str) -> Result<Promise, String> {
+/// The promise that an option names.
+///
+/// # Errors
+/// A message that lists the promises.
+pub fn promise(text: &str) -> Result<Promise, String> {
     let wrong = |_| "give at-least-once, at-most-once, exactly-once or order".to_owned();
     text.replace('_', "-").parse().map_err(wrong)
 }

@@ -11,7 +11,8 @@ use object_store::path::Path as Location;
 use object_store::{
     ClientConfigKey, Error, ObjectStore, ObjectStoreExt, ObjectStoreScheme, RetryConfig,
 };
-use perjury_history::{Format, History};
+use perjury_history::History;
+use perjury_history::formats::Reading;
 use perjury_intake::{InputFile, IntakeError, MEMBERS_MAX};
 use std::io::{self, Seek, Write};
 use std::path::Path;
@@ -82,7 +83,11 @@ pub fn as_url(path: &Path) -> Option<&str> {
 ///
 /// # Errors
 /// Says what is wrong with the URL, the access or the history, and what to do.
-pub fn read(url: &str, format: Option<Format>, scratch: &Path) -> Result<History, BucketError> {
+pub fn read(
+    url: &str,
+    reading: impl Into<Reading>,
+    scratch: &Path,
+) -> Result<History, BucketError> {
     let bucket = Bucket::open(url, scratch)?;
     let found = bucket.runtime.block_on(bucket.find());
     let objects = found.map_err(|error| refused(url, &error, bucket.advice))?;
@@ -100,7 +105,7 @@ pub fn read(url: &str, format: Option<Format>, scratch: &Path) -> Result<History
             Err(source) => Err(IntakeError::Io { name, source }),
         }
     };
-    Ok(perjury_intake::read_members(url, &names, open, format, scratch)?)
+    Ok(perjury_intake::read_members(url, &names, open, reading, scratch)?)
 }
 
 struct Bucket<'a> {

@@ -30,8 +30,8 @@ use crate::report::{
 };
 use crate::rules::cycles::{self, Cycles};
 use crate::rules::{Found, RULES, Rule};
-use perjury_history::Claim;
-use perjury_history::History;
+use perjury_history::printed::FileAccount;
+use perjury_history::{Claim, Claims, History};
 use perjury_linear::{Budget, Limits};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -90,9 +90,16 @@ fn check_among(
     budget: &mut dyn Budget,
     peers: &Peers<'_>,
 ) -> Report {
-    if let Some(report) = perjury_effects::check(history, &options.rules, options.examples_max) {
+    let (files, max) = (FileAccount::all(&history.header), options.examples_max);
+    let sides = || {
+        let claims = Claims::of(&history.header).assuming(&options.assumed());
+        let mut report = perjury_effects::check_sides(history, &claims, &options.rules, max)?;
+        report.findings = causes::unexamined(&report);
+        Some(report)
+    };
+    if let Some(report) = perjury_effects::check(history, &options.rules, max).or_else(sides) {
         let contract = ContractReport { options: options.words(), ..report.contract.clone() };
-        return Report { contract, ..report };
+        return Report { contract, files, ..report };
     }
     let (history, around) = observations::read(history, options);
     let history = &history;
@@ -116,7 +123,7 @@ fn check_among(
         || (model == Model::Kafka && judged).then(|| attempt(facts)),
         || survey(history, &around, &judge, (model, judged), (unknown, asked)),
     );
-    report.contract.options = chosen;
+    (report.contract.options, report.files) = (chosen, files);
     let mut allowances = Allowances::default();
     match model {
         _ if !judged => {
@@ -137,7 +144,6 @@ fn check_among(
             open.into_iter().flatten().for_each(|r| gate.reason(&r.code, r.message));
         }
         Model::Linearizable(name) => {
-            let max = options.examples_max;
             let open = guarded(&mut gate, "linearizability", || {
                 general::decide(history, name, &judge, budget, max, &mut report)
             });
@@ -244,7 +250,9 @@ fn kafka(
             if let Some(context) = unusable {
                 guarded(gate, "counts", || counts::values(&context, &mut report.counts));
             }
-            let names = RULES.iter().map(|(e, _)| e.name).chain(["cycles"]);
+            let is_asked =
+                |name: &&str| report.contract.rules.iter().any(|rule| rule.anomaly == *name);
+            let names = RULES.iter().map(|(e, _)| e.name).filter(is_asked).chain(["cycles"]);
             report.analyses = names.map(|n| (n.to_owned(), Verdict::Unknown)).collect();
             Allowances::default()
         }
@@ -328,7 +336,7 @@ fn ask_specification(
 
 /// An empty report.
 fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
-    let of_clusters = catalogue::all().filter(|e| e.clause != catalogue::Clause::Processing);
+    let of_clusters = catalogue::all().filter(|e| history.can_show(e));
     let asked = of_clusters.filter(|e| judge.options.rules.looks_for(e.name));
     let rules = asked.map(|e| {
         let rule = judge.rule(e);
@@ -369,7 +377,9 @@ fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) ->
 }
 
 fn asked_rules(ctx: &Context<'_>) -> impl Iterator<Item = (&'static Entry, Rule)> {
-    RULES.into_iter().filter(|(entry, _)| ctx.options.rules.looks_for(entry.name))
+    RULES
+        .into_iter()
+        .filter(|(entry, _)| ctx.history.can_show(entry) && ctx.options.rules.looks_for(entry.name))
 }
 
 /// Judges what the [`asked_rules`] found in all shards.

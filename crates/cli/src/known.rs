@@ -29,10 +29,11 @@ pub(crate) fn cluster_word(cluster: &str) -> String {
 
 /// A name as one word of a list. An imported history can have any name, and must not inject lines or comments.
 pub(crate) fn word(name: &str) -> String {
-    name.replace(
-        |c: char| c.is_control() || c.is_whitespace() || matches!(c, '#' | '\u{feff}'),
-        "_",
-    )
+    name.replace(|c: char| c.is_control() || is_separator(c) || matches!(c, '#' | '\u{feff}'), "_")
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || matches!(c, ',' | ';' | '"')
 }
 
 /// Which findings are known.
@@ -68,16 +69,17 @@ impl KnownArgs {
         let mut known = BTreeSet::new();
         for (at, line) in text.lines().enumerate() {
             let line = line.trim_start_matches('\u{feff}');
-            let words: Vec<&str> =
-                line.split('#').next().unwrap_or_default().split_whitespace().collect();
+            // A spreadsheet saves the two columns with its separator, and may quote them.
+            let words = line.split('#').next().unwrap_or_default().split(is_separator);
+            let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
             match words.as_slice() {
                 [] => {}
                 [cluster, signature] => {
-                    known.insert(((*cluster).to_owned(), (*signature).to_owned()));
+                    known.insert((cluster.to_lowercase(), signature.to_lowercase()));
                 }
                 _ => {
                     return Err(usage(format!(
-                        "--known: line {} of {shown} is not a finding: give a cluster and a signature, such as \"kafka lost-write\"",
+                        "--known: line {} of {shown} is not a finding: give a cluster and a signature, such as \"kafka lost-write\", or put # before a title",
                         at + 1
                     )));
                 }
@@ -115,7 +117,9 @@ impl Known {
         reasons: &[String],
     ) -> Verdict {
         let cluster = cluster_word(cluster.unwrap_or_default());
-        let is_known = |signature: &&str| self.0.contains(&(cluster.clone(), word(signature)));
+        let is_known = |signature: &&str| {
+            self.0.contains(&(cluster.to_lowercase(), word(signature).to_lowercase()))
+        };
         if self.0.is_empty() || verdict != Verdict::Invalid {
             return verdict;
         }

@@ -17,6 +17,7 @@ mod output;
 #[cfg(test)]
 mod pins;
 mod progress;
+mod reading;
 #[cfg(test)]
 mod reference;
 mod scorecard;

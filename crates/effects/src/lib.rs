@@ -2,6 +2,8 @@
 //!
 //! Such a history holds trials, each on a cluster of its own and with the same input: two rehearsals, and one for each crash point.
 //! **Only effects convict**: a trial's effects are compared with the rehearsals'. The requests on the wire only explain the difference.
+//!
+//! [`check_sides`] judges effects without trials: a list of what was sent against one of what arrived.
 #![warn(clippy::disallowed_methods)]
 
 mod cause;
@@ -10,6 +12,7 @@ mod entry;
 mod outcome;
 mod point;
 mod report;
+mod sides;
 mod sweep;
 mod trial;
 mod wire;
@@ -18,6 +21,7 @@ pub use entry::{Application, Effects, End, Entry, Input, Promise, Source, Stream
 pub use outcome::{Expected, Outcome};
 pub use point::{Action, NoPoint, Point};
 pub use report::check;
+pub use sides::check_sides;
 pub use sweep::{rehearsed, rows_of};
 pub use trial::{Exchange, Trial};
 pub use wire::suspicions;

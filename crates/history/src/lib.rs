@@ -28,6 +28,7 @@ pub mod jsonl;
 mod maintenance;
 pub mod note;
 pub mod parts;
+pub mod printed;
 pub mod schema;
 pub mod wellformed;
 pub mod wire;

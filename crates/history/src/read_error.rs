@@ -4,7 +4,7 @@ use std::fmt;
 
 /// Why a history could not be read: the file, the place in it, what is wrong there and what to do about it.
 #[derive(Debug, thiserror::Error)]
-#[error("{name}, {}: {kind}. {}", kind.place(*line, *column), kind.advice())]
+#[error("{name}{}: {kind}. {}", kind.place(*line, *column), kind.own_advice())]
 pub struct ReadError {
     /// The file's name as the caller gave it.
     pub name: String,
@@ -115,9 +115,30 @@ pub enum ReadErrorKind {
     /// The claims of a header are malformed, or name one that does not exist.
     #[error("the header's claims cannot be read: {0}")]
     BadClaims(String),
+    /// What a file means is open, or it does not fit an option.
+    #[error("{what}")]
+    Open {
+        /// What is open.
+        what: String,
+        /// How the user can settle it.
+        advice: String,
+    },
 }
 
 impl ReadErrorKind {
+    pub(crate) fn open(what: impl Into<String>, advice: impl Into<String>) -> Self {
+        ReadErrorKind::Open { what: what.into(), advice: advice.into() }
+    }
+
+    /// The error for a whole file.
+    pub(crate) fn of_file(self, name: &str) -> ReadError {
+        ReadError { name: name.into(), line: 0, column: 0, kind: self }
+    }
+
+    fn own_advice(&self) -> &str {
+        if let ReadErrorKind::Open { advice, .. } = self { advice } else { self.advice() }
+    }
+
     /// Advice on how to fix the error.
     pub fn advice(&self) -> &'static str {
         match self {
@@ -160,7 +181,7 @@ impl ReadErrorKind {
             }
             ReadErrorKind::UnknownFormat(_) => {
                 "Write one event per line, such as {\"process\": 0, \"type\": \"invoke\", \"f\": \"read\", \"value\": null}, or name the \
-                 format with --format"
+                 format with --format. Describe printed records with --pattern or --column, and compare lists of ids with --sent and --received"
             }
             ReadErrorKind::Metadata => {
                 "Give what clients sent and read: `kcat -C -J -e -t TOPIC` prints the records of a topic"
@@ -169,6 +190,7 @@ impl ReadErrorKind {
                 "Check the history of a whole run by itself. Per-client files can be combined if each has one operation at a time and \
                  every event has a Unix timestamp, such as time.time_ns() in Python"
             }
+            ReadErrorKind::Open { .. } => "Say what the file means with an option of perjury check",
             ReadErrorKind::Parquet(_) => "Convert the original history again with perjury convert",
         }
     }
@@ -176,9 +198,10 @@ impl ReadErrorKind {
     /// Where the flaw is, in words. A Parquet file has rows of items, and no lines.
     fn place(&self, line: u64, column: u64) -> String {
         match (self, line) {
-            (ReadErrorKind::Parquet(_), 0) => "the whole file".into(),
-            (ReadErrorKind::Parquet(_), row) => format!("row {row}, item {column}"),
-            _ => format!("line {line}, column {column}"),
+            (ReadErrorKind::Parquet(_), 0) => ", the whole file".into(),
+            (ReadErrorKind::Parquet(_), row) => format!(", row {row}, item {column}"),
+            (_, 0) => String::new(),
+            _ => format!(", line {line}, column {column}"),
         }
     }
 }

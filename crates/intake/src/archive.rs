@@ -58,7 +58,11 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
         let other = candidates.iter().find(|(d, f, ..)| *d == depth && *f != folder);
         return match other {
             Some((.., other)) => Err(refuse(several(&names[at], &names[*other]))),
-            None => Ok(segments(folder, names).into_iter().chain([at]).collect()),
+            None => {
+                let log = log_beside(&names[at])
+                    .and_then(|log| names.iter().position(|name| *name == log));
+                Ok(segments(folder, names).into_iter().chain([at]).chain(log).collect())
+            }
         };
     }
     // Next to them are the data of all members, and the visualization.
@@ -100,6 +104,13 @@ pub(crate) fn choose(archive: &str, names: &[String]) -> Result<Vec<usize>, Inta
             formats::candidates().join(", ")
         ))),
     }
+}
+
+/// Where the log of a Jepsen run is, which states its consistency models, if this is the path of its history.
+pub(crate) fn log_beside(history: &str) -> Option<String> {
+    let plain = history.trim_end_matches(".gz").trim_end_matches(".zst");
+    let folder = plain.strip_suffix("history.edn").or_else(|| plain.strip_suffix("history.txt"))?;
+    Some(format!("{folder}jepsen.log"))
 }
 
 /// The segments next to the last part of a run's history, in their order.

@@ -11,8 +11,9 @@ mod unpack;
 pub use archive::{MEMBERS_MAX, open_zip};
 pub use segments::{join_segments, read_run, read_segment};
 
-use perjury_history::formats::{self, Format};
+use perjury_history::formats::{self, Format, Id, Reading};
 use perjury_history::parts::SEGMENTS;
+use perjury_history::printed::Sides;
 use perjury_history::{History, ReadError, ReadOptions};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -84,11 +85,11 @@ pub struct InputFile {
 /// Says which file is wrong, and what to do.
 pub fn read(
     paths: &[PathBuf],
-    format: Option<Format>,
+    reading: impl Into<Reading>,
     scratch: &Path,
 ) -> Result<(History, PathBuf), IntakeError> {
     let (files, first) = open(paths, scratch)?;
-    let mut history = read_files(files, format)?;
+    let mut history = read_files(files, reading)?;
     if let [folder] = paths
         && folder.is_dir()
     {
@@ -125,18 +126,18 @@ pub fn read_members(
     folder: &str,
     names: &[String],
     open: impl Fn(usize) -> Result<InputFile, IntakeError> + Sync,
-    format: Option<Format>,
+    reading: impl Into<Reading>,
     scratch: &Path,
 ) -> Result<History, IntakeError> {
-    let chosen = archive::choose(folder, names)?;
+    let (chosen, reading) = (archive::choose(folder, names)?, &reading.into());
     let plain = |at| unpack::plain(open(at)?, scratch);
     let is_segment = |at: &usize| names[*at].rsplit('/').nth(1) == Some(SEGMENTS);
     if matches!(&chosen[..], [first, .., last] if is_segment(first) && !is_segment(last)) {
-        let read = |at: usize| Ok((read_files(plain(at)?, format)?, names[at].clone()));
+        let read = |at: usize| Ok((read_files(plain(at)?, reading)?, names[at].clone()));
         return Ok(segments::joined(chosen.into_iter(), read)?.finish());
     }
     let files: Result<Vec<_>, _> = chosen.into_iter().map(plain).collect();
-    read_files(files?.into_iter().flatten().collect(), format)
+    read_files(files?.into_iter().flatten().collect(), reading)
 }
 
 /// Reads a history from a stream, such as standard input.
@@ -146,25 +147,29 @@ pub fn read_members(
 pub fn read_stream(
     mut source: impl BufRead,
     name: &str,
-    format: Option<Format>,
+    reading: impl Into<Reading>,
     scratch: &Path,
 ) -> Result<History, IntakeError> {
     let io = |source| IntakeError::Io { name: name.into(), source };
-    let mut first = Vec::new();
+    let (mut first, reading) = (Vec::new(), &reading.into());
     source.by_ref().take(FIRST_BYTES as u64).read_to_end(&mut first).map_err(io)?;
     // Archives and Parquet have their tables of contents at the end.
     let needs_file = unpack::is_packed(&first)
-        || format.or_else(|| formats::detect(&first, name)) == Some(Format::Parquet);
+        || reading.format.or_else(|| formats::detect(&first, name)) == Some(Format::Parquet);
     let mut source = first.as_slice().chain(source);
     if !needs_file {
-        return Ok(formats::read_any(source, name, format)?);
+        return Ok(formats::read_files(
+            &mut [(name, &mut source)],
+            reading,
+            &ReadOptions::default(),
+        )?);
     }
     let mut file = tempfile::tempfile_in(scratch).map_err(io)?;
     let copied = io::copy(&mut io::Read::take(&mut source, UNPACKED_BYTES_MAX + 1), &mut file);
     if copied.map_err(io)? > UNPACKED_BYTES_MAX {
         return Err(IntakeError::TooLarge { name: name.into() });
     }
-    read_files(unpack::plain(InputFile { name: name.into(), file }, scratch)?, format)
+    read_files(unpack::plain(InputFile { name: name.into(), file }, scratch)?, reading)
 }
 
 /// Reads the history of plain files, such as [`open`] returns. Several are the parts of a history in their order, or the logs of
@@ -172,43 +177,67 @@ pub fn read_stream(
 ///
 /// # Errors
 /// As [`read`].
-pub fn read_files(files: Vec<InputFile>, format: Option<Format>) -> Result<History, IntakeError> {
-    let options = ReadOptions::default();
-    let mut readers: Vec<(String, BufReader<File>)> = files
-        .into_iter()
-        .map(|plain| (plain.name, BufReader::with_capacity(FIRST_BYTES, plain.file)))
-        .collect();
+pub fn read_files(
+    files: Vec<InputFile>,
+    reading: impl Into<Reading>,
+) -> Result<History, IntakeError> {
+    let (mut readers, reading) = (buffered(files), reading.into());
     if readers.len() == 1
         && let Some((name, reader)) = readers.pop()
     {
-        return read_one(&name, reader, format);
+        return read_one(&name, reader, &reading);
     }
     let begins = readers
         .first_mut()
         .map(|(_, reader)| formats::detect(reader.fill_buf().unwrap_or_default(), ""));
     if let Some(Some(Format::Jsonl | Format::Parquet)) = begins {
-        let read = |(name, reader): (String, _)| Ok((read_one(&name, reader, format)?, name));
+        let read = |(name, reader): (String, _)| Ok((read_one(&name, reader, &reading)?, name));
         return Ok(segments::joined(readers.into_iter(), read)?.finish());
     }
-    let mut sources: Vec<(&str, &mut dyn BufRead)> = readers
-        .iter_mut()
-        .map(|(name, reader)| (name.as_str(), reader as &mut dyn BufRead))
-        .collect();
-    Ok(formats::read_logs(&mut sources, &options)?)
+    Ok(formats::read_files(&mut sources(&mut readers), &reading, &ReadOptions::default())?)
+}
+
+/// Reads what was sent and what was received, each with where its records have their ids, as the history of their comparison.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_sides(
+    [(sent, sent_id), (received, received_id)]: [(&[PathBuf], &Id); 2],
+    promised: Option<Sides>,
+    reading: &Reading,
+    scratch: &Path,
+) -> Result<History, IntakeError> {
+    let (mut sent, mut received) =
+        (buffered(open(sent, scratch)?.0), buffered(open(received, scratch)?.0));
+    let (mut sent, mut received) = (sources(&mut sent), sources(&mut received));
+    let sides = [(&mut sent[..], sent_id), (&mut received[..], received_id)];
+    Ok(formats::read_sides(sides, promised, reading, &ReadOptions::default())?)
+}
+
+fn buffered(files: Vec<InputFile>) -> Vec<(String, BufReader<File>)> {
+    files
+        .into_iter()
+        .map(|plain| (plain.name, BufReader::with_capacity(FIRST_BYTES, plain.file)))
+        .collect()
+}
+
+fn sources(readers: &mut [(String, BufReader<File>)]) -> Vec<(&str, &mut dyn BufRead)> {
+    readers.iter_mut().map(|(name, reader)| (name.as_str(), reader as _)).collect()
 }
 
 fn read_one(
     name: &str,
     mut reader: BufReader<File>,
-    format: Option<Format>,
+    reading: &Reading,
 ) -> Result<History, IntakeError> {
     let options = ReadOptions::default();
     let begins = reader.fill_buf().unwrap_or_default();
-    Ok(match format.or_else(|| formats::detect(begins, name)) {
-        // A file is read by random access, not loaded whole.
-        Some(Format::Parquet) => perjury_parquet::read(reader.into_inner(), name, &options)?,
-        format => formats::read_with(reader, name, format, &options)?,
-    })
+    if reading.format.or_else(|| formats::detect(begins, name)) != Some(Format::Parquet) {
+        return Ok(formats::read_files(&mut [(name, &mut reader)], reading, &options)?);
+    }
+    reading.fits(Format::Parquet, name)?;
+    // A file is read by random access, not loaded whole.
+    Ok(perjury_parquet::read(reader.into_inner(), name, &options)?)
 }
 
 /// The file itself, or those of a folder that hold the history: the one of a run, else the logs of clients, as in an archive.
@@ -222,7 +251,8 @@ fn in_folder(path: &Path) -> Result<Vec<PathBuf>, IntakeError> {
         ["", ".gz", ".zst"].map(|packed| path.join(format!("{candidate}{packed}")))
     });
     if let Some(history) = there.into_iter().find(|file| file.is_file()) {
-        return Ok(vec![history]);
+        let log = archive::log_beside(&history.to_string_lossy()).map(PathBuf::from);
+        return Ok([history].into_iter().chain(log.filter(|log| log.is_file())).collect());
     }
     let mut names = Vec::new();
     let mut folders = vec![path.to_owned()];

@@ -27,6 +27,7 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
     let mut out = String::new();
     para(&mut out, "", &plain(&report.headline));
     out.push('\n');
+    super::files(report).for_each(|file| para(&mut out, "", &file));
     if report.answer.is_some() {
         answer(report).for_each(|sentence| para(&mut out, "", &plain(sentence)));
         out.push('\n');
@@ -36,7 +37,7 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
     }
     match report.verdict {
         Verdict::Invalid => {}
-        Verdict::Valid if report.is_of_application() => {}
+        Verdict::Valid if report.is_of_application() || report.is_of_sides() => {}
         Verdict::Valid => kept(&mut out, report, tried),
         Verdict::Unknown => missing(&mut out, report),
     }

@@ -83,3 +83,11 @@ fn paragraph(report: &Report) -> Option<String> {
 fn plain(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
+
+/// What each file was taken for, as sentences.
+fn files(report: &Report) -> impl Iterator<Item = String> {
+    report
+        .files
+        .iter()
+        .map(|file| plain(&format!("File {}.", perjury_report::phrases::file_with_claims(file))))
+}

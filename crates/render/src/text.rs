@@ -1,9 +1,9 @@
 //! The report for a terminal.
 
-use super::{answer, application, claims, folded, inert, judged, plain};
+use super::{answer, application, claims, files, folded, inert, judged, plain};
 use perjury_report::ledger::{Fates, PartitionLedger};
 use perjury_report::report::{Anomaly, Confidence, FaultReport, Report, Verdict};
-use perjury_report::words;
+use perjury_report::{phrases, words};
 use std::fmt::Write;
 
 /// How many examples of each anomaly are printed.
@@ -18,6 +18,7 @@ pub fn text(report: &Report) -> String {
     let mut out = String::new();
     line(&mut out, &plain(&report.headline));
     line(&mut out, "");
+    files(report).for_each(|file| line(&mut out, &file));
     for sentence in answer(report) {
         line(&mut out, &plain(sentence));
     }
@@ -53,7 +54,9 @@ pub fn figures(report: &Report) -> String {
     ledger(&mut out, report);
     goals(&mut out, report);
     faults(&mut out, report);
-    operations(&mut out, report);
+    if !report.is_of_sides() {
+        operations(&mut out, report);
+    }
     out
 }
 
@@ -109,8 +112,10 @@ fn ledger(out: &mut String, report: &Report) {
     line(
         out,
         &format!(
-            "Ledger: {acknowledged} acknowledged; {present} present ({duplicated} duplicated), {lost} lost, {removed} removed, \
-             {undetermined} undetermined"
+            "Ledger: {acknowledged} {}; {present} present ({duplicated} duplicated{}), {lost} lost, {removed} removed, \
+             {undetermined} undetermined",
+            phrases::accounted(report),
+            phrases::reordered(&ledger.fates)
         ),
     );
     let amiss: Vec<String> = ledger.partitions.iter().filter_map(partition_line).collect();

@@ -7,7 +7,7 @@ use super::{Named, application, claims, folded, inert, is_harmless, paragraph};
 use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
 use perjury_report::ledger::Fates;
-use perjury_report::phrases::{configuration, counted_cases, follows, place, qualified};
+use perjury_report::phrases::{self, configuration, counted_cases, follows, place, qualified};
 use perjury_report::report::{Judgement, Report};
 use perjury_report::words;
 
@@ -86,9 +86,17 @@ fn blocks(
 ) -> Vec<Block> {
     let mut blocks = vec![Block::Title(title(report))];
     blocks.extend(paragraph(report).map(Block::Answer));
+    let files: Vec<String> = report.files.iter().map(phrases::file).collect();
+    blocks.extend(
+        (!files.is_empty())
+            .then(|| Block::Point("Files", format!("{}.", words::clauses(&files, NAMED_MAX)))),
+    );
     let fates = report.ledger.as_ref().map(|ledger| ledger.fates).filter(|f| f.acknowledged > 0);
-    let records =
-        if report.is_of_application() { application::records(report) } else { fates.map(figures) };
+    let records = if report.is_of_application() {
+        application::records(report)
+    } else {
+        fates.map(|fates| figures(report, fates))
+    };
     blocks.extend(records.map(|text| Block::Point("Records", text)));
     match subject {
         Some(subject) => {
@@ -141,14 +149,16 @@ fn trial_again(report: &Report, origin: &Origin) -> Option<Block> {
 }
 
 /// The ledger's totals, which add up.
-fn figures(fates: Fates) -> String {
+fn figures(report: &Report, fates: Fates) -> String {
     let mut parts = vec![
         format!("{} present at the end", words::count(fates.present)),
         format!("{} lost", words::count(fates.lost)),
     ];
-    for (part, n, what) in
-        [(0, fates.duplicated, "duplicated"), (1, fates.lost_after_read, "already consumed")]
-    {
+    for (part, n, what) in [
+        (0, fates.duplicated, "duplicated"),
+        (0, fates.reordered, "reordered"),
+        (1, fates.lost_after_read, "already consumed"),
+    ] {
         if n > 0 {
             parts[part].push_str(&format!(" ({} of them {what})", words::count(n)));
         }
@@ -156,7 +166,12 @@ fn figures(fates: Fates) -> String {
     let rest = [(fates.removed, "removed legally"), (fates.undetermined, "undetermined")];
     let rest = rest.into_iter().filter(|(n, _)| *n > 0);
     parts.extend(rest.map(|(n, what)| format!("{} {what}", words::count(n))));
-    format!("{} acknowledged: {}.", words::count(fates.acknowledged), parts.join(", "))
+    format!(
+        "{} {}: {}.",
+        words::count(fates.acknowledged),
+        phrases::accounted(report),
+        parts.join(", ")
+    )
 }
 
 /// What was expected and what happened, with its consequences.

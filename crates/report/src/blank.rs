@@ -9,6 +9,7 @@ impl Report {
         Report {
             schema: SCHEMA.into(),
             verdict: Verdict::Unknown,
+            files: Vec::new(),
             reasons: Vec::new(),
             reason_details: Vec::new(),
             notes: Vec::new(),

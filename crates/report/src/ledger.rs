@@ -20,6 +20,13 @@ pub struct Fates {
     pub duplicated: u64,
     /// The lost records that a consumer had already received: downstream systems hold data that the log no longer has.
     pub lost_after_read: u64,
+    /// The present records that arrived out of order. Only a comparison of two sides counts them.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub reordered: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl std::ops::AddAssign for Fates {
@@ -31,6 +38,7 @@ impl std::ops::AddAssign for Fates {
         self.undetermined += other.undetermined;
         self.duplicated += other.duplicated;
         self.lost_after_read += other.lost_after_read;
+        self.reordered += other.reordered;
     }
 }
 

@@ -6,6 +6,7 @@ use crate::ledger::{Fates, Ledger, PartitionLedger, Place, Spans, Tone};
 use crate::report::{Anomaly, Example, Judgement, Report, Verdict};
 use crate::words;
 use perjury_history::Configuration;
+use perjury_history::printed::FileAccount;
 use std::collections::BTreeMap;
 
 /// The anomalies that show records to be lost.
@@ -27,6 +28,38 @@ pub fn lost(fates: &Fates) -> String {
 pub fn duplicated(fates: &Fates) -> String {
     let (one, many) = ("acknowledged record duplicated", "acknowledged records duplicated");
     words::counted(fates.duplicated, one, many)
+}
+
+/// "kcat.log: kcat's output, 6 of 7 lines used".
+pub fn file(account: &FileAccount) -> String {
+    let FileAccount { name, taken_for, lines, lines_used, .. } = account;
+    format!(
+        "{name}: {taken_for}, {} of {} used",
+        words::count(*lines_used),
+        words::counted(*lines, "line", "lines")
+    )
+}
+
+/// The same with what the file can prove.
+pub fn file_with_claims(account: &FileAccount) -> String {
+    match account.claims.is_empty() {
+        true => file(account),
+        false => format!("{}; it {}", file(account), words::list(&account.claims)),
+    }
+}
+
+/// How the ledger calls the records that it accounts for.
+pub fn accounted(report: &Report) -> &'static str {
+    if report.is_of_sides() { "sent" } else { "acknowledged" }
+}
+
+/// ", 2 reordered", or nothing.
+pub fn reordered(fates: &Fates) -> String {
+    if fates.reordered == 0 {
+        String::new()
+    } else {
+        format!(", {} reordered", words::count(fates.reordered))
+    }
 }
 
 /// How worried the reader of a report with this verdict and ledger should be.

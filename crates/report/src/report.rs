@@ -454,6 +454,9 @@ pub struct Report {
     pub schema: String,
     /// The conclusion.
     pub verdict: Verdict,
+    /// What each file was taken for; absent for a history that was recorded in the native format.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<perjury_history::printed::FileAccount>,
     /// Codes of what is missing for a verdict; empty when nothing is.
     #[serde(default)]
     pub reasons: Vec<String>,
@@ -527,6 +530,11 @@ impl Report {
     /// Whether it is about an application, and not about a cluster.
     pub fn is_of_application(&self) -> bool {
         self.model == catalogue::applications::MODEL
+    }
+
+    /// Whether it compares two sides by id.
+    pub fn is_of_sides(&self) -> bool {
+        self.model == catalogue::files::SIDES_MODEL
     }
 
     /// The names of the anomalies that the contract prohibits, in order.

@@ -77,6 +77,8 @@ enum Command {
     Containers,
     /// Sweep the example applications, and compare what Java's clients see on the embedded cluster and on Apache Kafka.
     Applications,
+    /// Check what real tools and applications print of Apache Kafka under a kill, in every combination.
+    Tools,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -101,6 +103,7 @@ fn run(command: Command) -> Result<()> {
         Command::Wheel => wheel::build(),
         Command::Image(args) => image::build(&args),
         Command::Applications => test::applications(),
+        Command::Tools => test::tools(),
         Command::Containers => test::containers(),
         Command::Install => install::run(),
         Command::Lint => lint::run(),

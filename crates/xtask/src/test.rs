@@ -64,6 +64,18 @@ pub(crate) fn applications() -> Result<()> {
     )
 }
 
+/// Runs the tests that need kcat, Kafka's own tools, and applications in Java and Python.
+pub(crate) fn tools() -> Result<()> {
+    java()?;
+    if !exists("javac") {
+        debian("default-jdk-headless")?;
+    }
+    if !crate::process::exists_as("kcat", "-V") {
+        debian("kcat")?;
+    }
+    sh(&cargo(), &["test", "--workspace", "--test", "it", "--", "files::", "--include-ignored"])
+}
+
 /// Runs the tests that need Podman or act. They get a network of their own, so that Podman's bridges and packet rules end with them.
 pub(crate) fn containers() -> Result<()> {
     java()?;

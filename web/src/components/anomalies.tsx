@@ -11,6 +11,7 @@ import { plain } from "../lib/json";
 import { bootstrap, isDamage, kcat } from "../lib/kcat";
 import { jsonl, last, show } from "../lib/operation";
 import { fieldsOf, type Fold, foldsOf, type Found, placesText, toldOnce } from "../lib/report";
+import { isOfSides } from "../lib/sides";
 import { open, permalink, place, printing, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 import { fieldName } from "../lib/words";
@@ -270,7 +271,7 @@ function ExampleDetail({ name, at, example }: { name: string; at: number; exampl
           <OperationCard key={operationKey(op)} op={op} focus={focus} />
         ))}
       </div>
-      {focus.key !== null && focus.offset !== null && !isOfApplication(report) && (
+      {focus.key !== null && focus.offset !== null && !isOfApplication(report) && !isOfSides(report) && (
         <>
           <h4>Log around this offset</h4>
           <Matrix logKey={focus.key} offset={focus.offset} />
@@ -348,6 +349,7 @@ function ExampleTools({
     focus.offset !== null &&
     report &&
     !isOfApplication(report) &&
+    !isOfSides(report) &&
     isDamage(report, name, focus.key, focus.offset)
       ? kcat(
           focus.key,

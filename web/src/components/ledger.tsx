@@ -26,26 +26,47 @@ const OF_INPUT = [
   { fate: "duplicated", name: "Repeated", means: "too many effects" },
 ] as const;
 
-type Fate = (typeof FATES | typeof OF_INPUT)[number];
+/** The same for what one side sent to another. */
+const OF_SENT = [
+  { fate: "present", name: "Arrived", means: "on the receiving side" },
+  { fate: "lost", name: "Missing", means: "not on the receiving side" },
+  { fate: "undetermined", name: "Undetermined", means: "the files do not tell" },
+  { fate: "duplicated", name: "Repeated", means: "arrived too often" },
+] as const;
+
+type Fate = (typeof FATES | typeof OF_INPUT | typeof OF_SENT)[number];
+
+/** The words of a ledger. */
+interface Terms {
+  total: string;
+  fates: readonly Fate[];
+}
+
+const OF_CLUSTER: Terms = { total: "Acknowledged", fates: FATES };
+const TERMS: Record<string, Terms> = {
+  application: { total: "Fed", fates: OF_INPUT },
+  sides: { total: "Sent", fates: OF_SENT },
+};
 
 interface Props {
   ledger: Records;
   verdict: Report["verdict"];
-  ofApplication?: boolean;
+  model: string;
 }
 
 /** How many topic-partitions are listed until the user asks for the rest. */
 const FIRST = 8;
 
-export function Ledger({ ledger, verdict, ofApplication = false }: Props) {
+export function Ledger({ ledger, verdict, model }: Props) {
+  const terms = TERMS[model] ?? OF_CLUSTER;
   const { acknowledged, lost_after_read: seen } = ledger;
   const note = ({ fate, means }: Fate) =>
     ledger[fate] === 0 ? means : `${percent(ledger[fate], acknowledged)}, ${means}`;
   return (
     <div class={verdict === "invalid" ? "ledger" : "ledger ledger-warning"}>
       <dl class="figures">
-        <Figure label={ofApplication ? "Fed" : "Acknowledged"} value={integer(acknowledged)} note="records" />
-        {(ofApplication ? OF_INPUT : FATES).map((f) => (
+        <Figure label={terms.total} value={integer(acknowledged)} note="records" />
+        {terms.fates.map((f) => (
           <Fragment key={f.fate}>
             <Figure
               label={f.name}
@@ -53,7 +74,7 @@ export function Ledger({ ledger, verdict, ofApplication = false }: Props) {
               note={note(f)}
               alarm={isHarm(f.fate) && ledger[f.fate] > 0}
             />
-            {f.fate === "lost" && ledger.lost > 0 && !ofApplication && (
+            {f.fate === "lost" && ledger.lost > 0 && terms === OF_CLUSTER && (
               <Figure
                 label="Lost after being read"
                 value={integer(seen)}
@@ -63,11 +84,14 @@ export function Ledger({ ledger, verdict, ofApplication = false }: Props) {
             )}
           </Fragment>
         ))}
+        {!!ledger.reordered && (
+          <Figure label="Reordered" value={integer(ledger.reordered)} note="arrived out of order" />
+        )}
       </dl>
       {ledger.partitions.length > 0 && (
         <details open={harmOf(ledger) !== null || printing.value}>
           <summary>By topic-partition, with offsets</summary>
-          <Partitions ledger={ledger} ofApplication={ofApplication} />
+          <Partitions ledger={ledger} terms={terms} />
         </details>
       )}
     </div>
@@ -76,12 +100,10 @@ export function Ledger({ ledger, verdict, ofApplication = false }: Props) {
 
 const isHarm = (fate: string): boolean => fate === "lost" || fate === "duplicated";
 
-function Partitions({ ledger, ofApplication }: { ledger: Records; ofApplication: boolean }) {
+function Partitions({ ledger, terms }: { ledger: Records; terms: Terms }) {
   const [all, setAll] = useState(false);
-  const total = ofApplication ? "Fed" : "Acknowledged";
-  const fates = (ofApplication ? OF_INPUT : FATES).filter(
-    ({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0,
-  );
+  const { total } = terms;
+  const fates = terms.fates.filter(({ fate }) => fate === "present" || fate === "lost" || ledger[fate] > 0);
   const worstFirst = ledger.partitions.toSorted((a, b) => b.lost - a.lost || b.duplicated - a.duplicated);
   const shown = all ? worstFirst : worstFirst.slice(0, FIRST);
   return (
@@ -103,7 +125,7 @@ function Partitions({ ledger, ofApplication }: { ledger: Records; ofApplication:
             {shown.map((p) => (
               <tr key={p.key}>
                 <th scope="row">
-                  {ofApplication ? <span class="mono">{p.key}</span> : <PartitionLink name={p.key} />}
+                  {terms !== OF_CLUSTER ? <span class="mono">{p.key}</span> : <PartitionLink name={p.key} />}
                 </th>
                 <td data-name={total}>{integer(p.acknowledged)}</td>
                 {fates.map((f) => (

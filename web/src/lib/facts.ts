@@ -4,6 +4,7 @@ import type { Report } from "../api/types";
 import { crashPoints, isOfApplication } from "./application";
 import { integer, plural, stopped } from "./format";
 import { currentCase, headlineParts, isOfLedger, provedIn } from "./report";
+import { isOfSides } from "./sides";
 import { brokers } from "./words";
 
 export interface Fact {
@@ -13,7 +14,7 @@ export interface Fact {
 }
 
 export function factsOf(report: Report): Fact[] {
-  if (isOfApplication(report)) return ofApplication(report);
+  if (isOfApplication(report) || isOfSides(report)) return ofApplication(report);
   return [promise(report), fault(report), extent(report), proof(report)].filter((fact) => fact !== null);
 }
 

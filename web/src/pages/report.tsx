@@ -11,6 +11,7 @@ import { CrashPoints } from "../components/crash-points";
 import { Drawer } from "../components/drawer";
 import { Figures } from "../components/figures";
 import { Frame } from "../components/frame";
+import { Files } from "../components/files";
 import { Goals } from "../components/goals";
 import { Ledger } from "../components/ledger";
 import { Live } from "../components/live";
@@ -23,6 +24,7 @@ import { TakeAway } from "../components/take-away";
 import { TimeAxis, Windows } from "../components/time-axis";
 import { Verdict } from "../components/verdict";
 import { isOfApplication } from "../lib/application";
+import { isOfSides } from "../lib/sides";
 import { lookOf } from "../lib/ledger";
 import { observations, step } from "../lib/report";
 import { fold, open, place, reveal } from "../lib/state";
@@ -46,7 +48,8 @@ export function ReportPage({ id }: { id: string }) {
   const points = operations <= POINTS_MAX ? POINTS_MAX : null;
   // The trials of an application overlap, each on a cluster of its own, so they share no timeline.
   const isApplication = detail.data?.header?.["application"] !== undefined || isOfApplication(detail.data?.report);
-  const hasTimeline = hasHistory && !isApplication;
+  const isOfCluster = !isApplication && !isOfSides(detail.data?.report);
+  const hasTimeline = hasHistory && isOfCluster;
   const timeline = useFetch(hasTimeline ? id : null, (s) => api.timeline(id, { points }, s), running ? REDRAW : null);
   const ran = useRef(false);
   useEffect(() => {
@@ -104,11 +107,12 @@ export function ReportPage({ id }: { id: string }) {
   );
   const parts: Part[] = [
     running && !isApplication && { id: "live", title: "Live", body: <Live id={id} ended={detail.reload} /> },
+    report?.files && { id: "files", title: "Files", body: <Files files={report.files} /> },
     isApplication && report?.ledger && { id: "points", title: "Crash points", body: <CrashPoints report={report} /> },
     report?.ledger && {
       id: "ledger",
       title: isApplication ? "Ledger of one trial" : "Ledger",
-      body: <Ledger ledger={report.ledger} verdict={report.verdict} ofApplication={isApplication} />,
+      body: <Ledger ledger={report.ledger} verdict={report.verdict} model={report.model} />,
     },
     hasTimeline && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
     report?.goals && { id: "goals", title: "Goals", body: <Goals goals={report.goals} /> },
@@ -130,7 +134,7 @@ export function ReportPage({ id }: { id: string }) {
       },
     hasHistory && { id: "operations", title: "Operations", folded: true, body: <Operations /> },
     report &&
-      !isApplication && {
+      isOfCluster && {
         id: "figures",
         title: "Figures and faults",
         folded: true,
@@ -145,7 +149,7 @@ export function ReportPage({ id }: { id: string }) {
       body: <Context />,
     },
     report &&
-      !isApplication && {
+      isOfCluster && {
         id: "sure",
         title: "Confidence",
         folded: true,

@@ -157,7 +157,10 @@ impl<'a> Context<'a> {
         let keep = Keep {
             examples: options.examples_max,
             skips: if is_removing || may_lose { usize::MAX } else { options.examples_max },
-            from_beginning: promises.config.from_beginning == Some(true) && history.first() == 0,
+            // What a client printed may begin anywhere, wherever it began to read.
+            from_beginning: promises.config.from_beginning == Some(true)
+                && history.first() == 0
+                && history.recorder != Recorder::Printed,
             is_idempotent: promises.is_idempotent(),
             is_durable: promises.durable(None),
             silent_groups: promises.subscribes() && !promises.records_rebalances,

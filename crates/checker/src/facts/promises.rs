@@ -59,6 +59,8 @@ pub(crate) struct Promises {
     pub(crate) elects_unclean: bool,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
+    /// Whether a dump shows that records which were read had been aborted.
+    pub(crate) has_dumped_aborts: bool,
     /// Whether there are sends beside the transactions.
     pub(crate) has_plain_sends: bool,
     /// Whether clients abort transactions in operations of their own, so that nobody knows which sends were undone.
@@ -192,6 +194,7 @@ impl Promises {
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
             elects_unclean: around.elects_unclean,
             has_transactions,
+            has_dumped_aborts: history.printed.has_aborted_reads(),
             has_plain_sends: is_transactional_by_ids
                 && !aborts_apart
                 && history.has(|f| *f == F::Send),
@@ -335,10 +338,14 @@ impl Promises {
 
     /// After how many milliseconds brokers forget a producer, if it may still be sending a record then.
     pub(crate) fn forgets_producers(&self) -> Option<i64> {
-        // Kafka's defaults are a day and two minutes.
-        let kept = self.config.producer_id_expiration_ms.unwrap_or(86_400_000);
-        let is_in_time = kept < self.config.delivery_timeout_ms.unwrap_or(120_000);
-        i64::try_from(kept).ok().filter(|_| is_in_time)
+        // Kafka's default is two minutes.
+        let tried = self.config.delivery_timeout_ms.unwrap_or(120_000);
+        Some(self.keeps_producers()).filter(|kept| kept.unsigned_abs() < tried)
+    }
+
+    /// For how many milliseconds brokers remember an idle producer: a day by default.
+    pub(crate) fn keeps_producers(&self) -> i64 {
+        self.config.producer_id_expiration_ms.unwrap_or(86_400_000).try_into().unwrap_or(i64::MAX)
     }
 
     /// Whether the history lists every committed offset.

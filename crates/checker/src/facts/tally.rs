@@ -50,6 +50,8 @@ pub(crate) enum Need {
     Transactions,
     /// How long a transaction may stay open.
     TransactionTimeout,
+    /// Who wrote printed files, and how.
+    Roles,
 }
 
 impl From<Claim> for Need {

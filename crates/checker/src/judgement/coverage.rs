@@ -26,7 +26,7 @@ use crate::facts::index::Slot;
 use crate::facts::losses;
 use crate::facts::tally::Need;
 use crate::names;
-use crate::observations::{FaultTimeline, Recording, is_used, reads_count};
+use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
 use crate::options::{Contract, Options};
 use crate::report::{Coverage, ReasonDetail};
 use crate::words;
@@ -156,6 +156,19 @@ fn bands(around: &FaultTimeline) -> Vec<(i64, i64)> {
 /// Is the history whole?
 fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageCheck) {
     history.open_questions().for_each(|(code, message)| gate.reason(code, message));
+    if let Some(row) = history.printed.unreadable {
+        let message = format!(
+            "Event {row} is no `{}` as Perjury makes them of printed files.",
+            history.spelling(row)
+        );
+        gate.reason("unknown-function", message);
+    }
+    // Only the log of a producer has the times of sends.
+    let mut sends = history.rows_of(writes_count);
+    if !history.printed.dumps.is_empty() && sends.any(|row| history.time(row).is_none()) {
+        let note = "The committed records of a dump count as acknowledged. Only a producer's log shows what was lost before the dump.";
+        gate.notes.push(note.into());
+    }
     if let Some(part) = history.part() {
         let (first, last) = (part.first, part.first + (history.len() as u64).saturating_sub(1));
         let message = format!(

@@ -23,6 +23,7 @@ impl CoverageCheck {
             Need::Claim(Claim::OneClock) => "clocks-may-disagree",
             Need::CleanupPolicy => "superseded-or-lost",
             Need::Start => "start-not-stated",
+            Need::Roles => "roles-not-stated",
             _ => "claim-missing",
         };
         if !self.needs.insert(need) {
@@ -134,6 +135,12 @@ fn question(entry: &Entry, need: Need, cases: u64) -> String {
             "it is not known that {} (the claim {claim}). If that holds, say so with --assume {claim}",
             claim.meaning()
         ),
+        Need::Roles if entry.clause == Clause::ShareDelivery => {
+            "the logs do not say which members share a group. Say it with --role group, or FILE=group:NAME".into()
+        }
+        Need::Roles => "the broker has the records, and an application skipped them unless its log is incomplete. Say which with --role \
+                        FILE=alone, FILE=group or FILE=partial"
+            .into(),
         Need::Isolation => setting(
             "what consumers are shown",
             "isolation.level=read_committed, or read_uncommitted",

@@ -35,6 +35,8 @@ pub(crate) enum Field {
     /// That an assign moves the consumer to the beginning.
     Rewinds,
     RebalanceLog,
+    /// That a poll is one of a share consumer.
+    Share,
     /// That a commit returned before its answer.
     Async,
     /// The machine whose clock timed it.
@@ -81,6 +83,7 @@ impl Field {
             Field::Start => &["offset", "fetch_offset", "start_offset", "from_offset"],
             Field::Rewinds => &["seek_to_beginning", "seek-to-beginning?", "seek-to-beginning"],
             Field::RebalanceLog => &["rebalance_log", "rebalance-log"],
+            Field::Share => &["share"],
             Field::Async => &["async", "asynchronous"],
             Field::Host => &["host", "hostname", "machine", "pod"],
         }

@@ -18,6 +18,7 @@ mod members;
 mod moves;
 mod observed;
 mod operation;
+mod printed;
 mod recording;
 mod replicas;
 mod values;
@@ -41,6 +42,7 @@ pub(crate) use observed::{
     Observed, asked_offsets, commits_without_offsets, is_confirmed,
 };
 pub(crate) use operation::{Op, has_data, is_client, reads_count, writes_count};
+pub(crate) use printed::Dump;
 pub(crate) use recording::{Recording, read};
 pub(crate) use replicas::{Happened, Replicas, Term};
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};

@@ -41,6 +41,8 @@ pub(crate) enum Op {
     AlterOffsets,
     ElectLeaders,
     ElectUnclean,
+    /// No operation: what the reader of printed files found in them.
+    Remark,
     /// Changes nothing that a promise depends on.
     Inert,
     /// A query whose answer is not checked.
@@ -59,7 +61,11 @@ pub(crate) enum Op {
 }
 
 /// The names of the operations that have no variant in [`F`], in their [`normal`] form.
-const NAMES: [(Op, &str); 30] = [
+const NAMES: [(Op, &str); 31] = [
+    (
+        Op::Remark,
+        "dumpedbatch passedover abortedread markerread sharepoll sharesettled sharerefused",
+    ),
     (Op::Crash, "crash"),
     (Op::Seek, "seek"),
     (

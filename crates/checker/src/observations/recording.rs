@@ -1,5 +1,6 @@
 //! A history together with what its names mean and what its recorder guarantees.
 
+use super::printed::Printed;
 use super::{FaultTimeline, Op, Recorder};
 use crate::options::Options;
 use perjury_history::{Claims, History, Kind};
@@ -16,6 +17,8 @@ pub(crate) struct Recording<'h> {
     pub(crate) claims: Claims,
     /// The same for the time from the first row on.
     pub(super) amid: Claims,
+    /// What printed files show besides sends and polls.
+    pub(crate) printed: Printed,
 }
 
 /// Reads a history: its operations and claims, and what nemesis and cluster say.
@@ -23,7 +26,9 @@ pub(crate) fn read<'h>(history: &'h History, options: &Options) -> (Recording<'h
     let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
     let claims = Claims::of(&history.header).assuming(&options.assumed());
     let (ops, recorder) = (functions.map(Op::of).collect(), Recorder::of(history));
-    let mut recording = Recording { history, ops, recorder, claims, amid: claims };
+    let mut recording =
+        Recording { history, ops, recorder, claims, amid: claims, printed: Printed::default() };
+    recording.printed = Printed::read(&recording);
     let around = FaultTimeline::read(&recording);
     recording.withdraw_refuted(&around);
     (recording, around)

@@ -99,7 +99,7 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let sends = sends(ctx);
+    let (sends, dumped) = (sends(ctx), super::duplicate_sequence::repetitions(ctx));
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, key) in ctx.index.keys() {
         let repeated = LazyCell::new(|| last_repeated(ctx, key));
@@ -107,6 +107,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
             let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
+            // What explains a sequence number in a dump explains the copies from there on.
+            let excuse = excuse.or_else(|| {
+                let (name, last) = (ctx.key(id), key.offset_at(key.first_and_last(slot)?.1));
+                dumped.range((&*name, i64::MIN)..=(&*name, last)).next_back()?.1.1.clone()
+            });
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
             let may_be_unlogged = is_once
                 && ctx.history.recorder == Recorder::Printed

@@ -25,9 +25,9 @@ const OPEN: &str = "The error leaves open whether the record was written and com
                     (Kafka protocol, error codes).";
 const ANSWERED: &str = "The operation failed, but this record of it was acknowledged: without a transaction each record is independent \
                         (Kafka protocol guide, Produce).";
-const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of aborted transactions (Kafka consumer configuration, \
+pub(super) const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of aborted transactions (Kafka consumer configuration, \
                            isolation.level).";
-const UNSAID: &str = "The history does not say whether this consumer uses read_committed; read_uncommitted is the default of Java's client \
+pub(super) const UNSAID: &str = "The history does not say whether this consumer uses read_committed; read_uncommitted is the default of Java's client \
                       (Kafka consumer configuration, isolation.level).";
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
@@ -113,6 +113,10 @@ fn leaves_open(ctx: &Context<'_>, row: usize) -> bool {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
+    of_sends(ctx).merge(super::hidden_reads::of_aborted(ctx), ctx.options.examples_max)
+}
+
+fn of_sends(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let sends = sends(ctx);
     if sends.is_empty() {

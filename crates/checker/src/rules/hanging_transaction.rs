@@ -9,15 +9,19 @@
 //! otherwise 60 s. At most one case for each last stable offset. If the timeout is unknown, a case is sound only beyond the longest
 //! that brokers allow by default. A fault may keep the coordinator from ending a transaction: in histories of other recorders, whose
 //! faults may last for any time, the wait starts again after it.
+//!
+//! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::tally::Need;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
-use crate::observations::{Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use crate::observations::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
-use std::collections::BTreeMap;
+use perjury_history::Claim;
+use perjury_history::printed::Batch;
+use std::collections::{BTreeMap, BTreeSet};
 
 const GRACE_MS: u64 = 20_000;
 const TIMEOUT_MS: u64 = 60_000;
@@ -36,7 +40,79 @@ fn limit(timeout_ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000)
 }
 
+const OWN_TIMES: &str = "Applications may give their records any timestamps (Kafka topic configuration, message.timestamp.type).";
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
+    in_answers(ctx).merge(in_dumps(ctx), ctx.options.examples_max)
+}
+
+type Dumped<'a> = &'a (usize, Batch);
+
+/// The first batch of each transaction that has no marker, the newest batch of another producer, and the nanoseconds between them.
+fn unended(dump: &Dump) -> Vec<(Dumped<'_>, Dumped<'_>, i64)> {
+    let producer = |(_, batch): Dumped<'_>| batch.producer.map(|(id, _)| id);
+    // The marker may be in what a dump leaves out.
+    let whole = dump
+        .array_windows()
+        .rposition(|[before, next]| !next.1.follows(&before.1))
+        .map_or(0, |at| at + 1);
+    let (mut open, mut now) = (BTreeMap::new(), None);
+    for own @ (_, batch) in &dump[whole..] {
+        now = now.max(batch.timestamp);
+        if batch.control {
+            open.remove(&producer(own));
+        } else if batch.transactional && batch.count > 0 {
+            open.entry(producer(own)).or_insert((own, now));
+        }
+    }
+    let time = |(_, batch): &Dumped<'_>| batch.timestamp;
+    let newest = dump[whole..].iter().max_by_key(time);
+    let second = dump[whole..]
+        .iter()
+        .filter(|one| Some(producer(one)) != newest.map(producer))
+        .max_by_key(time);
+    let aged = open.into_iter().filter_map(|(own, (first, began))| {
+        let last = newest.into_iter().chain(second).find(|other| producer(other) != own)?;
+        Some((first, last, last.1.timestamp?.saturating_sub(began?).saturating_mul(1_000_000)))
+    });
+    aged.collect()
+}
+
+fn in_dumps(ctx: &Context<'_>) -> Found {
+    let (mut tally, mut counted) = (Tally::new(ctx.options.examples_max), BTreeSet::new());
+    let declared = ctx.promises.budgets.transaction_ms;
+    let mut all: Vec<_> = ctx.history.printed.dumps.iter().flat_map(unended).collect();
+    all.sort_by_key(|(.., stood)| std::cmp::Reverse(*stood));
+    for case @ ((row, first), _, stood) in all {
+        if stood > limit(declared.unwrap_or(TIMEOUT_MS))
+            && counted.insert((&first.key, first.first))
+        {
+            let is_open = declared.is_none() && stood <= limit(TIMEOUT_MAX_MS);
+            let excuse = ctx
+                .history
+                .lacks(Claim::OneClock)
+                .then(|| Excuse::unless(Claim::OneClock, OWN_TIMES));
+            let excuse = excuse
+                .or_else(|| is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID)));
+            let place = (ctx.at_named(*row, &first.key), Some(first.first));
+            tally.add_at(Standing::of(excuse.as_ref()), 0, place, (case, excuse));
+        }
+    }
+    Found::excused(tally, |((from, first), (to, last), stood)| {
+        let text = format!(
+            "In {}, the transaction that producer {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
+            first.file,
+            first.producer.unwrap_or_default().0,
+            first.first,
+            first.key,
+            last.first,
+            duration(stood)
+        );
+        ctx.note(Some(&first.key), Some(first.first), [*from, *to], text)
+    })
+}
+
+fn in_answers(ctx: &Context<'_>) -> Found {
     let mut since: BTreeMap<&str, (&Ends, bool)> = BTreeMap::new();
     let mut tally = Tally::new(ctx.options.examples_max);
     let declared = ctx.promises.budgets.transaction_ms;

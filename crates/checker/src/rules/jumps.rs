@@ -8,7 +8,7 @@ use crate::facts::retention::retention;
 use crate::facts::tally::Need;
 use crate::facts::tally::{Excuse, Tally};
 use crate::facts::walk::Jump;
-use crate::observations::moves;
+use crate::observations::{Field, moves};
 use crate::report::Example;
 use crate::words;
 use perjury_history::Claim;
@@ -25,12 +25,15 @@ pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
 /// Why a rebalance, or something else that the client did, may explain a jump.
 fn moved(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     if is_over_a_rebalance(ctx, jump) {
-        return Some(Excuse::allowed(REBALANCED));
+        let is_shared = ctx.history.says_at(jump.row as usize, Field::Share);
+        return Some(Excuse::allowed(if is_shared { SHARED } else { REBALANCED }));
     }
     let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
     let otherwise = || ctx.positions.excuse(&ctx.index, ctx.observed(), jump);
     otherwise().or_else(|| is_silent.then(|| Excuse::unless(Claim::AllSeeks, SILENT)))
 }
+
+const SHARED: &str = "A member of a share group has no position: each poll returns records that no other member holds (KIP-932).";
 
 const SILENT: &str = "Consumers subscribe, and the history does not say when their groups were rebalanced: after a rebalance reading resumes \
      at the committed offset (Kafka consumer, group management).";
@@ -66,7 +69,7 @@ pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
     found(tally.explained(excuse), ctx, poll_sentence)
 }
 
-const KEYED: &str = "Later records have the same keys as the skipped ones, and the history does not say whether the topics are compacted \
+pub(super) const KEYED: &str = "Later records have the same keys as the skipped ones, and the history does not say whether the topics are compacted \
                      (Kafka topic configuration, cleanup.policy).";
 
 const LOST: &str = "The skipped records were never read, and their acknowledgements did not promise durability (Kafka producer \

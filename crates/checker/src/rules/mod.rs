@@ -11,13 +11,16 @@ mod commit_regression;
 mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
+mod diverged_replicas;
 mod double_ownership;
 mod duplicate;
+mod duplicate_sequence;
 mod early_read;
 mod exactly_once_violation;
 mod g1a;
 mod gaps;
 mod hanging_transaction;
+mod hidden_reads;
 mod inconsistent_offsets;
 mod int_nonmonotonic_poll;
 mod int_nonmonotonic_send;
@@ -30,6 +33,7 @@ mod lost_tail;
 mod lost_write;
 mod misplaced_commit;
 mod missing_outputs;
+mod nonmonotonic_log;
 mod nonmonotonic_poll;
 mod nonmonotonic_send;
 pub(crate) mod observe;
@@ -42,7 +46,9 @@ mod realtime_order;
 mod redelivery_outside_window;
 mod resurrected_write;
 mod seeks;
+mod shares;
 mod skipped_past_commit;
+mod skipped_record;
 mod stale_read;
 mod starved_partition;
 mod torn_transaction;
@@ -57,7 +63,7 @@ mod zombie_write;
 pub(crate) use jumps::COPY;
 
 use crate::catalogue::{
-    Entry, availability as progress, durability, groups, log, order, transactions,
+    Entry, availability as progress, durability, files, groups, log, order, transactions,
 };
 use crate::facts::Context;
 use crate::facts::tally::Open;
@@ -145,7 +151,7 @@ impl Found {
 pub(crate) type Rule = fn(&Context<'_>) -> Found;
 
 /// Every anomaly of Kafka histories with its rule, except cycles, which one search finds together ([`cycles::search`]).
-pub(crate) const RULES: [(&Entry, Rule); 44] = [
+pub(crate) const RULES: [(&Entry, Rule); 51] = [
     (&durability::LOST_WRITE, lost_write::run),
     (&durability::LOST_TAIL, lost_tail::run),
     (&durability::LOST_HEAD, lost_head::run),
@@ -190,6 +196,13 @@ pub(crate) const RULES: [(&Entry, Rule); 44] = [
     (&progress::AVAILABILITY_GAP, availability::gap),
     (&progress::SLOW_ELECTION, availability::election),
     (&order::INT_SEND_SKIP, int_send_skip::run),
+    (&files::DIVERGED_REPLICAS, diverged_replicas::run),
+    (&files::NONMONOTONIC_LOG, nonmonotonic_log::run),
+    (&files::DUPLICATE_SEQUENCE, duplicate_sequence::run),
+    (&files::CONTROL_RECORD_READ, hidden_reads::of_markers),
+    (&files::SKIPPED_RECORD, skipped_record::run),
+    (&files::NONMONOTONIC_SHARE_POLL, shares::steps_back),
+    (&files::REDELIVERY_AFTER_ACKNOWLEDGEMENT, shares::redeliveries),
 ];
 
 /// " for group payments", or nothing for a group without a name.

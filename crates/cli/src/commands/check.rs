@@ -5,13 +5,14 @@ use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::memory::MemoryArgs;
 use crate::output::{self, Output};
+use crate::reading::{ReadingArgs, SidesArgs};
 use crate::summary::Next;
 use crate::{progress, spark, stores};
 use anyhow::Result;
 use chrono::{FixedOffset, Utc};
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, check_shard};
-use perjury_history::formats::{self, Format};
+use perjury_history::formats::{self, Format, Reading};
 use perjury_history::{Claim, Header, History, jsonl};
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
@@ -32,13 +33,10 @@ pub(crate) struct Args {
     /// The history: a file, a run directory such as store/latest, a Jepsen store directory, an archive of one, the URL of any
     /// of these in a bucket (s3://, gs://, az://), or - for stdin.
     ///
-    /// Several files, or a directory of them, are the logs of Kafka's verifiable clients in one run: producer-*.log
-    /// consumer-*.log.
-    #[arg(required = true, value_name = "PATH")]
+    /// Several files, or a directory of them, are the evidence of one run: what Kafka's tools and applications printed, dumps of
+    /// segments, and tables.
+    #[arg(required_unless_present_any = ["sent", "received"], value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// Format of the input [default: recognised by its content].
-    #[arg(long)]
-    format: Option<Format>,
     #[command(flatten)]
     check_config: CheckConfigArgs,
     /// Time that the cluster must not exceed, such as delivery_ms=5000, as for `perjury run`. Repeatable.
@@ -95,6 +93,10 @@ pub(crate) struct Args {
     /// PATH is on this machine even if it reads as a URL: a Spark task keeps its copy under the name of the original.
     #[arg(long, hide = true, conflicts_with = "keep")]
     local_copy: bool,
+    #[command(flatten)]
+    reading: ReadingArgs,
+    #[command(flatten)]
+    sides: SidesArgs,
 }
 
 /// How a history is checked.
@@ -114,6 +116,8 @@ pub(crate) struct CheckConfigArgs {
     #[arg(long)]
     contract: Option<String>,
     /// How consumers got their partitions, if the history does not say: assign, subscribe.
+    ///
+    /// Of printed files, assign says that each reader was alone and logged every record.
     #[arg(long, value_delimiter = ',')]
     sub_via: Vec<String>,
     /// Setting of the cluster or clients, if the history does not say: acks=1, retention.ms=4000, …. Repeatable.
@@ -219,15 +223,23 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             .and_then(|()| setrlimit(Resource::RLIMIT_FSIZE, on_disk, on_disk))
             .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
     }
-    let kept = match &args.keep {
-        Some(name) => Some([keep(args, name, &check_config.arguments)?]),
-        None => None,
-    };
-    let paths = kept.as_ref().map_or(&args.paths[..], |run| &run[..]);
-    let format = args.format.filter(|_| kept.is_none());
-    let read = if args.local_copy { read_local } else { read };
-    let (history, path) = progress::during("reading", quiet, || read(paths, format))?;
-    let history = if kept.is_some() { history } else { with_logs(history, args)? };
+    let mut reading = args.reading.reading(&check_config.options_for(&Header::default()));
+    let given = [&args.paths[..], &args.sides.sent, &args.sides.received].concat();
+    reading.named = given.iter().map(|path| path.display().to_string()).collect();
+    let kept = args.keep.as_ref().map(|name| keep(args, name, &reading, &check_config.arguments));
+    let kept = kept.transpose()?;
+    let paths = kept.as_ref().map_or(&given[..], std::slice::from_ref);
+    let (history, path) = progress::during("reading", quiet, || {
+        if kept.is_some() {
+            return read(paths, None);
+        }
+        let (history, path) = match args.sides.read(&args.paths, &reading)? {
+            Some(history) => (history, paths[0].clone()),
+            None if args.local_copy => read_local(paths, &reading)?,
+            None => read(paths, &reading)?,
+        };
+        Ok((completed(history, args, &reading)?, path))
+    })?;
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
     if args.check_config.threads.is_none() {
@@ -264,7 +276,14 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(code)
 }
 
-fn with_logs(history: History, args: &Args) -> Result<History> {
+/// The history with its brokers' logs, unless it contradicts the options.
+fn completed(history: History, args: &Args, reading: &Reading) -> Result<History> {
+    let (stated, given) = (&history.header.config.sub_via, &reading.sub_via);
+    if !given.is_empty() && stated.iter().any(|way| !given.contains(way)) {
+        return Err(usage(
+            "--sub-via: the history's header says otherwise. Leave the option out, or give it with the files that the history was made of",
+        ));
+    }
     if args.broker_log.is_empty() {
         return Ok(history);
     }
@@ -290,14 +309,15 @@ fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
 
 /// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
 /// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
-fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
+fn keep(args: &Args, name: &str, reading: &Reading, options: &[String]) -> Result<PathBuf> {
     let store = stores::made(&args.store)?;
-    let (history, same) = match from_bucket(&args.paths, args.format)? {
+    let sides = args.sides.read(&args.paths, reading)?;
+    let (history, same) = match sides.or(from_bucket(&args.paths, reading)?) {
         Some(history) => (history, None),
-        None => with_original(args)?,
+        None => with_original(args, reading)?,
     };
     let same = same.filter(|_| options.is_empty() && args.broker_log.is_empty());
-    let mut history = with_logs(history, args)?;
+    let mut history = completed(history, args, reading)?;
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;
     let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
@@ -315,7 +335,7 @@ fn keep(args: &Args, name: &str, options: &[String]) -> Result<PathBuf> {
 }
 
 /// Reads a history on this machine, and opens its file again if that is all of it and in the native format.
-fn with_original(args: &Args) -> Result<(History, Option<File>)> {
+fn with_original(args: &Args, reading: &Reading) -> Result<(History, Option<File>)> {
     let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
     let (files, first) =
         perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
@@ -323,7 +343,7 @@ fn with_original(args: &Args) -> Result<(History, Option<File>)> {
         [one] => native(&one.file)?,
         _ => None,
     };
-    let history = perjury_intake::read_files(files, args.format).map_err(to_usage)?;
+    let history = perjury_intake::read_files(files, reading).map_err(to_usage)?;
     let same = same.filter(|_| history.header.part.is_none());
     let history = perjury_intake::join_segments(history, &first, &first.display().to_string());
     Ok((history.map_err(to_usage)?, same))
@@ -372,33 +392,37 @@ fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
 }
 
 /// Reads the history from object storage, if that is where it is.
-fn from_bucket(paths: &[PathBuf], format: Option<Format>) -> Result<Option<History>> {
+fn from_bucket(paths: &[PathBuf], reading: &Reading) -> Result<Option<History>> {
     let Some(url) = paths.iter().find_map(|path| perjury_bucket::as_url(path)) else {
         return Ok(None);
     };
     if paths.len() > 1 {
         return Err(usage("give only one URL: that of the directory which holds all the files"));
     }
-    let history = perjury_bucket::read(url, format, &std::env::temp_dir());
+    let history = perjury_bucket::read(url, reading, &std::env::temp_dir());
     history.map(Some).map_err(|error| usage(error.to_string()))
 }
 
 /// Reads the history that these paths refer to, and returns the file that holds it.
-pub(crate) fn read(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
-    match from_bucket(paths, format)? {
+pub(crate) fn read(paths: &[PathBuf], reading: impl Into<Reading>) -> Result<(History, PathBuf)> {
+    let reading = &reading.into();
+    match from_bucket(paths, reading)? {
         Some(history) => Ok((history, paths[0].clone())),
-        None => read_local(paths, format),
+        None => read_local(paths, reading),
     }
 }
 
 /// The same for paths on this machine, whatever they look like.
-pub(crate) fn read_local(paths: &[PathBuf], format: Option<Format>) -> Result<(History, PathBuf)> {
+pub(crate) fn read_local(
+    paths: &[PathBuf],
+    reading: impl Into<Reading>,
+) -> Result<(History, PathBuf)> {
     let scratch = std::env::temp_dir();
     if let [path] = paths
         && path == Path::new("-")
     {
         let stdin = std::io::stdin().lock();
-        let history = perjury_intake::read_stream(stdin, "standard input", format, &scratch);
+        let history = perjury_intake::read_stream(stdin, "standard input", reading, &scratch);
         return Ok((history.map_err(|e| usage(e.to_string()))?, path.clone()));
     }
     for path in paths {
@@ -410,5 +434,5 @@ pub(crate) fn read_local(paths: &[PathBuf], format: Option<Format>) -> Result<(H
             usage(format!("cannot read {shown}: {e}; give a history file or a run directory{hint}"))
         })?;
     }
-    perjury_intake::read(paths, format, &scratch).map_err(|e| usage(e.to_string()))
+    perjury_intake::read(paths, reading, &scratch).map_err(|e| usage(e.to_string()))
 }

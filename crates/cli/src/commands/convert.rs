@@ -3,9 +3,11 @@
 use crate::commands::check;
 use crate::exit::usage;
 use crate::progress;
+use crate::reading::ReadingArgs;
 use anyhow::{Context, Result};
+use perjury_checker::Options;
 use perjury_history::parts::{SEGMENTS, segment_names};
-use perjury_history::{Format, History, edn, jsonl};
+use perjury_history::{History, edn, jsonl};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::num::NonZeroUsize;
@@ -19,15 +21,14 @@ pub(crate) struct Args {
     from: PathBuf,
     /// File to write, or - for stdout.
     into: PathBuf,
-    /// Format of the input [default: recognised by its content].
-    #[arg(long)]
-    format: Option<Format>,
     /// Format of the output [default: by the file's extension].
     #[arg(long)]
     to: Option<Form>,
     /// Write a directory of Parquet segments with this many events each, as long runs do.
     #[arg(long, value_name = "EVENTS", conflicts_with = "to")]
     segments: Option<NonZeroUsize>,
+    #[command(flatten)]
+    reading: ReadingArgs,
 }
 
 /// The formats in which histories can be written.
@@ -123,7 +124,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             args.into.display()
         ))
     })?;
-    let read = || check::read(std::slice::from_ref(&args.from), args.format);
+    let read =
+        || check::read(std::slice::from_ref(&args.from), args.reading.reading(&Options::default()));
     let (history, from) = progress::during("reading", quiet, read)?;
     if from.canonicalize().ok().zip(args.into.canonicalize().ok()).is_some_and(|(a, b)| a == b) {
         return Err(usage(format!("{} would overwrite itself: name another file", from.display())));

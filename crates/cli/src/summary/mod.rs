@@ -17,6 +17,7 @@ use perjury_checker::finding::Finding;
 use perjury_checker::ledger::{Fates, Tone};
 use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
+use perjury_report::phrases;
 use std::path::Path;
 
 /// Of a small terminal's 24 rows, the prompt takes one, and `--known` and `--fail-on` one each.
@@ -55,11 +56,12 @@ impl Next {
 pub(crate) fn of(report: &Report, next: &[Next]) -> String {
     let mut entries =
         vec![Entry::new("", PLAIN).with(&report.headline, colour(report).bold()).first()];
+    entries.extend(files(report));
     if report.is_of_application() {
         entries.extend(application::entries(report));
     } else {
         entries.extend(answer(report));
-        entries.extend(report.ledger.as_ref().map(|ledger| fates(&ledger.fates)));
+        entries.extend(report.ledger.as_ref().map(|ledger| fates(report, &ledger.fates)));
         entries.extend(findings(report));
     }
     entries.extend(reasons(report));
@@ -86,6 +88,16 @@ fn colour(report: &Report) -> Style {
     })
 }
 
+/// What each file was taken for, those that were not used first. What they can prove needs room, so few files get it here.
+fn files(report: &Report) -> Option<Entry> {
+    let mut all: Vec<_> = report.files.iter().collect();
+    all.sort_by_key(|file| file.lines_used > 0);
+    let told = if all.len() <= 3 { phrases::file_with_claims } else { phrases::file };
+    let entry =
+        all.iter().fold(Entry::new("Files", PLAIN), |entry, file| entry.with(&told(file), PLAIN));
+    (!all.is_empty()).then(|| entry.first())
+}
+
 fn answer(report: &Report) -> Vec<Entry> {
     let Some(answer) = &report.answer else { return Vec::new() };
     let is_damaged = report.ledger.as_ref().is_some_and(|l| l.fates.lost + l.fates.duplicated > 0);
@@ -102,15 +114,17 @@ fn answer(report: &Report) -> Vec<Entry> {
 }
 
 /// "6,928 acknowledged: 6,895 present (12 duplicated), 33 lost".
-fn fates(fates: &Fates) -> Entry {
+fn fates(report: &Report, fates: &Fates) -> Entry {
     let some = |n: u64, before: &str, after: &str| {
         if n == 0 { String::new() } else { format!("{before}{}{after}", HumanCount(n)) }
     };
+    let amiss = some(fates.duplicated, ", ", " duplicated") + &phrases::reordered(fates);
     let text = format!(
-        "{} acknowledged: {} present{}, {} lost{}{}{}",
+        "{} {}: {} present{}, {} lost{}{}{}",
         HumanCount(fates.acknowledged),
+        phrases::accounted(report),
         HumanCount(fates.present),
-        some(fates.duplicated, " (", " duplicated)"),
+        amiss.strip_prefix(", ").map(|amiss| format!(" ({amiss})")).unwrap_or_default(),
         HumanCount(fates.lost),
         some(fates.lost_after_read, " (", " already consumed)"),
         some(fates.removed, ", ", " removed legally"),

@@ -15,6 +15,7 @@ mod deprecated;
 mod drivers;
 mod evidence;
 mod fault_domains;
+mod files;
 mod first_mistakes;
 mod gitea;
 mod input;

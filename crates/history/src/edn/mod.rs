@@ -15,6 +15,7 @@ pub(crate) use row::{error, kind, named_process, process, read_mops};
 pub use write::write_edn;
 
 use crate::columns::{History, HistoryBuilder};
+use crate::formats::times::Fractions;
 use crate::forms::Forms;
 use crate::header::Header;
 use crate::jsonl::{ReadOptions, parse_header};
@@ -40,12 +41,12 @@ pub fn read_edn(
     Ok(read_numbered(source, name, options)?.0)
 }
 
-/// As [`read_edn`], with how the operations were numbered.
+/// As [`read_edn`], with how the operations were numbered and the fractions of their times.
 pub(crate) fn read_numbered(
     source: impl BufRead,
     name: &str,
     options: &ReadOptions,
-) -> Result<(History, Numbering), ReadError> {
+) -> Result<(History, Numbering, Fractions), ReadError> {
     let mut reader = RowReader::default();
     let history = read_forms(source, name, options, |text, builder| {
         if builder.is_empty()
@@ -55,7 +56,7 @@ pub(crate) fn read_numbered(
         }
         reader.read(text, builder).map(drop)
     })?;
-    Ok((history, reader.numbering))
+    Ok((history, reader.numbering, reader.fractions))
 }
 
 /// Reads a history whose operations are forms of EDN or JSON, each of which `row` puts into the builder.

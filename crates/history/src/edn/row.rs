@@ -5,6 +5,7 @@ use super::datum;
 use crate::columns::{Extra, HistoryBuilder, PROCESS_MAX};
 use crate::event::{F, Kind, OpError, Payload, Process, RecordMeta, Scalar};
 use crate::extras::{ExtraCache, Rare, Span};
+use crate::formats::times::Fractions;
 use crate::intern::{KeyId, ValueId};
 use crate::numbering::Numbering;
 use crate::read_error::Fault;
@@ -19,6 +20,7 @@ pub(crate) struct RowReader {
     extras: ExtraCache,
     others: Vec<(Span, Span)>,
     pub(super) numbering: Numbering,
+    pub(crate) fractions: Fractions,
 }
 
 #[derive(Default)]
@@ -120,9 +122,12 @@ impl RowReader {
                 }
                 "time" => {
                     fields.time = c.integer()?;
-                    // A time that is not a number of nanoseconds, such as a date, adds nothing to the order of rows.
+                    // A time that is not a number, such as a date, adds nothing to the order of rows.
                     if fields.time.is_none() {
-                        c.skip()?;
+                        let time = c.skip()?;
+                        let time = c.slice(time).parse().ok();
+                        fields.time =
+                            time.and_then(|time| self.fractions.whole(builder.len(), &time));
                     }
                 }
                 "process" => fields.process = process(c, builder)?,

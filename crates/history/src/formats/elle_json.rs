@@ -1,6 +1,7 @@
 //! elle-cli's JSON: operation objects, in one array or in sequence. Hand-written recorders use other names for some fields,
 //! and insert objects about the run, such as its settings or a phase.
 
+use super::times::Fractions;
 use crate::columns::{History, HistoryBuilder, PROCESS_MAX};
 use crate::edn;
 use crate::event::{Event, F, Kind, Process};
@@ -16,11 +17,11 @@ pub(super) fn read(
     source: impl BufRead,
     name: &str,
     options: &ReadOptions,
-) -> Result<(History, Numbering), ReadError> {
-    let (mut numbering, mut clock) = (Numbering::default(), Clock::default());
+) -> Result<(History, Numbering, Fractions), ReadError> {
+    let (mut numbering, mut fractions) = (Numbering::default(), Fractions::default());
     let mut is_about_run = false;
     let history = edn::read_forms(source, name, options, |text, builder| {
-        match operation(text, &mut numbering, &mut clock, builder)? {
+        match operation(text, &mut numbering, &mut fractions, builder)? {
             Some(event) => builder.push(&event),
             None => is_about_run = true,
         }
@@ -30,7 +31,7 @@ pub(super) fn read(
         let Fault { kind, .. } = Fault::field(0, "no object here is an operation: none has an f");
         return Err(ReadError { name: name.into(), line: 1, column: 1, kind });
     }
-    Ok((history, numbering))
+    Ok((history, numbering, fractions))
 }
 
 const PROCESS: [&str; 5] = ["process", "client", "client_id", "worker", "thread"];
@@ -39,7 +40,7 @@ const FUNCTION: [&str; 3] = ["f", "op", "operation"];
 fn operation(
     text: &str,
     numbering: &mut Numbering,
-    clock: &mut Clock,
+    fractions: &mut Fractions,
     builder: &mut HistoryBuilder,
 ) -> Result<Option<Event>, Fault> {
     let value: Value = serde_json::from_str(text).map_err(|e| {
@@ -64,7 +65,7 @@ fn operation(
         let at = text.find("\"index\"").or_else(|| text.find("\":index\""));
         numbering.next(index, at.unwrap_or_default())?;
     }
-    event(fields, clock, builder).map(Some).map_err(|message| Fault::field(0, message))
+    event(fields, fractions, builder).map(Some).map_err(|message| Fault::field(0, message))
 }
 
 /// The field names that recorders use for an operation's argument and its result.
@@ -82,30 +83,9 @@ fn name(field: &str) -> &str {
     field.rsplit('/').next().unwrap_or(field).trim_start_matches(':')
 }
 
-/// The unit of times: nanoseconds, or seconds where the first one has a fraction.
-#[derive(Default)]
-struct Clock {
-    in_seconds: Option<bool>,
-}
-
-impl Clock {
-    /// A time in nanoseconds. A time that is not a number, such as a date, adds nothing to the order of rows.
-    fn read(&mut self, time: &Value) -> Option<i64> {
-        let number = time.as_f64()?;
-        match *self.in_seconds.get_or_insert(time.is_f64()) {
-            #[expect(
-                clippy::cast_possible_truncation,
-                reason = "times beyond are cut to the range"
-            )]
-            true => Some((number * 1e9) as i64),
-            false => time.as_i64(),
-        }
-    }
-}
-
 fn event(
     fields: Map<String, Value>,
-    clock: &mut Clock,
+    fractions: &mut Fractions,
     builder: &mut HistoryBuilder,
 ) -> Result<Event, String> {
     // If the plain field exists, a namespaced one of the same name means something else.
@@ -118,7 +98,9 @@ fn event(
         fields.shift_remove(*name.unwrap_or(&names[0])).unwrap_or(Value::Null)
     };
     any(&["index"]);
-    let time = clock.read(&any(&["time", "timestamp", "ts"]));
+    // A time that is not a number, such as a date, adds nothing to the order of rows.
+    let time = any(&["time", "timestamp", "ts"]);
+    let time = time.as_number().and_then(|time| fractions.whole(builder.len(), time));
     let process = process(&any(&PROCESS), builder);
     let function = any(&FUNCTION);
     let kind = kind(&any(&["type"]))?;

@@ -1,20 +1,25 @@
 //! Detects and reads histories in any supported format.
 
+mod accounts;
 mod arrange;
 mod elle_json;
 mod etcd_report;
 mod intervals;
 mod kafka_tools;
+mod read;
+mod reading;
+mod stated_model;
 mod text_log;
+pub(crate) mod times;
 mod txn_text;
 mod unnamed;
 
+pub use kafka_tools::{Id, Pattern, read_sides};
+pub use read::{Sources, read_any, read_files, read_logs, read_with};
+pub use reading::{BadOption, Column, FileRole, Reading, TimeUnit};
+
 use crate::columns::History;
-use crate::jsonl::{self, ReadOptions};
-use crate::lines::as_text;
-use crate::numbering::Numbering;
-use crate::read_error::{ReadError, ReadErrorKind};
-use std::io::BufRead;
+use crate::jsonl;
 
 /// A history file format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -41,7 +46,8 @@ pub enum Format {
     KnossosEdn,
     /// The transaction text of IsoVista and PolySI: one read or write of a register a line.
     TxnText,
-    /// What Kafka's tools print: VerifiableProducer and VerifiableConsumer, `kcat -J`, console consumers with offsets, log dumps.
+    /// What Kafka's tools print: VerifiableProducer and VerifiableConsumer, `kcat -J`, console consumers with offsets, log dumps;
+    /// and applications' logs and tables of records.
     Verifiable,
     /// The native format as Parquet.
     Parquet,
@@ -64,6 +70,14 @@ impl Format {
         Format::Verifiable,
         Format::Parquet,
     ];
+
+    /// Whether it has operations as any recorder may write them, with times in a unit of its choice.
+    fn is_recorded(self) -> bool {
+        matches!(
+            self,
+            Format::ElleJson | Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn
+        )
+    }
 
     /// Its name in every interface.
     pub fn as_str(self) -> &'static str {
@@ -142,7 +156,11 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         Err(e) if e.valid_up_to() + 4 > first.len() => {
             std::str::from_utf8(&first[..e.valid_up_to()]).unwrap_or_default()
         }
-        Err(_) if text_log::hole(first).is_some() => return None,
+        Err(_) if text_log::hole(first).is_some() => {
+            // A dump prints binary values as they are.
+            return first.starts_with(b"Dumping ").then_some(Format::Verifiable);
+        }
+        Err(_) if kafka_tools::is_table(first) => return Some(Format::Verifiable),
         // Logs may quote anything.
         Err(_) => return of_log(&String::from_utf8_lossy(first)),
     };
@@ -175,6 +193,8 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         || (inside.starts_with('#') && !txn_text::is_comment(first_line(inside)))
     {
         Some(edn_format(inside))
+    } else if kafka_tools::is_table(first) {
+        Some(Format::Verifiable)
     } else {
         by_name(name)
     }
@@ -268,191 +288,3 @@ fn by_name(name: &str) -> Option<Format> {
 
 /// What some editors put before a text in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
-/// Reads the named logs of several clients as one history. They may come from Kafka clients, from etcd's robustness tests, or from
-/// any client that records operations as Jepsen does. In all other formats, each file is a separate history.
-///
-/// # Errors
-/// Reports the file, line and column of the first error, or that a source is not such a client log.
-pub fn read_logs(
-    sources: &mut [(&str, &mut dyn BufRead)],
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    // A client that did nothing leaves an empty file.
-    let begins = sources.iter_mut().map(|(_, source)| source.fill_buf().unwrap_or_default());
-    let mut begins = begins.filter(|first| !first.is_empty()).peekable();
-    if begins.peek().is_some() && begins.all(is_recorded) {
-        return read_clients(sources, options);
-    }
-    let mut reports = false;
-    for (at, (name, source)) in sources.iter_mut().enumerate() {
-        let error = |kind| ReadError { name: (*name).into(), line: 1, column: 1, kind };
-        let first = source.fill_buf().map_err(|e| error(ReadErrorKind::Io(e)))?;
-        match detect(first, "") {
-            Some(Format::EtcdReport) if reports || at == 0 => reports = true,
-            Some(Format::Verifiable) if !reports => {}
-            // Objects of other programs, such as the report of a test that keeps the logs of its clients.
-            Some(Format::ElleJson | Format::JepsenEdn) if !has_operations(first) => {}
-            Some(format) => return Err(error(ReadErrorKind::NotTogether(format.as_str()))),
-            // A client that did nothing but warn.
-            None if !first.contains(&0) => {}
-            None => return Err(unrecognised(first, name)),
-        }
-        if first.starts_with(BYTE_ORDER_MARK) {
-            source.consume(BYTE_ORDER_MARK.len());
-        }
-    }
-    if reports { etcd_report::read(sources, options) } else { kafka_tools::read(sources, options) }
-}
-
-/// Whether a text holds operations as Jepsen records them.
-fn is_recorded(text: &[u8]) -> bool {
-    matches!(detect(text, ""), Some(Format::ElleJson | Format::JepsenEdn)) && has_operations(text)
-}
-
-/// Reads the files of single clients.
-fn read_clients(
-    sources: &mut [(&str, &mut dyn BufRead)],
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    let mut clients = Vec::new();
-    for (name, source) in sources.iter_mut() {
-        match read_with(&mut **source, name, None, options) {
-            Err(ReadError { kind: ReadErrorKind::Empty, .. }) => {}
-            client => clients.push((*name, client?)),
-        }
-    }
-    arrange::together(&clients).ok_or_else(|| {
-        let (name, format) = (clients[0].0, Format::ElleJson.as_str());
-        ReadError {
-            name: name.into(),
-            line: 1,
-            column: 1,
-            kind: ReadErrorKind::NotTogether(format),
-        }
-    })
-}
-
-/// Whether a text of objects or maps may hold the operations of a history: each has a type.
-fn has_operations(text: &[u8]) -> bool {
-    [&b"\"type\""[..], b":type"].iter().any(|name| memchr::memmem::find(text, name).is_some())
-}
-
-/// Reads a history in the given format, or detects the format. `name` is used in messages, and for detection if the content is
-/// ambiguous.
-///
-/// # Errors
-/// Reports the line and column of the first error, or that the format is not recognised.
-pub fn read_any(
-    source: impl BufRead,
-    name: &str,
-    format: Option<Format>,
-) -> Result<History, ReadError> {
-    read_with(source, name, format, &ReadOptions::default())
-}
-
-/// As [`read_any`], within these limits.
-///
-/// # Errors
-/// As [`read_any`].
-pub fn read_with(
-    mut source: impl BufRead,
-    name: &str,
-    format: Option<Format>,
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    read_format(&mut source, name, format, options)
-}
-
-/// Without a type parameter the readers of all formats are compiled once, and with this crate's optimisation.
-fn read_format(
-    mut source: &mut dyn BufRead,
-    name: &str,
-    format: Option<Format>,
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    let error = |kind| ReadError { name: name.into(), line: 1, column: 1, kind };
-    let first = loop {
-        match source.fill_buf() {
-            Ok(first) => break first,
-            Err(e) if e.kind() == std::io::ErrorKind::Interrupted => {}
-            Err(e) => return Err(error(ReadErrorKind::Io(e))),
-        }
-    };
-    if first.is_empty() {
-        return Err(error(ReadErrorKind::Empty));
-    }
-    let Some(format) = format.or_else(|| detect(first, name)) else {
-        return Err(unrecognised(first, name));
-    };
-    let is_spread = jsonl::is_spread(first);
-    if first.starts_with(BYTE_ORDER_MARK) {
-        source.consume(BYTE_ORDER_MARK.len());
-    }
-    match format {
-        Format::Jsonl if is_spread => jsonl::spread::read(source, name, options),
-        Format::Jsonl => jsonl::read(source, name, options),
-        Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn => {
-            crate::edn::read_numbered(source, name, options).map(|read| recorded(read, format))
-        }
-        Format::JepsenLog => text_log::read(source, name, true, options),
-        Format::JepsenTxt | Format::EtcdLog => {
-            let mut history = text_log::read(source, name, format == Format::EtcdLog, options)?;
-            history.header.other.insert(SOURCE.into(), format.as_str().into());
-            Ok(history)
-        }
-        Format::ElleJson => {
-            elle_json::read(source, name, options).map(|read| recorded(read, format))
-        }
-        Format::EtcdReport => etcd_report::read(&mut [(name, source)], options),
-        Format::Intervals => intervals::read(source, name, options),
-        Format::TxnText => {
-            let mut history = txn_text::read(source, name, options)?;
-            history.header.other.insert(SOURCE.into(), format.as_str().into());
-            Ok(history)
-        }
-        Format::Verifiable => kafka_tools::read(&mut [(name, &mut source)], options),
-        Format::Parquet => Err(error(ReadErrorKind::Parquet("it must be a single file".into()))),
-    }
-}
-
-/// Merges the logs of several clients into one order, unless their recorder numbered the rows. Otherwise records the source if
-/// clocks go back, since the native reader accepts that only in imported histories.
-fn recorded((history, numbering): (History, Numbering), format: Format) -> History {
-    let mut history = unnamed::attribute(history);
-    if !numbering.is_used()
-        && let Some(merged) = arrange::merged(&history)
-    {
-        return merged;
-    }
-    let times: Vec<i64> = (0..history.len()).filter_map(|i| history.time(i)).collect();
-    if !times.is_sorted() {
-        // What was converted from another format claims no more than that one.
-        history.header.other.entry(SOURCE).or_insert(format.as_str().into());
-    }
-    history
-}
-
-fn unrecognised(first: &[u8], name: &str) -> ReadError {
-    let packed = [
-        (&b"\x1f\x8b"[..], "gzip"),
-        (b"PK\x03\x04", "zip"),
-        (b"\x28\xb5\x2f\xfd", "zstd"),
-        (b"\xfd7zXZ", "xz"),
-        (b"BZh", "bzip2"),
-    ];
-    let packed = packed.iter().find(|(magic, _)| first.starts_with(magic));
-    let kind = match (packed, as_text(first)) {
-        (Some((_, what)), _) => ReadErrorKind::NotText(format!("it is packed with {what}")),
-        (None, Err((_, kind))) => kind,
-        (None, Ok(text)) if text.trim_start().starts_with("Metadata for ") => {
-            ReadErrorKind::Metadata
-        }
-        (None, Ok(text)) => {
-            let line = text.lines().find(|l| !l.trim().is_empty()).unwrap_or_default();
-            let begin = crate::read_error::excerpt(line.trim());
-            ReadErrorKind::UnknownFormat(format!("it begins with {:?}", begin.to_string()))
-        }
-    };
-    ReadError { name: name.into(), line: 1, column: 1, kind }
-}

@@ -73,6 +73,12 @@ pub enum Clause {
     TransactionTimeout,
     /// What an application promises of the effects of its input.
     Processing,
+    /// Offsets increase along a log.
+    LogOrder,
+    /// A share group's polls are in order, and what it has settled does not come again.
+    ShareDelivery,
+    /// What is promised of the way from one side to the other.
+    Transfer,
     /// An availability budget, if one is declared.
     Budget(Budget),
     /// An artefact of the reference checker that says nothing about the cluster.
@@ -80,6 +86,11 @@ pub enum Clause {
 }
 
 impl Clause {
+    /// Whether clusters and their clients make it, and not what is built on them.
+    pub fn is_of_clusters(self) -> bool {
+        !matches!(self, Clause::Processing | Clause::Transfer)
+    }
+
     /// Whether it says where a consumer's next record is.
     pub fn is_of_positions(self) -> bool {
         matches!(
@@ -136,6 +147,9 @@ impl Clause {
             Clause::ExactlyOnce => "exactly-once processing",
             Clause::TransactionTimeout => "the transaction timeout",
             Clause::Processing => "the application's own guarantee of processing",
+            Clause::LogOrder => "increasing offsets in a log",
+            Clause::ShareDelivery => "the delivery guarantees of a share group",
+            Clause::Transfer => "the stated delivery from one side to the other",
             Clause::Budget(_) => "the declared availability budget",
             Clause::ReferenceOnly => "the rules of the reference checker",
         }

@@ -11,6 +11,7 @@ pub mod availability;
 pub mod brief;
 mod clause;
 pub mod durability;
+pub mod files;
 pub mod groups;
 pub mod invariants;
 pub mod log;
@@ -71,22 +72,26 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 45] = [
+const RANKED: [&Entry; 52] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
     &durability::LOST_LAST_VALUE,
     &log::INCONSISTENT_OFFSETS,
     &durability::TRUNCATED_LOG,
+    &files::DIVERGED_REPLICAS,
+    &files::NONMONOTONIC_LOG,
     &transactions::TORN_TRANSACTION,
     &transactions::G1A,
     &transactions::ZOMBIE_WRITE,
     &transactions::EXACTLY_ONCE_VIOLATION,
     &log::PHANTOM_READ,
+    &files::CONTROL_RECORD_READ,
     &log::CORRUPT_RECORD,
     &durability::RESURRECTED_WRITE,
     &durability::DELETED_RECORD_READ,
     &log::DUPLICATE,
+    &files::DUPLICATE_SEQUENCE,
     &log::WRONG_ACKNOWLEDGED_OFFSET,
     &log::EARLY_READ,
     &log::STALE_READ,
@@ -98,9 +103,12 @@ const RANKED: [&Entry; 45] = [
     &groups::COMMIT_REGRESSION,
     &groups::PHANTOM_COMMIT,
     &groups::REDELIVERY_OUTSIDE_WINDOW,
+    &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
     &groups::MISPLACED_COMMIT,
     &groups::UNASSIGNED_READ,
     &transactions::PRECOMMITTED_READ,
+    &files::SKIPPED_RECORD,
+    &files::NONMONOTONIC_SHARE_POLL,
     &order::NONMONOTONIC_POLL,
     &order::INT_NONMONOTONIC_POLL,
     &order::POLL_SKIP,
@@ -124,7 +132,12 @@ pub fn all() -> impl Iterator<Item = &'static Entry> {
     let of_models =
         models::TRANSACTIONS.iter().chain(&models::CYCLES).chain(&invariants::INVARIANTS);
     let last = [&models::NONLINEARIZABLE].into_iter().chain(&models::CYCLE_CLASSES);
-    RANKED.into_iter().chain(of_models).chain(last).chain(applications::EFFECTS)
+    RANKED
+        .into_iter()
+        .chain(of_models)
+        .chain(last)
+        .chain(applications::EFFECTS)
+        .chain(files::OF_SIDES)
 }
 
 /// The anomaly of this name.

@@ -154,12 +154,24 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         Clause::ExactlyOnce => exactly_once(p),
         Clause::TransactionTimeout => ruling(Violation, TRANSACTION_TIMEOUT),
         Clause::Budget(budget) => within_budget(p, budget),
-        Clause::ReferenceOnly | Clause::Processing => ruling(Unspecified, REFERENCE),
+        Clause::LogOrder => ruling(Violation, LOG_ORDER),
+        Clause::ShareDelivery => ruling(Violation, SHARE_DELIVERY),
+        Clause::ReferenceOnly | Clause::Processing | Clause::Transfer => {
+            ruling(Unspecified, REFERENCE)
+        }
     }
 }
 
 const TRANSACTION_TIMEOUT: &str = "The coordinator aborts a transaction that is open for longer than transaction.timeout.ms (Kafka \
                                    producer configuration, transaction.timeout.ms).";
+
+const LOG_ORDER: &str = "A broker appends each batch at the end of its log, with the next offsets (Kafka implementation, log).";
+
+const SHARE_DELIVERY: &str = "A poll of a share consumer returns the records of a partition with increasing offsets, and a record that was \
+                              accepted or rejected is not delivered again (KafkaShareConsumer; KIP-932).";
+
+const HIDES_ABORTED: &str =
+    "isolation.level=read_committed never returns a record of an aborted transaction (KIP-98).";
 
 const REFERENCE: &str =
     "This is an artefact of the reference checker; it says nothing about the cluster.";
@@ -317,16 +329,14 @@ fn aborted_reads(p: &Promises) -> Rule {
     let hides = p.config.isolation_level == Some(IsolationLevel::ReadCommitted);
     match (p.config.transactional.filter(|_| hides || !p.has_plain_sends), p.config.isolation_level)
     {
+        _ if p.has_dumped_aborts => ruling(Violation, HIDES_ABORTED),
         (Some(true), Some(IsolationLevel::ReadUncommitted)) => ruling(
             Allowed,
             "isolation.level=read_uncommitted shows records of aborted transactions (Kafka consumer configuration, \
              isolation.level).",
         ),
         (Some(true), None) => isolation_unknown("records of aborted transactions"),
-        (Some(true), Some(IsolationLevel::ReadCommitted)) => ruling(
-            Violation,
-            "isolation.level=read_committed never returns a record of an aborted transaction (KIP-98).",
-        ),
+        (Some(true), Some(IsolationLevel::ReadCommitted)) => ruling(Violation, HIDES_ABORTED),
         (Some(false) | None, _) => ruling(
             Violation,
             "The producer was told that this record was not written: an ambiguous error counts as an unknown outcome instead (KIP-98; Kafka \

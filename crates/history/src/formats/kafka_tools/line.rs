@@ -11,13 +11,17 @@
 //! Client warnings and human-readable text may appear between and after them. Log collectors put times and names before each
 //! line; see [`prefix`].
 
-use super::{prefix, text};
+use super::cells::NO_OFFSET;
+use super::client::OBJECT;
+use super::seen::{Fidelity, NULL, Printer, Seen};
+use super::{dump, prefix, text};
 use crate::event::{OpError, Scalar};
-use crate::event_json::json_key;
 use crate::lines::plain;
 use crate::read_error::Fault;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// What a line says.
 #[derive(Debug, PartialEq)]
@@ -26,14 +30,14 @@ pub(super) enum Entry {
     Began,
     /// A client stopped.
     Ended,
-    /// A record was acknowledged.
-    Acknowledged { key: Scalar, value: Scalar, offset: Option<i64>, record_key: Option<String> },
-    /// The producer gave up on a record, which may have been written.
-    GivenUp { topic: String, value: Scalar, error: OpError },
+    /// A record was acknowledged, with a negative offset if the acknowledgement had none.
+    Acknowledged(Seen),
+    /// The producer gave up on a record, which may have been written. Its key is its topic.
+    GivenUp(Seen, OpError),
     /// A consumer received a record.
-    Read { key: Scalar, offset: i64, value: Scalar },
+    Read(Seen),
     /// A consumer received this many records, which the line does not list.
-    Counted(Vec<Span>),
+    Counted(Printer, Vec<Span>),
     /// kcat reached the end of a partition. If it is the last one, kcat exits, and later reads belong to another client.
     End { key: Scalar, offset: i64, is_last: bool },
     /// A group assigned partitions to a member.
@@ -46,16 +50,33 @@ pub(super) enum Entry {
     Rebalanced,
     /// A consumer's offset is no longer in the log and was reset, according to a human-readable message.
     Reset(Scalar),
-    /// The consumer belongs to a share group; `begins` if this is its first line.
-    Shares { begins: bool },
-    /// The dump of another log file starts here. Without a folder, its partition is unknown.
-    Dumping { folder: String, key: Scalar },
-    /// A batch of the dumped log file, and whether its checksum is valid.
-    Batch { is_valid: bool },
-    /// A record of the dumped log file.
-    Dumped { offset: i64, value: Option<Scalar> },
+    /// An application chose its consumer's partitions.
+    Reassigned,
+    /// A consumer moves to this offset, or to one that the message does not name.
+    Sought { key: Scalar, to: Option<i64> },
+    /// A member of a share group begins.
+    Shares,
+    /// A poll returned this many records to a member of a share group.
+    SharePoll { count: usize, offsets: Offsets },
+    /// A member of a share group got the answer to its acknowledgements.
+    ShareAnswer(Settlement, Offsets),
+    /// A line of a dump.
+    Dump(Box<dump::Line>),
     /// Something that no check needs.
     Other,
+}
+
+/// Offsets by topic-partition.
+pub(super) type Offsets = BTreeMap<Scalar, Vec<i64>>;
+
+/// What became of acknowledgements in a share group.
+#[derive(Debug, PartialEq)]
+pub(super) enum Settlement {
+    /// All records were accepted or rejected, so none may come again.
+    Final,
+    /// Some were released or renewed, and the line does not say which.
+    Open,
+    Refused,
 }
 
 /// Records that were counted: their topic-partition, the first and the last offset, and how many they are.
@@ -69,6 +90,13 @@ pub(super) struct Printed {
     /// Milliseconds since the Unix epoch.
     pub(super) time: Option<i64>,
     pub(super) said: Entry,
+}
+
+impl Printed {
+    /// A line without a time.
+    pub(super) fn by(process: String, said: Entry) -> Self {
+        Printed { process, time: None, said }
+    }
 }
 
 /// The topic of a console consumer, which does not print it.
@@ -85,13 +113,20 @@ pub(super) fn key(topic: &str, partition: i64) -> Scalar {
 struct Fields {
     name: Option<String>,
     #[serde(alias = "time_ms")]
-    timestamp: Option<i64>,
+    timestamp: Option<Value>,
     topic: Option<String>,
+    #[serde(default, deserialize_with = "whole")]
     partition: Option<i64>,
+    #[serde(default, deserialize_with = "whole")]
     offset: Option<i64>,
     #[serde(default, deserialize_with = "present")]
     value: Option<Value>,
+    #[serde(default, deserialize_with = "present")]
     payload: Option<Value>,
+    tstype: Option<IgnoredAny>,
+    count: Option<Value>,
+    #[serde(rename = "ackTypeCounts")]
+    ack_types: Option<BTreeMap<String, u64>>,
     #[serde(rename = "key", default, deserialize_with = "text_or_none")]
     record_key: Option<String>,
     message: Option<String>,
@@ -107,6 +142,18 @@ struct Fields {
 /// A field that is there, also if it is null.
 fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(deserializer).map(Some)
+}
+
+/// A whole number, also as `7.0` or `"7"`.
+fn whole<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
+    let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
+    let number = as_whole(&value).map(Some);
+    number
+        .ok_or_else(|| serde::de::Error::custom("a partition or an offset must be a whole number"))
+}
+
+fn as_whole(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| super::cells::without_decimals(&text_of(value)).parse().ok())
 }
 
 /// A string; anything else counts as absent.
@@ -125,10 +172,28 @@ struct Partition {
     #[serde(rename = "maxOffset")]
     last: Option<i64>,
     count: Option<i64>,
+    offsets: Option<Vec<i64>>,
 }
 
+/// The fields of `kcat -J` and of `rpk topic consume`. An object with others is a line of some application's log.
+const OF_TOOLS: [&str; 12] = [
+    "topic",
+    "partition",
+    "offset",
+    "key",
+    "payload",
+    "value",
+    "value_size",
+    "headers",
+    "timestamp",
+    "ts",
+    "tstype",
+    "broker",
+];
+
 /// The names of lines that only Kafka's verifiable clients print.
-const NAMES: [&str; 12] = [
+const NAMES: [&str; 13] = [
+    "shutdown_requested",
     "producer_send_success",
     "producer_send_error",
     "startup_complete",
@@ -152,7 +217,12 @@ pub(in crate::formats) fn is_printed(line: &str) -> bool {
         }
         is_of_tool(object).then_some(())
     };
-    json().is_some() || text::parse(line).is_some_and(|(_, said)| !matches!(said, Entry::Reset(_)))
+    // The log of a Jepsen test has the messages of client libraries too.
+    let is_own = |(_, said): (usize, Entry)| match said {
+        Entry::Dump(line) => *line != dump::Line::Start,
+        said => matches!(said, Entry::Read(_) | Entry::Counted(..) | Entry::End { .. }),
+    };
+    json().is_some() || text::parse(line).is_some_and(is_own)
 }
 
 /// Whether this is an object that one of the tools prints.
@@ -165,7 +235,7 @@ pub(super) fn is_of_tool(text: &str) -> bool {
 fn is_record(text: &str) -> bool {
     let has = |field: &str| text.contains(field);
     ["\"topic\":", "\"partition\":", "\"offset\":"].into_iter().all(has)
-        && (has("\"payload\":") || (has("\"value\":") && !has("\"name\":")))
+        && (has("\"payload\":") || (!has("\"name\":") && (has("\"value\":") || !has("\"type\":"))))
 }
 
 /// Parses a line and passes on what tools printed there: nothing for human-readable lines, usually one entry, and several if
@@ -176,7 +246,16 @@ fn is_record(text: &str) -> bool {
 pub(super) fn parse(line: &str, found: &mut dyn FnMut(Printed)) -> Result<(), Fault> {
     let plain = plain(line);
     if let Some((at, said)) = text::parse(&plain) {
-        found(Printed { process: prefix::process(&plain[..at]), time: None, said });
+        let process = prefix::process(&plain[..at]);
+        let by = if let Entry::Read(seen) = &said { seen.by } else { Printer::Application };
+        if !plain[at..].starts_with(OBJECT) {
+            found(Printed::by(process, said));
+            return Ok(());
+        }
+        // A listener for batches prints a list of records.
+        for seen in plain[at..].split(OBJECT).filter_map(super::client::record) {
+            found(Printed::by(process.clone(), Entry::Read(Seen { by, ..seen })));
+        }
         return Ok(());
     }
     let (mut from, mut process) = (0, None);
@@ -206,7 +285,8 @@ fn object(text: &str) -> Result<(Option<i64>, Option<Entry>, usize), Fault> {
         Some(Ok(fields)) => {
             let length = objects.byte_offset();
             // For a record without a name, the timestamp is its creation time.
-            let time = fields.timestamp.filter(|_| fields.name.is_some());
+            let time =
+                fields.timestamp.as_ref().filter(|_| fields.name.is_some()).and_then(as_whole);
             Ok((time, fields.entry(&text[..length])?, length))
         }
         Some(Err(e))
@@ -223,45 +303,42 @@ fn object(text: &str) -> Result<(Option<i64>, Option<Entry>, usize), Fault> {
 
 impl Fields {
     fn entry(self, object: &str) -> Result<Option<Entry>, Fault> {
-        let Some(name) = self.name.as_deref() else {
-            let (Some(offset), Some(_)) = (self.offset, &self.topic) else { return Ok(None) };
-            let value = self.payload.as_ref().or(self.value.as_ref());
-            let value = value.map_or_else(|| Scalar::from("null"), scalar);
-            return Ok(Some(Entry::Read { key: self.key(object)?, offset, value }));
-        };
+        let Some(name) = self.name.as_deref() else { return self.record(object) };
+        let topic = || Scalar::from(self.topic.as_deref().unwrap_or_default());
         let said = match name {
             "startup_complete" => Entry::Began,
             "shutdown_complete" => Entry::Ended,
             // Partition -1 is not a partition: the record is somewhere in its topic.
             "producer_send_success" if self.partition.is_some_and(|partition| partition < 0) => {
-                Entry::Acknowledged {
-                    value: self.value(name)?,
-                    key: self.topic.unwrap_or_default().into(),
-                    offset: None,
-                    record_key: self.record_key,
-                }
+                Entry::Acknowledged(self.seen(name, topic(), NO_OFFSET, Printer::Producer)?)
             }
-            "producer_send_success" => Entry::Acknowledged {
-                key: self.key(object)?,
-                value: self.value(name)?,
-                // An acknowledgement without an offset says -1.
-                offset: self.offset.filter(|offset| *offset >= 0),
-                record_key: self.record_key,
-            },
-            "producer_send_error" => Entry::GivenUp {
-                value: self.value(name)?,
-                topic: self.topic.unwrap_or_default(),
-                error: OpError {
+            "producer_send_success" => {
+                let offset = self.offset.unwrap_or(NO_OFFSET);
+                Entry::Acknowledged(self.seen(
+                    name,
+                    self.key(object)?,
+                    offset,
+                    Printer::Producer,
+                )?)
+            }
+            "producer_send_error" => Entry::GivenUp(
+                self.seen(name, topic(), NO_OFFSET, Printer::Producer)?,
+                OpError {
                     code: self.exception.unwrap_or_else(|| "error".into()),
                     message: self.message.unwrap_or_default(),
                 },
-            },
-            "record_data" => Entry::Read {
-                key: self.key(object)?,
-                offset: self.offset.ok_or_else(|| Fault::field(0, "record_data has no offset"))?,
-                value: self.value(name)?,
-            },
+            ),
+            "record_data" => {
+                let offset =
+                    self.offset.ok_or_else(|| Fault::field(0, "record_data has no offset"))?;
+                Entry::Read(self.seen(name, self.key(object)?, offset, Printer::Consumer)?)
+            }
+            "records_consumed" if self.partitions.iter().any(|one| one.offsets.is_some()) => {
+                let count = self.count.as_ref().and_then(|count| as_whole(count)?.try_into().ok());
+                Entry::SharePoll { count: count.unwrap_or_default(), offsets: self.shared() }
+            }
             "records_consumed" => Entry::Counted(
+                Printer::Consumer,
                 self.partitions
                     .iter()
                     .filter_map(|p| {
@@ -281,8 +358,8 @@ impl Fields {
                 let offsets = self.offsets.as_array().into_iter().flatten().filter_map(one);
                 Entry::Committed { offsets: offsets.collect(), is_ok: self.success == true }
             }
-            "offset_reset_strategy_set" => Entry::Shares { begins: true },
-            "offsets_acknowledged" => Entry::Shares { begins: false },
+            "offset_reset_strategy_set" => Entry::Shares,
+            "offsets_acknowledged" => Entry::ShareAnswer(self.settlement(), self.shared()),
             _ if NAMES.contains(&name) => Entry::Other,
             _ => return Ok(None),
         };
@@ -303,26 +380,68 @@ impl Fields {
         }
     }
 
-    fn value(&self, name: &str) -> Result<Scalar, Fault> {
+    /// The record of a verifiable client. A value that is there and null is a tombstone.
+    fn seen(&self, name: &str, key: Scalar, offset: i64, by: Printer) -> Result<Seen, Fault> {
         match &self.value {
-            Some(value @ (Value::String(_) | Value::Number(_))) => Ok(scalar(value)),
-            // A tombstone, where the field is there at all.
-            Some(Value::Null) => Ok(Scalar::from("null")),
+            Some(value @ (Value::String(_) | Value::Number(_) | Value::Null)) => {
+                let record_key = self.record_key.as_deref().map(Into::into);
+                let seen = Seen { record_key, ..Seen::at(key, offset, by) };
+                Ok(seen.showing(&text_of(value), Fidelity::Bytes))
+            }
             _ => Err(Fault::field(0, format!("{name} has no value"))),
+        }
+    }
+
+    /// The record of kcat, rpk or an application. rpk leaves out a value that is empty or that it was told not to print.
+    fn record(&self, object: &str) -> Result<Option<Entry>, Fault> {
+        let (Some(offset), Some(_)) = (self.offset, &self.topic) else { return Ok(None) };
+        let is_of_tool = self.tstype.is_some()
+            || serde_json::from_str::<BTreeMap<&str, IgnoredAny>>(object)
+                .is_ok_and(|fields| fields.keys().all(|name| OF_TOOLS.contains(name)));
+        let by = match (is_of_tool, &self.payload) {
+            (false, _) => Printer::Application,
+            (true, Some(_)) => Printer::Kcat,
+            (true, None) => Printer::Rpk,
+        };
+        let record_key = self.record_key.as_deref().map(Into::into);
+        let seen = Seen { record_key, ..Seen::at(self.key(object)?, offset, by) };
+        Ok(Some(Entry::Read(match self.payload.as_ref().or(self.value.as_ref()) {
+            Some(Value::Null) if by == Printer::Kcat => seen.showing(NULL, Fidelity::Bytes),
+            None | Some(Value::Null) => seen,
+            Some(value @ (Value::String(_) | Value::Number(_))) if is_of_tool => {
+                seen.showing(&text_of(value), Fidelity::Bytes)
+            }
+            // kcat decodes Avro into objects.
+            Some(value) if is_of_tool => seen.showing(&text_of(value), Fidelity::Binary),
+            Some(value) => seen.showing(&text_of(value), Fidelity::Unsure),
+        })))
+    }
+
+    fn shared(&self) -> Offsets {
+        let listed = |one: &Partition| {
+            let mut offsets = one.offsets.clone()?;
+            offsets.sort_unstable();
+            offsets.dedup();
+            Some((key(&one.topic, one.partition), offsets))
+        };
+        self.partitions.iter().filter_map(listed).collect()
+    }
+
+    /// Without counts of their types, acknowledgements are implicit, and those accept.
+    fn settlement(&self) -> Settlement {
+        let records = self.partitions.iter().flat_map(|one| one.offsets.iter().flatten()).count();
+        let is_final = self.ack_types.as_ref().is_none_or(|types| {
+            let of = |name: &str| types.get(name).copied().unwrap_or_default();
+            of("ACCEPT").saturating_add(of("REJECT")) >= records as u64
+        });
+        match (self.success == true, is_final) {
+            (false, _) => Settlement::Refused,
+            (true, true) => Settlement::Final,
+            (true, false) => Settlement::Open,
         }
     }
 }
 
-fn scalar(value: &Value) -> Scalar {
-    match value {
-        Value::String(text) => named(text),
-        Value::Number(n) => n.as_i64().map_or_else(|| n.to_string().into(), Scalar::Int),
-        other => Scalar::from(other.to_string()),
-    }
-}
-
-/// Normalises a value so that readers' records can be matched: printing loses trailing white space and everything after the
-/// first line.
-pub(super) fn named(text: &str) -> Scalar {
-    json_key(text.lines().next().unwrap_or_default().trim_end())
+fn text_of(value: &Value) -> std::borrow::Cow<'_, str> {
+    value.as_str().map_or_else(|| value.to_string().into(), Into::into)
 }

@@ -4,7 +4,7 @@
 //! - There is no producer log, or a consumer's log counts records without listing them.
 //! - Acknowledged records precede the first record read from their partition: the group had committed past them, or they are lost.
 //! - They follow the last record read: the consumers were stopped too early, or the records are lost.
-//! - They lie between where one reader stopped and another started: a third reader received them, or they are lost.
+//! - They lie between where one reader stopped and another started, or in a gap of an application's log: somebody received them, or they are lost.
 //! - Their offsets were not reported, and no consumer received them.
 //! - No member of a share group received them: a lock may hold them back.
 //! - Duplicates may come from another producer that numbers its records the same way.
@@ -13,53 +13,25 @@
 //! - One of two readers of the same records skipped one that the other received: they are members of a group, or the record was gone.
 //! - A reader does not print the positions of its records, and they fit nowhere, or in several places.
 
-use super::records::Place;
-use super::{Act, Logs, Row};
+use super::seen::Seen;
+use super::{Act, Logs};
 use crate::event::Scalar;
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Drops the records of log dumps from the first offset at which they differ: an out-of-sync replica has records for which nothing
-/// was promised, and dumps of several partitions may not identify them.
-pub(super) fn leave_out_differing(logs: &mut Logs, open: &mut Vec<Value>) {
-    let Logs { rows, listing, .. } = logs;
-    let mut seen: FxHashMap<Place, Scalar> = FxHashMap::default();
-    let mut differs: BTreeMap<Scalar, i64> = BTreeMap::new();
-    for row in rows.iter().filter(|row| listing.contains(&row.process)) {
-        let Act::Poll(records) = &row.act else { continue };
-        for (key, offset, value) in records {
-            let known = seen.entry((key.clone(), *offset)).or_insert_with(|| value.clone());
-            if known != value {
-                let first = differs.entry(key.clone()).or_insert(*offset);
-                *first = (*first).min(*offset);
-            }
-        }
-    }
-    for row in rows.iter_mut().filter(|row| listing.contains(&row.process)) {
-        if let Act::Poll(records) = &mut row.act {
-            records.retain(|(key, offset, _)| differs.get(key).is_none_or(|first| offset < first));
-        }
-    }
-    for (key, first) in differs {
-        open.push(json!({"code": "lists-differ", "message": format!(
-            "The printed records of {key} differ from offset {first} on: they come from replicas that were not in sync, or from several \
-             partitions. Print the leader's log, or give the console consumer --property print.partition=true.")}));
-    }
-}
-
 /// Says which partitions became shorter.
-pub(super) fn note_shorter(logs: &Logs, open: &mut Vec<Value>) {
-    for key in &logs.shorter {
-        open.push(json!({"code": "log-became-shorter", "message": format!(
-            "kcat found the end of {key} at a lower offset than before: records were lost, or the topic was deleted and recreated.")}));
+pub(super) fn note_shorter(logs: &mut Logs) {
+    if let Some(key) = logs.shorter.pop_first() {
+        logs.ask("log-became-shorter", format!(
+            "kcat found the end of {key} at a lower offset than before: records were lost, or the topic was deleted and recreated."));
     }
 }
 
 /// A reader that does not continue at its position, in a partition where an offset was reset, counts as another reader from there on.
 /// A client's messages may be in a separate file, so it is unknown which client was reset, and when.
-pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
-    let Logs { rows, reset, processes, .. } = logs;
+pub(super) fn split_at_resets(logs: &mut Logs) {
+    let Logs { rows, reset, source_of, .. } = logs;
     if reset.is_empty() {
         return;
     }
@@ -77,12 +49,14 @@ pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
             }
             Act::Poll(records) => {
                 let mut begun = BTreeSet::new();
-                for (key, offset, _) in records.iter().filter(|record| reset.contains(&record.0)) {
+                for Seen { key, offset, .. } in
+                    records.iter().filter(|record| reset.contains(&record.key))
+                {
                     let before = stands.insert((row.process, key.clone()), *offset);
                     if begun.insert(key) && before.is_some_and(|at| at.saturating_add(1) != *offset)
                     {
-                        now.insert(row.process, *processes);
-                        *processes += 1;
+                        now.insert(row.process, u32::try_from(source_of.len()).unwrap_or(u32::MAX));
+                        source_of.push(source_of[row.process as usize]);
                         if before >= Some(*offset) {
                             back.entry(key.clone()).or_insert(*offset);
                         }
@@ -94,9 +68,9 @@ pub(super) fn split_at_resets(logs: &mut Logs, open: &mut Vec<Value>) {
         row.process = *now.get(&row.process).unwrap_or(&row.process);
     }
     for (key, offset) in back {
-        open.push(json!({"code": "offset-was-reset", "message": format!(
+        logs.ask("offset-was-reset", format!(
             "A consumer went back to offset {offset} of {key}, and a client reports that its offset was out of range: the log was \
-             truncated, or a lagging replica answered.")}));
+             truncated, or a lagging replica answered."));
     }
 }
 
@@ -128,8 +102,8 @@ impl Open {
             ),
             Open::Between => (
                 "not-read-in-between",
-                "lie between where one reader ended and another began: either a group member whose log is missing received them, or they \
-                 are lost. Give the logs of all members, or let one consumer read the topic from the beginning.",
+                "lie between records that were read, and are in no reader's output: either somebody received them without a line in these \
+                 files, or they are lost. Give a dump too, or what kcat reads of the topic from the beginning.",
             ),
             Open::Anywhere => (
                 "not-read",
@@ -152,14 +126,14 @@ fn named(key: &Scalar, offset: Option<i64>, value: &Scalar) -> String {
 }
 
 /// Leaves out acknowledged records of which the logs cannot say whether they are lost.
-pub(super) fn leave_out_unreached(logs: &mut Logs, open: &mut Vec<Value>) {
+pub(super) fn leave_out_unreached(logs: &mut Logs) {
     let mut reached: FxHashMap<Scalar, (i64, i64)> = FxHashMap::default();
     let mut read: FxHashSet<(Scalar, Scalar)> = FxHashSet::default();
     let mut shared = !logs.sharing.is_empty();
     for row in &logs.rows {
         let Act::Poll(records) = &row.act else { continue };
         shared &= logs.sharing.contains(&row.process);
-        for (key, offset, value) in records {
+        for Seen { key, offset, value, .. } in records {
             match reached.get_mut(key) {
                 Some((first, last)) => {
                     (*first, *last) = ((*first).min(*offset), (*last).max(*offset));
@@ -205,7 +179,7 @@ pub(super) fn leave_out_unreached(logs: &mut Logs, open: &mut Vec<Value>) {
         firsts[what as usize].get_or_insert_with(|| named(key, *offset, value));
         !matches!(what, Open::Before | Open::Held)
     });
-    take_out_passed(&logs.rows, &mut between);
+    take_out_passed(logs, &mut between);
     numbers[Open::Between as usize] = between.values().map(|offsets| offsets.len() as u64).sum();
     firsts[Open::Between as usize] = logs.rows.iter().find_map(|row| match &row.act {
         Act::Send { key, value, offset: Some(offset), error: None } => {
@@ -220,23 +194,23 @@ pub(super) fn leave_out_unreached(logs: &mut Logs, open: &mut Vec<Value>) {
         let first = first.unwrap_or_default();
         let message =
             format!("{n} of the acknowledged records, the first of them {first}, {message}");
-        open.push(json!({"code": code, "message": message}));
+        logs.ask(code, message);
     }
 }
 
 /// Removes the offsets that one reader went past while it had the partition, or at which it found another record: what was
 /// acknowledged there is lost.
-fn take_out_passed(rows: &[Row], places: &mut BTreeMap<Scalar, BTreeSet<i64>>) {
+fn take_out_passed(logs: &Logs, places: &mut BTreeMap<Scalar, BTreeSet<i64>>) {
     let mut stands: FxHashMap<u32, BTreeMap<&Scalar, i64>> = FxHashMap::default();
     if places.is_empty() {
         return;
     }
-    for row in rows {
+    for row in logs.rows.iter().filter(|row| !logs.sharing.contains(&row.process)) {
         let stands = stands.entry(row.process).or_default();
         match &row.act {
             Act::Subscribe(keys) => stands.retain(|key, _| keys.contains(key)),
             Act::Poll(records) => {
-                for (key, offset, _) in records {
+                for Seen { key, offset, .. } in records {
                     let from = stands
                         .insert(key, *offset)
                         .map_or(*offset, |before| before.saturating_add(1));

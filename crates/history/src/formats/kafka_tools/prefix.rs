@@ -12,6 +12,7 @@
 //! the journal and others store each line as a field of an object.
 
 use super::line::is_of_tool;
+use super::seen::Printer;
 use serde_json::{Map, Value};
 
 /// Words that occur in timestamps.
@@ -50,6 +51,13 @@ pub(super) fn process(before: &str) -> String {
         name.push(' ');
     }
     name
+}
+
+/// Who prints a record after this text: an application, perhaps in a warning or an error.
+pub(super) fn logger(before: &str) -> Printer {
+    let mut words = before.split(|c: char| !c.is_ascii_alphabetic());
+    let is_complaint = words.any(|word| LEVELS[3..].contains(&word) || word == "WARNING");
+    if is_complaint { Printer::Complaint } else { Printer::Application }
 }
 
 /// Whether this belongs to a time, or is a mere number or sign.

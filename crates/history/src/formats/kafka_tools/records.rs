@@ -6,44 +6,44 @@
 //! belongs to the send acknowledged at its offset, or else to one without an offset.
 //!
 //! A record that no log shows being sent comes from a producer whose log is missing, or existed before: it becomes a send of
-//! unknown outcome. Several such records with one value are distinguished by their offsets.
+//! unknown outcome, or an ok one if a dump has it. Several such records with one value are distinguished by their offsets.
 
-use super::{Act, Logs, Row, open, readers};
-use crate::columns::{History, HistoryBuilder};
-use crate::config::SubVia;
-use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, Record, RecordMeta, Scalar};
-use crate::formats::{Format, OPEN, SOURCE};
-use crate::header::Header;
+use super::build::build;
+use super::seen::{Fidelity, Place, Printer, Seen};
+use super::{Act, Logs, Row, dump, gaps, open, readers, stored, values};
+use crate::columns::History;
+use crate::event::{OpError, Scalar};
+use crate::formats::Reading;
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// A topic-partition and an offset in it.
-pub(super) type Place = (Scalar, i64);
+use std::collections::BTreeMap;
 
 /// The history of these logs.
-pub(super) fn history(mut logs: Logs) -> History {
+pub(super) fn history(mut logs: Logs, reading: &Reading) -> History {
     leave_out_repeated(&mut logs.rows);
     in_order_of_time(&mut logs.rows);
-    let mut open = Vec::new();
-    readers::name_places(&mut logs.rows, &mut open);
+    logs.listings = dump::joined(std::mem::take(&mut logs.listings));
+    readers::name_places(&mut logs);
+    let has_dumps = !logs.listings.is_empty();
+    stored::settle(&mut logs);
+    values::resolve(&mut logs, reading.whole_values);
+    values::turn_into_sends(&mut logs);
+    gaps::note_passages(&mut logs);
     let sends = Sends::name(&mut logs.rows);
-    if !logs.rows.iter().any(|row| matches!(row.act, Act::Send { .. })) {
-        open.push(json!({"code": "no-producer-log", "message":
-            "There is no producer log, so it is unknown what was sent. Give it as well: perjury check producer.log consumer.log"}));
+    if !has_dumps && !logs.rows.iter().any(|row| matches!(row.act, Act::Send { .. })) {
+        logs.ask("no-producer-log",
+            "There is no producer log, so it is unknown what was sent. Give it as well, or a dump of the segments, or a list of ids with --sent.");
     }
     if name_counted(&mut logs.rows, &sends) {
-        open.push(json!({"code": "records-not-named", "message":
+        logs.ask("records-not-named",
             "A consumer's log only counts its records, so it is unknown which ones it received or missed. Run the consumer with --verbose, \
-             and a console consumer with --property print.value=true."}));
+             and a console consumer with --property print.value=true.");
     }
-    open::leave_out_differing(&mut logs, &mut open);
-    let strangers = Readings::name(&mut logs.rows, sends, &mut open);
-    readers::split_polls(&mut logs, &mut open);
-    open::split_at_resets(&mut logs, &mut open);
-    open::leave_out_unreached(&mut logs, &mut open);
-    open::note_shorter(&logs, &mut open);
-    build(logs, strangers, open)
+    let strangers = Readings::name(&mut logs, sends);
+    gaps::split_polls(&mut logs);
+    open::split_at_resets(&mut logs);
+    open::leave_out_unreached(&mut logs);
+    open::note_shorter(&mut logs);
+    build(logs, strangers, reading)
 }
 
 /// Drops sends that appear twice with the same time: the log was fetched twice, or passed together with a part of itself. A send
@@ -144,7 +144,11 @@ fn name_counted(rows: &mut [Row], sends: &Sends) -> bool {
         for (key, first, last, count) in spans.iter().filter(|(_, first, last, _)| first <= last) {
             let there = sends.placed.range((key.clone(), *first)..=(key.clone(), *last));
             let mut there: Vec<_> = there
-                .map(|((key, offset), (printed, _))| (key.clone(), *offset, printed.clone()))
+                .map(|((key, offset), (printed, _))| Seen {
+                    value: printed.clone(),
+                    fidelity: Fidelity::Bytes,
+                    ..Seen::at(key.clone(), *offset, Printer::Consumer)
+                })
                 .collect();
             // Fewer than were acknowledged there: both ends were read, and as many of the others as the count allows.
             let read = usize::try_from(*count).unwrap_or_default().max(1);
@@ -158,12 +162,15 @@ fn name_counted(rows: &mut [Row], sends: &Sends) -> bool {
     true
 }
 
+/// The offsets of records, by partition and name.
+pub(super) type Strangers = BTreeMap<(Scalar, Scalar), i64>;
+
 /// The records that were read and were not where one of their value was acknowledged.
 #[derive(Default)]
 struct Readings {
     names: FxHashMap<(Place, Scalar), Scalar>,
-    /// Records of producers whose log is missing: partition and name.
-    strangers: FxHashSet<(Scalar, Scalar)>,
+    /// Records of producers whose log is missing: partition and name, with the offset.
+    strangers: Strangers,
     /// How many of them are where the producers whose logs are there had begun, or in partitions to which none of these sent.
     among: u64,
     /// Records whose value was sent to their partition, and whose place no send explains.
@@ -175,26 +182,44 @@ struct Readings {
 impl Readings {
     /// Matches records that were read to their sends. Returns the records of senders whose log is missing, each with its
     /// partition.
-    fn name(rows: &mut [Row], mut sends: Sends, open: &mut Vec<Value>) -> Vec<(Scalar, Scalar)> {
+    fn name(logs: &mut Logs, mut sends: Sends) -> Strangers {
         let mut readings = Readings::default();
+        let Logs { rows, stored, copies, .. } = logs;
         for at in 0..rows.len() {
             let Act::Poll(records) = &mut rows[at].act else { continue };
             let records = std::mem::take(records);
-            for (key, offset, value) in &records {
-                readings.find(rows, &mut sends, ((key.clone(), *offset), value.clone()));
+            for seen in &records {
+                let (place, before) = (seen.place(), readings.among);
+                let is_stored = stored.contains(&place);
+                let original =
+                    copies.get(&place).map(|at| ((seen.key.clone(), *at), seen.value.clone()));
+                match original.and_then(|original| readings.names.get(&original)).cloned() {
+                    Some(name) => {
+                        readings.names.entry((place, seen.value.clone())).or_insert(name);
+                    }
+                    None => readings.find(rows, &mut sends, (place, seen.value.clone())),
+                }
+                // A dump stands in for the log of its records' producers.
+                if is_stored {
+                    readings.among = before;
+                }
             }
             rows[at].act = Act::Poll(records);
         }
         readings.judge_refused(rows);
-        readings.judge_copies(&sends, open);
-        if readings.among > 0 && !sends.sent.is_empty() {
-            let n = readings.among;
-            open.push(json!({"code": "sent-by-others", "message": format!(
-                "{n} of the records that were read appear in none of the given producer logs. Give the logs of all producers.")}));
+        readings.judge_copies(&sends, logs);
+        let n = readings.among;
+        if n > 0 && !sends.sent.is_empty() {
+            logs.ask("sent-by-others", format!(
+                "{n} of the records that were read appear in none of the given producer logs. Give the logs of all producers."));
+        } else if n > 0 && !logs.stored.is_empty() {
+            logs.ask("not-in-the-dumps", format!(
+                "{n} of the records that were read are in none of the dumps: these are older or incomplete, or the records are lost. Dump \
+                 all segments of the leaders again."));
         }
-        for row in rows {
+        for row in &mut logs.rows {
             let Act::Poll(records) = &mut row.act else { continue };
-            for (key, offset, value) in records {
+            for Seen { key, offset, value, .. } in records {
                 let place = (key.clone(), *offset);
                 let placed = sends.placed.get(&place).filter(|(printed, _)| printed == value);
                 let name = placed.map(|(_, name)| name);
@@ -203,9 +228,7 @@ impl Readings {
                 }
             }
         }
-        let mut strangers: Vec<_> = readings.strangers.into_iter().collect();
-        strangers.sort_unstable();
-        strangers
+        readings.strangers
     }
 
     /// Finds the send of a record, unless it was acknowledged at this place.
@@ -276,10 +299,10 @@ impl Readings {
     fn stranger(&mut self, record: (Place, Scalar), repeated: bool) {
         let ((key, offset), value) = &record;
         let mut name = value.clone();
-        if repeated || !self.strangers.insert((key.clone(), name.clone())) {
+        if repeated || self.strangers.contains_key(&(key.clone(), name.clone())) {
             name = Scalar::from(format!("{value}@{offset}"));
-            self.strangers.insert((key.clone(), name.clone()));
         }
+        self.strangers.insert((key.clone(), name.clone()), *offset);
         self.names.insert(record, name);
     }
 
@@ -298,8 +321,10 @@ impl Readings {
 
     /// A copy may be another producer's: certainly one that comes before everything that was acknowledged, and any where
     /// others sent as well, or where the copies are numbered from 0 as a producer numbers its records.
-    fn judge_copies(&mut self, sends: &Sends, open: &mut Vec<Value>) {
-        let copies = std::mem::take(&mut self.copies);
+    fn judge_copies(&mut self, sends: &Sends, logs: &mut Logs) {
+        let mut copies = std::mem::take(&mut self.copies);
+        // Their sequence numbers show whose they are.
+        copies.retain(|(place, _)| !logs.copies.contains_key(place));
         if copies.is_empty() {
             return;
         }
@@ -313,89 +338,10 @@ impl Readings {
         before.into_iter().for_each(|record| self.stranger(record, true));
         if others && !among.is_empty() {
             let n = among.len();
-            open.push(json!({"code": "copies-or-another-producer", "message": format!(
+            logs.ask("copies-or-another-producer", format!(
                 "{n} of the records that were read repeat what was sent once: they are copies, or the records of another producer. Give \
-                 the logs of all producers, or run each with its own --value-prefix.")}));
+                 the logs of all producers, or run each with its own --value-prefix."));
             among.into_iter().for_each(|record| self.stranger(record, true));
         }
     }
-}
-
-fn build(logs: Logs, strangers: Vec<(Scalar, Scalar)>, open: Vec<Value>) -> History {
-    let mut header = Header::default();
-    header.config.sub_via = vec![SubVia::Subscribe];
-    header.other.insert(SOURCE.into(), Format::Verifiable.as_str().into());
-    if !open.is_empty() {
-        header.other.insert(OPEN.into(), open.into());
-    }
-    let mut builder = HistoryBuilder::new(header);
-    let begin = logs.began.unwrap_or_default();
-    let mut push = |time: Option<i64>, process, kind, f, value, error, ext| {
-        let time = time.map(|t| t.saturating_sub(begin).saturating_mul(1_000_000));
-        let process = Some(Process::Client(process));
-        builder.push(&Event { index: 0, time, process, kind, f, value, error, ext });
-    };
-    // In which order they were sent is not known, nor by how many.
-    for ((key, value), process) in strangers.into_iter().zip(logs.processes..) {
-        let error = OpError {
-            code: "not-in-the-logs".into(),
-            message: "a producer whose log is missing sent this record".into(),
-        };
-        let mops = Payload::Mops(vec![Mop::Send { key, value, offset: None }]);
-        push(None, process, Kind::Info, F::Send, mops, Some(error), Map::new());
-    }
-    for Row { time, process, act } in logs.rows {
-        match act {
-            Act::Send { key, value, offset, error } => {
-                let (kind, offset) = match &error {
-                    // A program prints the error, and leaves the outcome to its reader.
-                    Some(error) if error.rules_out() => (Kind::Fail, None),
-                    Some(_) => (Kind::Info, None),
-                    None => (Kind::Ok, Some(offset)),
-                };
-                let place = offset.flatten().map(|offset| (key.clone(), offset));
-                let record_key = place.and_then(|place| logs.keyed.get(&place));
-                let ext = record_key.map(|name| ("record_key".into(), name.as_str().into()));
-                let mops = Payload::Mops(vec![Mop::Send { key, value, offset }]);
-                push(time, process, kind, F::Send, mops, error, ext.into_iter().collect());
-            }
-            Act::Poll(records) => {
-                let mut ext = Map::new();
-                if logs.sharing.contains(&process) {
-                    // A member of a share group has no position: each poll returns any records that nobody has.
-                    let keys: BTreeSet<String> = records.iter().map(|r| r.0.to_string()).collect();
-                    ext.insert("rebalance_log".into(), json!([{"keys": keys}]));
-                }
-                let mops = Payload::Mops(vec![poll(records, &logs.corrupt)]);
-                push(time, process, Kind::Ok, F::Poll, mops, None, ext);
-            }
-            Act::Subscribe(keys) => {
-                push(time, process, Kind::Ok, F::Subscribe, Payload::Keys(keys), None, Map::new());
-            }
-            Act::Other(f, value) => {
-                push(time, process, Kind::Ok, F::parse(f), Payload::Json(value), None, Map::new());
-            }
-            Act::Count(_) => {}
-        }
-    }
-    if logs.torn > 0 {
-        builder.mark_torn(logs.torn);
-    }
-    builder.finish()
-}
-
-fn poll(records: Vec<(Scalar, i64, Scalar)>, corrupt: &BTreeSet<(Scalar, i64)>) -> Mop {
-    let mut groups: Vec<(Scalar, Vec<Record>)> = Vec::new();
-    for (key, offset, value) in records {
-        let is_corrupt = !corrupt.is_empty() && corrupt.contains(&(key.clone(), offset));
-        let meta = is_corrupt.then(|| {
-            Box::new(RecordMeta { corrupt: Some("checksum".into()), ..RecordMeta::default() })
-        });
-        let record = Record { offset: Some(offset), value, meta };
-        match groups.last_mut().filter(|(k, _)| *k == key) {
-            Some((_, records)) => records.push(record),
-            None => groups.push((key, vec![record])),
-        }
-    }
-    Mop::Poll(Some(groups))
 }

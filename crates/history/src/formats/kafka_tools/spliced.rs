@@ -14,9 +14,15 @@ const OBJECT: &[u8] = b"{\"topic\":";
 pub(super) struct Spliced {
     begun: Vec<u8>,
     whole: Vec<u8>,
+    /// Whether records may begin in any way, because the user chose their format.
+    is_free: bool,
 }
 
 impl Spliced {
+    pub(super) fn new(is_free: bool) -> Self {
+        Spliced { is_free, ..Spliced::default() }
+    }
+
     /// Consumes a line, and returns the one that it completes: itself, a message, or the record that messages interrupted.
     /// It works on bytes because a block may end inside a character.
     pub(super) fn join<'a>(&'a mut self, line: &'a [u8]) -> &'a [u8] {
@@ -48,6 +54,9 @@ impl Spliced {
                 .find(|at| is_message(&line[*at..]))
                 .filter(|at| follows(*at, OBJECT)),
             // Nothing marks the end of a record in plain text, so only the one message that is known word for word counts.
+            _ if self.is_free => {
+                memmem::rfind(line, END.as_bytes()).filter(|at| !line[..*at].ends_with(b" | "))
+            }
             b'T' => {
                 memmem::rfind(line, END.as_bytes()).filter(|at| follows(*at, RECORD.as_bytes()))
             }
@@ -57,6 +66,6 @@ impl Spliced {
 }
 
 /// Whether this begins like a message of kcat, `% Reached end…`, or of librdkafka, `%3|1700000000.000|FAIL|…`.
-fn is_message(text: &[u8]) -> bool {
+pub(super) fn is_message(text: &[u8]) -> bool {
     matches!(text, [b'%', b' ', b'A'..=b'Z', ..] | [b'%', b'0'..=b'7', b'|', ..])
 }

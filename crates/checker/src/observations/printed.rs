@@ -1,0 +1,52 @@
+//! What the reader of printed files noted besides sends and polls.
+
+use super::{Op, Recorder, Recording};
+use crate::catalogue::{Entry, files};
+use perjury_history::printed::{Batch, Remark};
+use std::collections::BTreeMap;
+
+/// The batches of one replica in the order of its log, each with its row.
+pub(crate) type Dump = Vec<(usize, Batch)>;
+
+/// The remarks of a history.
+#[derive(Debug, Default)]
+pub(crate) struct Printed {
+    /// The dumps, in the order of their topic-partitions.
+    pub(crate) dumps: Vec<Dump>,
+    /// All other remarks with their rows.
+    pub(crate) remarks: Vec<(usize, Remark)>,
+    /// The first row that has the function of a remark and not its value.
+    pub(crate) unreadable: Option<usize>,
+}
+
+impl Printed {
+    pub(crate) fn has_aborted_reads(&self) -> bool {
+        self.remarks.iter().any(|(_, remark)| matches!(remark, Remark::AbortedRead(_)))
+    }
+
+    pub(super) fn read(history: &Recording<'_>) -> Printed {
+        let mut printed = Printed::default();
+        if !history.has_op(|op| op == Op::Remark) {
+            return printed;
+        }
+        let mut dumps: BTreeMap<(String, usize), Dump> = BTreeMap::new();
+        for row in history.rows_of_ops(|op| op == Op::Remark) {
+            match Remark::of(history, row).filter(|_| history.recorder == Recorder::Printed) {
+                Some(Remark::DumpedBatch(batch)) => {
+                    dumps.entry((batch.key.clone(), batch.replica)).or_default().push((row, batch));
+                }
+                Some(remark) => printed.remarks.push((row, remark)),
+                None => printed.unreadable = printed.unreadable.or(Some(row)),
+            }
+        }
+        Printed { dumps: dumps.into_values().collect(), ..printed }
+    }
+}
+
+impl Recording<'_> {
+    /// Whether a history of this kind can show the anomaly at all.
+    pub(crate) fn can_show(&self, entry: &Entry) -> bool {
+        let is_of_printed = || files::OF_PRINTED.iter().any(|one| one.name == entry.name);
+        entry.clause.is_of_clusters() && (self.recorder == Recorder::Printed || !is_of_printed())
+    }
+}

@@ -1,0 +1,93 @@
+//! # What it is
+//! Two batches in one log have the same producer id and epoch, and a common sequence number.
+//!
+//! # How it is found
+//! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
+//! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
+
+use super::Found;
+use crate::facts::Context;
+use crate::facts::tally::{Excuse, Standing, Tally};
+use perjury_history::Claim;
+use perjury_history::printed::Batch;
+use rustc_hash::FxHashMap;
+use std::collections::BTreeMap;
+
+const EXPIRED: &str = "A broker forgets a producer whose last record has a timestamp older than producer.id.expiration.ms, and then writes \
+                       its retry again (Kafka broker configuration, producer.id.expiration.ms).";
+const BEGAN_AGAIN: &str = "The producer began again at 0 with other records, as older clients do when its records were deleted and the broker \
+                           no longer knows it (KIP-360).";
+
+type Dumped<'a> = &'a (usize, Batch);
+
+/// The first batch and its repetition, with what explains it, by the topic-partition and the first offset of the repetition.
+pub(super) type Repetitions<'a> = BTreeMap<(&'a str, i64), ([Dumped<'a>; 2], Option<Excuse>)>;
+
+pub(super) fn repetitions<'a>(ctx: &Context<'a>) -> Repetitions<'a> {
+    let (mut all, kept) = (Repetitions::new(), ctx.promises.keeps_producers());
+    for dump in &ctx.history.printed.dumps {
+        // Of each producer its batches by their last sequence numbers, and its last timestamp.
+        let mut producers: FxHashMap<_, (BTreeMap<i64, Dumped<'_>>, Option<i64>)> =
+            FxHashMap::default();
+        let mut now = None;
+        for (at, own @ (_, batch)) in dump.iter().enumerate() {
+            now =
+                now.max(batch.timestamp).max(dump.get(at + 1).and_then(|(_, next)| next.timestamp));
+            let Some((producer, first)) =
+                batch.producer.zip(batch.sequence).filter(|_| !batch.control)
+            else {
+                continue;
+            };
+            let last = first.saturating_add(batch.last.saturating_sub(batch.first));
+            let (earlier, active) = producers.entry(producer).or_default();
+            let idle = now
+                .zip(std::mem::replace(active, batch.timestamp))
+                .map(|(now, then)| now.saturating_sub(then));
+            let before = earlier.range(first..).next().map(|(_, before)| *before);
+            let is_repeated = |(_, before): &Dumped<'_>| {
+                before.sequence <= Some(last) && before.last < batch.first
+            };
+            if let Some(before) = before.filter(is_repeated) {
+                let excuse = if idle >= Some(kept) {
+                    Some(Excuse::allowed(EXPIRED))
+                } else if ctx.history.lacks(Claim::OneClock) {
+                    Some(Excuse::unless(Claim::OneClock, EXPIRED))
+                } else {
+                    let is_new = first == 0 && batch.has_records_of(&before.1) == Some(false);
+                    (is_new && !ctx.history.claims.has(Claim::AllFaults))
+                        .then(|| Excuse::unless(Claim::AllFaults, BEGAN_AGAIN))
+                };
+                // The batches that follow are in sequence for a broker that had forgotten the others.
+                if excuse.is_some() {
+                    earlier.clear();
+                }
+                all.entry((&batch.key, batch.first)).or_insert(([before, own], excuse));
+            }
+            earlier.insert(last, own);
+            if last >= i32::MAX.into() {
+                earlier.clear();
+            }
+        }
+    }
+    all
+}
+
+pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for ((key, offset), (pair, excuse)) in repetitions(ctx) {
+        let place = (ctx.at_named(pair[1].0, key), Some(offset));
+        tally.add_at(Standing::of(excuse.as_ref()), 0, place, (pair, excuse));
+    }
+    Found::excused(tally, |[(first, before), (second, batch)]| {
+        let (id, epoch) = batch.producer.unwrap_or_default();
+        let text = format!(
+            "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer {id} in its epoch {epoch}.",
+            batch.file,
+            before.first,
+            batch.first,
+            batch.key,
+            batch.sequence.max(before.sequence).unwrap_or_default()
+        );
+        ctx.note(Some(&batch.key), Some(batch.first), [*first, *second], text)
+    })
+}

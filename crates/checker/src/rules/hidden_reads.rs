@@ -1,0 +1,49 @@
+//! # What it is
+//! A reader printed an offset at which a dump has an aborted record (`G1a`), or a transaction marker (`control-record-read`).
+//!
+//! # How it is found
+//! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each record that was
+//! printed. An aborted record is legal for a reader with `read_uncommitted`.
+
+use super::Found;
+use super::g1a::{UNCOMMITTED, UNSAID};
+use crate::facts::Context;
+use crate::facts::tally::{Excuse, Need, Standing, Tally};
+use perjury_history::IsolationLevel;
+use perjury_history::printed::{HiddenRead, Remark};
+
+pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (row, remark) in &ctx.history.printed.remarks {
+        let Remark::AbortedRead(read) = remark else { continue };
+        let of_all =
+            ctx.promises.isolation(ctx.history, *row).map(|is| is == IsolationLevel::ReadCommitted);
+        let excuse = match read.read_committed.or(of_all) {
+            Some(true) => None,
+            Some(false) => Some(Excuse::allowed(UNCOMMITTED)),
+            None => Some(Excuse::unless(Need::Isolation, UNSAID)),
+        };
+        let place = (ctx.at_named(*row, &read.key), Some(read.offset));
+        tally.add_at(Standing::of(excuse.as_ref()), 0, place, ((*row, read), excuse));
+    }
+    Found::excused(tally, |(row, HiddenRead { key, file, offset, marker, .. })| {
+        let text = format!(
+            "The reader of {file} received offset {offset} of {key}, although the dump has the ABORT marker of its transaction at offset {marker}."
+        );
+        ctx.note(Some(key), Some(*offset), [row], text)
+    })
+}
+
+pub(super) fn of_markers(ctx: &Context<'_>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (row, remark) in &ctx.history.printed.remarks {
+        let Remark::MarkerRead(read) = remark else { continue };
+        tally.add_at(true, 0, (ctx.at_named(*row, &read.key), Some(read.offset)), (*row, read));
+    }
+    Found::of(tally, |(row, HiddenRead { key, file, offset, .. })| {
+        let text = format!(
+            "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
+        );
+        ctx.note(Some(key), Some(*offset), [row], text)
+    })
+}

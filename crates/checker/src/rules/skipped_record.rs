@@ -1,0 +1,76 @@
+//! # What it is
+//! The output of a reader or a group lacks a record between two that it has, and the record was written.
+//!
+//! # How it is found
+//! The reader of printed files notes each gap that no logged seek explains. One case for each record in it that another file has, or
+//! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
+//! record.
+
+use super::Found;
+use super::jumps::KEYED;
+use crate::facts::Context;
+use crate::facts::tally::{Excuse, Need, Standing, Tally};
+use perjury_history::Claim;
+use perjury_history::printed::Remark;
+
+const UNLOGGED: &str = "The reader may have received the record without printing it, or another member of its group did.";
+const ABORTED: &str =
+    "The record may have been aborted, and the readers may differ in their isolation.level.";
+const REMOVED: &str = "Compaction or retention may have removed the record before this reader came by (Kafka topic configuration, cleanup.policy).";
+
+pub(super) fn run(ctx: &Context<'_>) -> Found {
+    let mut tally = Tally::new(ctx.options.examples_max);
+    for (row, remark) in &ctx.history.printed.remarks {
+        let Remark::PassedOver(passage) = remark else { continue };
+        let Some(id) = ctx.key_named(&passage.key).filter(|id| ctx.index.owns(*id)) else {
+            continue;
+        };
+        let key = ctx.index.key(id);
+        let is_complete = passage.complete || ctx.history.claims.has(Claim::AllPolls);
+        for place in key.index_from(passage.first)..key.index_from(passage.last.saturating_add(1)) {
+            let (slot, offset) = (key.picked_at(place), key.offset_at(place));
+            let is_lost =
+                ctx.lost().binary_search_by_key(&(id, slot), |lost| (lost.key, lost.slot)).is_ok();
+            if is_lost || !ctx.was_there_at(key, place) {
+                continue;
+            }
+            let excuse = match ctx.is_removing && ctx.may_be_empty(id, place, *row) {
+                true if !ctx.may_be_compacted => Some(Excuse::allowed(REMOVED)),
+                _ if !is_complete => Some(Excuse::unless(Need::Roles, UNLOGGED)),
+                _ if !passage.committed && ctx.promises.config.isolation_level.is_none() => {
+                    Some(Excuse::unless(Need::Isolation, ABORTED))
+                }
+                may_be_gone => may_be_gone.then(|| Excuse::unless(Need::CleanupPolicy, KEYED)),
+            };
+            let case = (*row, passage, (id, slot, offset), is_complete);
+            tally.add_at(
+                Standing::of(excuse.as_ref()),
+                0,
+                (ctx.at(*row, id), Some(offset)),
+                (case, excuse),
+            );
+        }
+    }
+    Found::excused(tally, |(row, passage, (id, slot, offset), is_complete)| {
+        let key = ctx.index.key(id);
+        let text = format!(
+            "The {} of {} skipped{} {}, which {}.",
+            if passage.application { "application" } else { "reader" },
+            passage.file,
+            if is_complete { "" } else { " or did not log" },
+            ctx.placed(id, slot, Some(offset)),
+            if key.first_read(slot).is_some() {
+                "the broker has"
+            } else {
+                "was acknowledged and is in no other file"
+            },
+        );
+        ctx.example(
+            id,
+            slot,
+            Some(offset),
+            key.first_read(slot).or(key.writer(slot)).into_iter().chain([row]),
+            text,
+        )
+    })
+}

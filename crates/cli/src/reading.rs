@@ -1,0 +1,103 @@
+//! The options that say how files are read, and which of them are two sides.
+
+use crate::exit::usage;
+use anyhow::Result;
+use perjury_checker::Options;
+use perjury_effects::Promise;
+use perjury_history::formats::{Column, FileRole, Format, Id, Pattern, Reading, TimeUnit};
+use perjury_history::printed::Sides;
+use perjury_history::{Claim, History};
+use std::path::PathBuf;
+
+/// How files are read.
+#[derive(clap::Args)]
+#[command(next_help_heading = "Files")]
+pub(crate) struct ReadingArgs {
+    /// Format of the input [default: recognised by its content].
+    #[arg(long)]
+    format: Option<Format>,
+    /// Layout of lines that show records: kcat's placeholders, such as '%t %p %o %s', or a regular expression. Repeatable.
+    ///
+    /// Its groups are named topic, partition, offset, key, value, value_size and id.
+    #[arg(long, allow_hyphen_values = true)]
+    pattern: Vec<Pattern>,
+    /// Column of a table that holds a field, such as offset=pos; value= leaves one out. Repeatable.
+    #[arg(long, value_name = "FIELD=NAME")]
+    column: Vec<Column>,
+    /// Who wrote a file and how, such as app.log=alone; without FILE=, all readers. Repeatable.
+    ///
+    /// alone: one consumer outside any group logged every record. group or group:NAME: these files have every record that one group
+    /// received. partial: only some records are logged. topic: all that the topic holds. producer: acknowledged sends. unused: left out.
+    /// read_committed or read_uncommitted: its isolation.level.
+    #[arg(long, value_name = "[FILE=]ROLE")]
+    role: Vec<FileRole>,
+    /// Unit of the times in another recorder's JSON or EDN: ns, us, ms or s [default: ns].
+    #[arg(long, value_name = "UNIT")]
+    time_unit: Option<TimeUnit>,
+}
+
+impl ReadingArgs {
+    /// How to read for a check with these options.
+    pub(crate) fn reading(&self, options: &Options) -> Reading {
+        let mut reading = Reading::from(self.format);
+        reading.patterns.clone_from(&self.pattern);
+        reading.columns.clone_from(&self.column);
+        reading.roles.clone_from(&self.role);
+        reading.time_unit = self.time_unit;
+        reading.sub_via.clone_from(&options.sub_via);
+        reading.whole_values = options.assumed().get(&Claim::WholeValues) == Some(&true);
+        reading
+    }
+}
+
+/// Two sides that are compared by id.
+#[derive(clap::Args)]
+#[command(next_help_heading = "Two sides")]
+pub(crate) struct SidesArgs {
+    /// What was sent: a list of ids, a table, a dump, or a tool's output. It is compared with the other files by id.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["format", "time_unit", "sub_via", "model", "save", "spark", "broker_log"])]
+    pub(crate) sent: Vec<PathBuf>,
+    /// What was received, in any of the same forms. Both are repeatable, and may be directories.
+    #[arg(long, value_name = "FILE", requires = "sent")]
+    pub(crate) received: Vec<PathBuf>,
+    /// What identifies a record: value, key, line, or a column or JSON field [default: the column id, else the value].
+    #[arg(long, value_name = "NAME", requires = "sent")]
+    id: Option<String>,
+    /// The same for the sending side alone.
+    #[arg(long, value_name = "NAME", requires = "sent")]
+    sent_id: Option<String>,
+    /// The same for the receiving side alone.
+    #[arg(long, value_name = "NAME", requires = "sent")]
+    received_id: Option<String>,
+    /// at-least-once, at-most-once or exactly-once, and order [default: exactly-once, and order if both sides have offsets].
+    #[arg(long, value_delimiter = ',', value_parser = perjury_app::promise, requires = "sent")]
+    promise: Vec<Promise>,
+}
+
+impl SidesArgs {
+    /// The history of the two sides, if there are any. `others` are further files of the receiving side.
+    pub(crate) fn read(&self, others: &[PathBuf], reading: &Reading) -> Result<Option<History>> {
+        if self.sent.is_empty() {
+            return Ok(None);
+        }
+        let received = [&self.received, others].concat();
+        if received.is_empty() {
+            return Err(usage("--sent needs the other side: give it with --received FILE"));
+        }
+        let id = |own: &Option<String>| {
+            own.as_deref().or(self.id.as_deref()).map(Id::from).unwrap_or_default()
+        };
+        let has = |promise: Promise| self.promise.contains(&promise);
+        let mut promised = Sides::default();
+        // Order alone says nothing of delivery, so the default stands.
+        promised.at_least_once =
+            !has(Promise::AtMostOnce) || has(Promise::AtLeastOnce) || has(Promise::ExactlyOnce);
+        promised.at_most_once =
+            !has(Promise::AtLeastOnce) || has(Promise::AtMostOnce) || has(Promise::ExactlyOnce);
+        promised.order = has(Promise::Order);
+        let sides = [(&self.sent[..], &id(&self.sent_id)), (&received[..], &id(&self.received_id))];
+        let promised = Some(promised).filter(|_| !self.promise.is_empty());
+        let history = perjury_intake::read_sides(sides, promised, reading, &std::env::temp_dir());
+        history.map(Some).map_err(|error| usage(error.to_string()))
+    }
+}

@@ -1,0 +1,323 @@
+//! Compares two sides by id: what was sent, and what a mirror, a migration or a sink made of it.
+
+mod matching;
+
+use matching::{Fate, Item, Matching};
+use perjury_history::formats::OPEN;
+use perjury_history::printed::Sides;
+use perjury_history::{Claim, Claims, History};
+use perjury_report::catalogue::files::{
+    MISSING_RECORD, REORDERED_RECORD, REPEATED_RECORD, SIDES_MODEL,
+};
+use perjury_report::catalogue::{Entry, Rules};
+use perjury_report::ledger::{Answer, FateOffsets, Fates, Ledger, PartitionLedger, Place, Spans};
+use perjury_report::report::{
+    Anomaly, Example, Judgement, ReasonDetail, Report, Sentence, Verdict,
+};
+use perjury_report::{phrases, words};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// What the report is made from.
+struct Comparison<'h> {
+    history: &'h History,
+    matching: Matching,
+    /// Whether the receiving side had caught up.
+    has_ended: bool,
+    /// Whether the two sides have an id in common, or nothing at all was received.
+    is_comparable: bool,
+}
+
+/// Checks the history of two sides; `None` for any other history. The report has no findings yet.
+pub fn check_sides(
+    history: &History,
+    claims: &Claims,
+    rules: &Rules,
+    examples_max: usize,
+) -> Option<Report> {
+    let (promised, matching) = (Sides::of(&history.header)?, Matching::of(history));
+    let is_comparable =
+        matching.received == 0 || matching.fates.iter().any(|one| one.arrival.is_some());
+    let open =
+        history.header.other.get(OPEN).and_then(|all| Vec::<ReasonDetail>::deserialize(all).ok());
+    let has_ended = claims.has(Claim::Ended) && !history.torn;
+    let is_comparable = is_comparable && open.as_ref().is_none_or(Vec::is_empty);
+    let sides = Comparison { history, matching, has_ended, is_comparable };
+    let mut report = Report::blank(SIDES_MODEL, history.operations(), history.len() as u64);
+    report.contract.name = name(promised);
+    report.reason_details = open.unwrap_or_default();
+    report.notes.extend(rules.note());
+    let kinds: [(&Entry, bool, Tell); 3] = [
+        (&MISSING_RECORD, promised.at_least_once, missing),
+        (&REPEATED_RECORD, promised.at_most_once, repeated),
+        (&REORDERED_RECORD, promised.order, reordered),
+    ];
+    for (entry, is_promised, tell) in
+        kinds.into_iter().filter(|(entry, ..)| rules.looks_for(entry.name))
+    {
+        let anomaly =
+            sides.anomaly((entry, tell), (is_promised, &report.contract.name), examples_max);
+        let verdict = if anomaly.violations > 0 { Verdict::Invalid } else { Verdict::Valid };
+        report.analyses.insert(entry.name.into(), verdict);
+        report.anomalies.extend((anomaly.count > 0).then(|| (entry.name.into(), anomaly)));
+    }
+    let ledger = sides.ledger();
+    sides.doubt(&ledger.fates, &mut report);
+    sides.conclude(ledger, rules, &mut report);
+    Some(report)
+}
+
+fn name(promised: Sides) -> String {
+    let delivery = match (promised.at_least_once, promised.at_most_once) {
+        (true, true) => Some("exactly-once"),
+        (true, false) => Some("at-least-once"),
+        (false, at_most_once) => at_most_once.then_some("at-most-once"),
+    };
+    words::list(&Vec::from_iter(delivery.into_iter().chain(promised.order.then_some("order"))))
+}
+
+/// What happened to a record, as the end of a sentence, with the arrival that proves it; nothing if it is no case.
+type Tell = fn(&Comparison<'_>, &Fate) -> Option<(String, Option<Item>)>;
+
+fn missing(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
+    sides.is_lost(fate).then(|| ("did not arrive".into(), None))
+}
+
+fn repeated(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
+    let (surplus, sent, received) = fate.repetition.filter(|_| sides.is_comparable)?;
+    let sent = if sent == 1 { "once".into() } else { format!("{sent} times") };
+    Some((
+        format!("was sent {sent} and arrived {received} times, again {}", sides.place(surplus)),
+        Some(surplus),
+    ))
+}
+
+fn reordered(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
+    let (own, other) = fate.arrival.zip(fate.swapped_with)?;
+    let (arrived, sent) =
+        if own.row > other.row { ("after", "later") } else { ("before", "earlier") };
+    let text = format!(
+        "arrived {}, {arrived} id {}, which was sent {sent}",
+        sides.place(own),
+        sides.id(other)
+    );
+    Some((text, Some(other)))
+}
+
+impl Comparison<'_> {
+    fn is_lost(&self, fate: &Fate) -> bool {
+        self.is_comparable && fate.arrival.is_none() && (self.has_ended || !fate.is_last)
+    }
+
+    fn id(&self, item: Item) -> String {
+        words::value(&self.history.value(item.id))
+    }
+
+    fn place(&self, item: Item) -> String {
+        let key = self.history.key(item.key);
+        item.offset
+            .map_or_else(|| format!("in {key}"), |offset| format!("at offset {offset} of {key}"))
+    }
+
+    fn anomaly(
+        &self,
+        (entry, tell): (&Entry, Tell),
+        (is_promised, promise): (bool, &str),
+        max: usize,
+    ) -> Anomaly {
+        let (mut examples, mut places) = (Vec::new(), BTreeMap::<_, (u64, Spans)>::new());
+        for fate @ Fate { sent, .. } in &self.matching.fates {
+            let Some((what, other)) = tell(self, fate) else { continue };
+            let (count, offsets) = places.entry(sent.key).or_default();
+            *count += 1;
+            sent.offset.into_iter().for_each(|offset| offsets.add(offset));
+            examples.extend((examples.len() < max.max(1)).then(|| {
+                Example {
+                    sentence: format!("Id {} {} {what}.", self.id(*sent), self.place(*sent)),
+                    key: Some(self.history.key(sent.key).to_string()),
+                    offset: sent.offset,
+                    value: Some(self.history.value(sent.id)),
+                    ops: [Some(*sent), fate.arrival, other]
+                        .iter()
+                        .flatten()
+                        .map(|one| one.row as u64)
+                        .collect(),
+                    fault: None,
+                    more: serde_json::Map::new(),
+                }
+            }));
+        }
+        let count = places.values().map(|(count, _)| count).sum();
+        let places = places.into_iter().map(|(key, (count, offsets))| Place {
+            key: self.history.key(key).to_string(),
+            count,
+            offsets: offsets.into(),
+        });
+        let (judgement, verb) = if is_promised {
+            (Judgement::Violation, "forbids")
+        } else {
+            (Judgement::Allowed, "allows")
+        };
+        Anomaly {
+            count,
+            violations: if is_promised { count } else { 0 },
+            judgement,
+            rule: format!(
+                "Delivery is held to {promise}, which {verb} this; --promise states something else."
+            ),
+            title: entry.title.into(),
+            analysis: entry.name.into(),
+            examples,
+            places: phrases::ranked(places.collect(), count),
+            harmless: false,
+        }
+    }
+
+    /// The fate of each record, by where it was sent.
+    fn ledger(&self) -> Ledger {
+        let mut pages: BTreeMap<_, (Fates, [Spans; 4])> = BTreeMap::new();
+        for fate in &self.matching.fates {
+            let (fates, spans) = pages.entry(fate.sent.key).or_default();
+            let (is_present, is_lost) = (fate.arrival.is_some(), self.is_lost(fate));
+            fates.acknowledged += 1;
+            fates.reordered += u64::from(fate.swapped_with.is_some());
+            let all = [
+                (is_present, &mut fates.present),
+                (is_lost, &mut fates.lost),
+                (!is_present && !is_lost, &mut fates.undetermined),
+                (fate.repetition.is_some() && self.is_comparable, &mut fates.duplicated),
+            ];
+            for ((_, count), spans) in
+                all.into_iter().zip(spans).filter(|((applies, _), _)| *applies)
+            {
+                *count += 1;
+                fate.sent.offset.into_iter().for_each(|offset| spans.add(offset));
+            }
+        }
+        let mut ledger = Ledger::default();
+        for (key, (fates, spans)) in pages {
+            let [present, lost, undetermined, duplicated] = spans.map(Into::into);
+            let offsets =
+                FateOffsets { present, lost, undetermined, duplicated, ..FateOffsets::default() };
+            ledger.fates += fates;
+            ledger.partitions.push(PartitionLedger {
+                key: self.history.key(key).to_string(),
+                fates,
+                offsets,
+            });
+        }
+        ledger.partitions.sort_by_cached_key(|page| words::natural(&page.key));
+        ledger
+    }
+
+    /// Adds what is undecided, and what a reader should know.
+    fn doubt(&self, fates: &Fates, report: &mut Report) {
+        let Matching { fates: all, strangers, .. } = &self.matching;
+        let reason = match (all.first(), strangers.first()) {
+            (None, _) => Some(("no-successful-send", "The sending side has no records.".into())),
+            (Some(first), Some(stranger)) if fates.present == 0 => Some((
+                "no-id-in-common",
+                format!(
+                    "The two sides have no id in common: one begins with {}, the other with {}. Say where the ids are with --id, or with --sent-id \
+                 and --received-id.",
+                    self.id(first.sent),
+                    self.id(*stranger)
+                ),
+            )),
+            _ if self.history.torn => Some((
+                "torn-history",
+                "The last line of a file is torn: records may be missing from it.".into(),
+            )),
+            _ if fates.undetermined > 0 && self.is_comparable => Some((
+                "not-read-to-the-end",
+                format!(
+                    "The last {} may still arrive. Export the receiving side again when it has caught up.",
+                    words::counted(fates.undetermined, "record", "records")
+                ),
+            )),
+            _ => None,
+        };
+        report
+            .reason_details
+            .extend(reason.map(|(code, message)| ReasonDetail { code: code.into(), message }));
+        if let Some(first) = strangers.first().filter(|_| self.is_comparable) {
+            let count = words::counted(
+                strangers.len() as u64,
+                "record that was received is",
+                "records that were received are",
+            );
+            report.notes.push(format!(
+                "{count} not on the sending side, such as id {} {}.",
+                self.id(*first),
+                self.place(*first)
+            ));
+        }
+        if fates.lost > 0 && all.iter().all(|fate| fate.arrival.is_some() || fate.is_last) {
+            let note = "Only the last records are missing. If the receiving side had not caught up, say so with --assume no-ended.";
+            report.notes.push(note.into());
+        }
+    }
+
+    fn conclude(&self, ledger: Ledger, rules: &Rules, report: &mut Report) {
+        let fates = ledger.fates;
+        report.reasons = report.reason_details.iter().map(|reason| reason.code.clone()).collect();
+        report.worst_first =
+            report.by_severity().into_iter().map(|(name, _)| name.into()).collect();
+        let doubt = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
+        report.verdict = report.analyses.values().copied().fold(doubt, Verdict::and);
+        let sent = words::counted(fates.acknowledged, "record", "records");
+        let damage = [
+            (fates.lost, "missing"),
+            (fates.duplicated, "repeated"),
+            (fates.reordered, "reordered"),
+            (fates.undetermined, "undetermined"),
+        ];
+        let damage = damage
+            .iter()
+            .filter(|(n, _)| *n > 0)
+            .map(|(n, how)| format!("{} {how}", words::count(*n)));
+        let records = match damage.collect::<Vec<_>>() {
+            none if none.is_empty() => format!("{sent} sent, and each received once"),
+            damage => format!("{sent} sent: {}", damage.join(", ")),
+        };
+        let promise = &report.contract.name;
+        report.headline = match (report.verdict, report.reason_details.first(), rules.note()) {
+            (Verdict::Invalid, ..) => {
+                format!("INVALID · {records} · violates {promise}")
+            }
+            (_, Some(reason), _) => format!("UNKNOWN · {}", reason.message.trim_end_matches('.')),
+            (.., Some(unchecked)) => {
+                format!("VALID · {} · {records}", unchecked.trim_end_matches('.'))
+            }
+            _ => format!("VALID · {records} · keeps {promise}"),
+        };
+        let received = words::count(self.matching.received);
+        let told = [
+            format!("What was promised: {promise}."),
+            format!("What was compared: the ids of {sent} sent and {received} received."),
+        ];
+        let plain = |text: String| Sentence { text, ops: Vec::new() };
+        let cases =
+            report.by_severity().into_iter().filter_map(|(_, anomaly)| anomaly.examples.first());
+        let cases =
+            cases.map(|case| Sentence { text: case.sentence.clone(), ops: case.ops.clone() });
+        report.story = told
+            .into_iter()
+            .map(plain)
+            .chain(cases)
+            .chain([plain(format!("In all, {records}."))])
+            .collect();
+        let arrived = words::count(fates.present);
+        let records = format!("{arrived} of {sent} arrived.");
+        report.answer = Some(Answer {
+            tone: phrases::tone(report.verdict, &fates),
+            records,
+            availability: None,
+            remedy: None,
+        });
+        (report.counts.acknowledged, report.counts.acknowledged_read) =
+            (fates.acknowledged, fates.present);
+        report.counts.polled_records = self.matching.received;
+        report.ledger = Some(ledger);
+    }
+}

@@ -1,0 +1,349 @@
+//! Reads files into [`Logs`], line by line or row by row, and refuses what would otherwise be dropped without a word.
+
+use super::cells::{Cells, NO_OFFSET};
+use super::ids::Id;
+use super::line::{self, Entry, Printed};
+use super::pattern::{self, Pattern};
+use super::seen::{Fidelity, Printer, Seen, named};
+use super::source::Source;
+use super::spliced::Spliced;
+use super::spread::Spread;
+use super::stream::Streams;
+use super::table::Table;
+use super::{Logs, Row, dump, prefix};
+use crate::formats::accounts::Counted;
+use crate::formats::reading::{Column, Field, Reading, Role};
+use crate::formats::{BYTE_ORDER_MARK, text_log};
+use crate::jsonl::ReadOptions;
+use crate::lines::{Lines, plain};
+use crate::read_error::{Fault, ReadError, ReadErrorKind, excerpt};
+use std::collections::BTreeSet;
+use std::io::BufRead;
+
+/// How many lines that were not understood are kept for a suggestion, and how many characters of each.
+const SAMPLE_MAX: usize = 2000;
+/// How many records the dumps may count in their batches without listing them.
+const UNLISTED_MAX: u64 = 5_000_000;
+
+/// The reader of the files of one run, or of one side.
+pub(super) struct Files<'a> {
+    pub(super) logs: Logs,
+    reading: &'a Reading,
+    options: &'a ReadOptions,
+    /// What identifies a record of a side. It takes the place of the value.
+    id: Option<&'a Id>,
+    /// The positions of the patterns, columns and roles that applied to something.
+    pub(super) applied: [BTreeSet<usize>; 3],
+    /// The lines of the current file that were not understood: all of them on a side, where they may be a list.
+    pub(super) others: Vec<String>,
+    unlisted: u64,
+}
+
+impl<'a> Files<'a> {
+    pub(super) fn new(reading: &'a Reading, options: &'a ReadOptions, id: Option<&'a Id>) -> Self {
+        let logs = Logs {
+            sources: vec![Source { name: "the dumps".into(), ..Source::default() }],
+            ..Logs::default()
+        };
+        Files {
+            logs,
+            reading,
+            options,
+            id,
+            applied: Default::default(),
+            others: Vec::new(),
+            unlisted: 0,
+        }
+    }
+
+    fn source(&mut self, name: &str, paths: &[&str]) -> usize {
+        let roles = self.reading.roles.iter().enumerate();
+        let own = roles.filter(|(_, one)| one.file.is_none() || paths.iter().any(|p| one.names(p)));
+        self.applied[2].extend(own.map(|(at, _)| at));
+        self.logs.sources.push(Source::new(name, paths, self.reading));
+        self.logs.sources.len() - 1
+    }
+
+    /// Reads the file at `path`, which reports call `name`. Returns whether it contributed anything, or was not meant to.
+    pub(super) fn read(
+        &mut self,
+        (path, name): (&str, &str),
+        source: &mut dyn BufRead,
+    ) -> Result<bool, ReadError> {
+        let io = |why| ReadErrorKind::Io(why).of_file(path);
+        let (own, begin, listings) =
+            (self.source(name, &[path]), self.logs.rows.len(), self.logs.listings.len());
+        self.others.clear();
+        if source.fill_buf().map_err(io)?.starts_with(BYTE_ORDER_MARK) {
+            source.consume(BYTE_ORDER_MARK.len());
+        }
+        let mut counted = Counted::new(source);
+        if self.logs.sources[own].role == Some(Role::Unused) {
+            std::io::copy(&mut counted, &mut std::io::sink()).map_err(io)?;
+            self.logs.sources[own].lines = counted.count();
+            return Ok(true);
+        }
+        let mut streams = Streams::new(own);
+        if let Some(table) = self.header(counted.fill_buf().map_err(io)?) {
+            self.table(&table, path, &mut counted, &mut streams)?;
+            self.logs.sources[own].lines = counted.count();
+            return Ok(self.logs.rows.len() > begin || self.id.is_some());
+        }
+        self.lines(path, &mut counted, &mut streams)?;
+        oldest_first(&mut self.logs.rows[begin..]);
+        let batches = self.logs.listings[listings..].iter().flat_map(|listing| &listing.batches);
+        self.unlisted = batches.fold(self.unlisted, |sum, one| sum.saturating_add(one.unlisted()));
+        if self.unlisted > UNLISTED_MAX {
+            let what =
+                format!("the dumps count more than {UNLISTED_MAX} records that they do not list");
+            return Err(ReadErrorKind::open(what, "Give fewer segments at a time").of_file(path));
+        }
+        // A client's messages must not make up for records that were not understood.
+        let has_place = |(pattern, _): (&Pattern, usize)| pattern.has(Field::Partition);
+        let has_unread = |source: &Source| {
+            source.has_other_lines
+                && (source.has_kcats_messages
+                    || pattern::suggested(&self.others).is_some_and(has_place))
+        };
+        let is_used = |source: &Source| {
+            !source.printers.is_empty() || (source.lines_used > 0 && !has_unread(source))
+        };
+        Ok(self.logs.sources[own..].iter().any(is_used))
+    }
+
+    /// Why the file that was just read contributed nothing, and whether it seems to hold records nevertheless.
+    pub(super) fn unused(&self, path: &str) -> (ReadError, bool) {
+        let Some(first) = self.others.first() else {
+            let advice = "Leave it out, or check the command that wrote it";
+            return (ReadErrorKind::open("it has no records", advice).of_file(path), false);
+        };
+        let what = format!(
+            "the format was not recognised: it begins with {:?}",
+            excerpt(first.trim()).to_string()
+        );
+        let suggested = pattern::suggested(&self.others);
+        let advice = match suggested {
+            Some((pattern, _)) => format!("If its lines show records, try --pattern '{}'; otherwise say --role FILE=unused", pattern.text),
+            None => "Describe its records with --pattern, such as '%t %p %o %s', or name a table's column with --column offset=NAME. \
+                     Records without offsets are compared with --sent and --received"
+                .into(),
+        };
+        let has_records = suggested.is_some_and(|(_, lines)| 2 * lines > self.others.len());
+        (ReadErrorKind::open(what, advice).of_file(path), has_records)
+    }
+
+    /// Refuses an option that applied to none of these files.
+    pub(super) fn check_applied(&self, files: &str) -> Result<(), ReadError> {
+        fn idle<'t, T>(all: &'t [T], applied: &BTreeSet<usize>) -> Option<&'t T> {
+            all.iter().enumerate().find(|(at, _)| !applied.contains(at)).map(|(_, one)| one)
+        }
+        let Reading { patterns, columns, roles, .. } = self.reading;
+        let what = if let Some(pattern) = idle(patterns, &self.applied[0]) {
+            format!(
+                "--pattern {:?} matches no line that Perjury does not read without it",
+                pattern.text
+            )
+        } else if let Some(column) = idle(columns, &self.applied[1]) {
+            format!("--column names {:?}, which no table has", column.name)
+        } else if let Some(file) = idle(roles, &self.applied[2]).and_then(|one| one.file.as_ref()) {
+            format!("--role names {file:?}, which is not among the files")
+        } else {
+            return Ok(());
+        };
+        Err(ReadErrorKind::open(what, "Correct the option, or leave it out").of_file(files))
+    }
+
+    fn header(&self, first: &[u8]) -> Option<Table> {
+        let Some(id) = self.id else {
+            return Table::find(first, &self.reading.columns, &[Field::Offset]);
+        };
+        let own = Column { field: Field::Id, name: id.column()?.into() };
+        let columns = [&self.reading.columns[..], &[own]].concat();
+        Table::find(first, &columns, &[Field::Id, Field::Value, Field::Offset])
+    }
+
+    fn table(
+        &mut self,
+        table: &Table,
+        path: &str,
+        source: &mut dyn BufRead,
+        streams: &mut Streams,
+    ) -> Result<(), ReadError> {
+        let columns = self.reading.columns.iter().enumerate();
+        let found = columns.filter(|(_, one)| one.name.is_empty() || table.has_column(&one.name));
+        self.applied[1].extend(found.map(|(at, _)| at));
+        let mut records: Vec<Seen> = Vec::new();
+        let used = table.read(path, source, &mut |cells| {
+            let record = self.record(cells, Printer::Table, Fidelity::Unsure)?;
+            Ok(record.map(|record| records.push(record)).is_some())
+        })?;
+        // The order of a table's rows is whatever its query or its user chose.
+        records.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
+        let source = &mut self.logs.sources[streams.source];
+        source.lines_used = used;
+        source.printers.insert(Printer::Table);
+        for record in records {
+            self.logs.add(streams, Printed::by(String::new(), Entry::Read(record)), false);
+        }
+        Ok(())
+    }
+
+    /// The record in these cells, with its name; nothing if they lack what identifies it.
+    fn record(
+        &self,
+        cells: &Cells<'_>,
+        by: Printer,
+        fidelity: Fidelity,
+    ) -> Result<Option<Seen>, Fault> {
+        let mut seen = cells.record(by, fidelity)?;
+        match (self.id, cells.0[Field::Id as usize]) {
+            (None, _) if seen.offset <= NO_OFFSET => return Ok(None),
+            (Some(_), Some(_)) => {
+                let named = |id: &str| Seen { value: id.trim().into(), fidelity, ..seen };
+                return Ok(cells.get(Field::Id).map(named));
+            }
+            _ => self.name(&mut seen)?,
+        }
+        Ok(Some(seen))
+    }
+
+    /// Replaces the text of a record by its name.
+    fn name(&self, seen: &mut Seen) -> Result<(), Fault> {
+        seen.value = match self.id {
+            Some(id) => id.of(seen)?,
+            None => named(&seen.value.to_string()),
+        };
+        Ok(())
+    }
+
+    fn lines(
+        &mut self,
+        path: &str,
+        source: &mut dyn BufRead,
+        streams: &mut Streams,
+    ) -> Result<(), ReadError> {
+        let limit = self.options.line_bytes_max;
+        let mut lines = Lines::new(source, limit);
+        let mut spliced = Spliced::new(self.id.is_some() || !self.reading.patterns.is_empty());
+        let (mut spread, mut waiting) = (Spread::default(), 0);
+        loop {
+            let number = lines.number + 1;
+            let at = |kind| ReadError { name: path.into(), line: number, column: 1, kind };
+            let Some(line) = lines.next_line().map_err(at)? else { break };
+            if spliced.waiting() > limit {
+                return Err(at(ReadErrorKind::LineTooLong { limit }));
+            }
+            let is_cut = spliced.waiting() > 0;
+            let bytes = spliced.join(line.bytes);
+            // Messages and values may be in any encoding.
+            let text = String::from_utf8_lossy(bytes);
+            if let Some(name) = prefix::heading(&text) {
+                self.logs.sources[streams.source].has_headings = true;
+                streams.turn_to(name, || self.source(name, &[path, name]));
+                continue;
+            }
+            let own = &mut self.logs.sources[streams.source];
+            own.lines += 1;
+            waiting += 1;
+            let Some(text) = spread.join(&text).filter(|_| own.role != Some(Role::Unused)) else {
+                continue;
+            };
+            let joined = std::mem::take(&mut waiting);
+            match self.parse(text) {
+                Ok(all) if all.is_empty() => self.pass(streams.source, text),
+                Ok(all) => {
+                    let is_object = text.starts_with('{');
+                    self.logs.sources[streams.source].lines_used +=
+                        if is_object { joined } else { 1 };
+                    all.into_iter().for_each(|printed| self.logs.add(streams, printed, is_cut));
+                }
+                Err(_) if !line.ended && !self.logs.rows.is_empty() => {
+                    self.logs.torn += bytes.len() as u64;
+                }
+                Err(fault) => return Err(fault.in_line(path, number, bytes)),
+            }
+            if self.logs.rows.len() as u64 > self.options.events_max {
+                return Err(at(ReadErrorKind::TooMany { limit: self.options.events_max }));
+            }
+        }
+        self.logs.torn += spliced.waiting() as u64;
+        Ok(())
+    }
+
+    /// Notes a line that says nothing that is understood.
+    fn pass(&mut self, source: usize, line: &str) {
+        let line = line.trim_end();
+        if line.is_empty() || super::spliced::is_message(line.as_bytes()) {
+            return;
+        }
+        self.logs.sources[source].has_other_lines = true;
+        if self.id.is_some() {
+            self.others.push(line.into());
+        } else if self.others.len() < SAMPLE_MAX {
+            self.others.push(plain(line).chars().take(SAMPLE_MAX).collect());
+        }
+    }
+
+    /// What a line says. Placeholders that fit all of it come before the known tools, and any other pattern after them.
+    fn parse(&mut self, line: &str) -> Result<Vec<Printed>, Fault> {
+        let text = plain(line);
+        let is_message = super::spliced::is_message(text.as_bytes()) || text.trim().is_empty();
+        let patterns = self.reading.patterns.iter().enumerate().filter(|_| !is_message);
+        let whole = |(at, one): (usize, &Pattern)| {
+            Some((at, 0, one.in_whole(&text)?, Printer::Formatted, one.fidelity))
+        };
+        let part = |(at, one): (usize, &Pattern)| {
+            let (from, cells) = one.in_part(&text)?;
+            Some((at, from, cells, prefix::logger(&text[..from]), Fidelity::Unsure))
+        };
+        let mut all = Vec::new();
+        let mut matched = patterns.clone().find_map(whole);
+        if matched.is_none() {
+            line::parse(line, &mut |printed| all.push(printed))?;
+            all.iter_mut().try_for_each(|printed| self.name_all(&mut printed.said))?;
+            matched = patterns.filter(|_| all.is_empty()).find_map(part);
+        }
+        if let Some((at, from, cells, by, fidelity)) = matched {
+            self.applied[0].insert(at);
+            let read = self.record(&cells, by, fidelity)?.map(Entry::Read);
+            all.extend(read.map(|said| Printed::by(prefix::process(&text[..from]), said)));
+        }
+        // Zero bytes are what a crash leaves of lines, unless they are in a value.
+        let is_binary = |printed: &Printed| match &printed.said {
+            Entry::Read(seen) => seen.fidelity != Fidelity::Bytes,
+            said => matches!(said, Entry::Dump(_)),
+        };
+        match text_log::hole(line.as_bytes()) {
+            Some(at) if at == 0 || !all.iter().any(is_binary) => {
+                Err(Fault { at, kind: ReadErrorKind::NotText("it contains a zero byte".into()) })
+            }
+            _ => Ok(all),
+        }
+    }
+
+    fn name_all(&self, said: &mut Entry) -> Result<(), Fault> {
+        match said {
+            Entry::Read(seen) | Entry::Acknowledged(seen) | Entry::GivenUp(seen, _) => {
+                self.name(seen)
+            }
+            Entry::Dump(line) => match &mut **line {
+                dump::Line::Record(listed) => {
+                    listed.records.iter_mut().try_for_each(|seen| self.name(seen))
+                }
+                _ => Ok(()),
+            },
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Reverses the rows of a file whose newest line comes first, as in exports from log collectors.
+fn oldest_first(rows: &mut [Row]) {
+    let times: Vec<i64> = rows.iter().filter_map(|row| row.time).collect();
+    let steps = |is_step: fn(&[i64]) -> bool| times.windows(2).filter(|pair| is_step(pair)).count();
+    if times.first() > times.last()
+        && steps(|pair| pair[0] > pair[1]) > steps(|pair| pair[0] < pair[1])
+    {
+        rows.reverse();
+    }
+}

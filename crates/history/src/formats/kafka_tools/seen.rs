@@ -1,0 +1,94 @@
+//! A record as somebody printed it. Printed is not stored: each one says how far its text can be trusted.
+
+use crate::event::Scalar;
+use crate::event_json::json_key;
+
+/// A topic-partition and an offset in it.
+pub(super) type Place = (Scalar, i64);
+
+/// How tools print a tombstone.
+pub(super) const NULL: &str = "null";
+
+/// Stands for a record key that is not printed. It may be any other record's, so compaction may remove its record.
+pub(super) const SOME_KEY: &str = "(not printed)";
+
+/// What printed a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Printer {
+    Producer,
+    Consumer,
+    ShareConsumer,
+    Kcat,
+    Rpk,
+    Console,
+    Dump,
+    /// The user's placeholders describe the whole line, as they do for `kcat -f`.
+    Formatted,
+    Table,
+    Application,
+    /// An application, in a warning or an error: such lines name only the records that went wrong.
+    Complaint,
+}
+
+/// How a printed value relates to the record's bytes, the most trustworthy first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Fidelity {
+    /// A tool wrote the bytes.
+    Bytes,
+    /// The same for bytes that are no text, which each tool garbles in its own way.
+    Binary,
+    /// It has the length of the bytes, or came from a tool, and may still have been converted.
+    Likely,
+    /// Nothing tells.
+    Unsure,
+    /// It is an object that was made of the bytes, or a part of them.
+    Rendered,
+    /// No value was printed.
+    Missing,
+}
+
+/// A printed record.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Seen {
+    pub(super) key: Scalar,
+    pub(super) offset: i64,
+    /// The whole text at first, and its name once it is in a row.
+    pub(super) value: Scalar,
+    pub(super) record_key: Option<Box<str>>,
+    /// The length of the stored value in bytes.
+    pub(super) size: Option<usize>,
+    /// Whether it has a delivery count, as only share groups keep one.
+    pub(super) is_shared: bool,
+    pub(super) by: Printer,
+    pub(super) fidelity: Fidelity,
+}
+
+impl Seen {
+    /// A record without a value.
+    pub(super) fn at(key: Scalar, offset: i64, by: Printer) -> Seen {
+        let (value, fidelity) = ("".into(), Fidelity::Missing);
+        Seen { key, offset, value, record_key: None, size: None, is_shared: false, by, fidelity }
+    }
+
+    /// The same record with a value.
+    pub(super) fn showing(self, text: &str, fidelity: Fidelity) -> Seen {
+        let is_odd = |c: char| c == '\u{fffd}' || (c.is_control() && !"\t\n\r".contains(c));
+        let size = self.size.or((fidelity == Fidelity::Bytes).then_some(text.len()));
+        let fidelity = match fidelity {
+            _ if !text.contains(is_odd) => fidelity,
+            Fidelity::Bytes => Fidelity::Binary,
+            _ => Fidelity::Rendered,
+        };
+        Seen { value: text.into(), size, fidelity, ..self }
+    }
+
+    pub(super) fn place(&self) -> Place {
+        (self.key.clone(), self.offset)
+    }
+}
+
+/// Normalises a value so that readers' records can be matched: printing loses trailing white space and everything after the
+/// first line.
+pub(super) fn named(text: &str) -> Scalar {
+    json_key(text.lines().next().unwrap_or_default().trim_end())
+}

@@ -1,0 +1,161 @@
+//! What is known of a file, or of the part of one below a heading: who printed it, and what its records can prove.
+
+use super::line::Entry;
+use super::seen::Printer;
+use crate::config::{IsolationLevel, SubVia};
+use crate::event::Scalar;
+use crate::formats::reading::{Reading, Role};
+use crate::printed::FileAccount;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The source of the processes that no single file stands for, such as the reader of all dumps.
+pub(super) const NOBODY: usize = 0;
+
+#[derive(Debug, Default)]
+pub(super) struct Source {
+    pub(super) name: String,
+    pub(super) role: Option<Role>,
+    pub(super) isolation: Option<IsolationLevel>,
+    /// Whether the user said that no consumer was in a group.
+    pub(super) is_assigned: bool,
+    pub(super) printers: BTreeSet<Printer>,
+    pub(super) lines: u64,
+    pub(super) lines_used: u64,
+    /// Whether parts of it are sources of their own.
+    pub(super) has_headings: bool,
+    /// Whether it has lines that are neither used nor messages of kcat.
+    pub(super) has_other_lines: bool,
+    /// Whether it has kcat's messages, which would report a group.
+    pub(super) has_kcats_messages: bool,
+    /// How many rebalances it reports.
+    pub(super) rebalances: u64,
+    /// How many other moves of consumers it reports.
+    pub(super) moves: u64,
+    /// Where consumers said that they seek; nothing if they did not name the offset.
+    pub(super) seeks: BTreeMap<Scalar, BTreeSet<Option<i64>>>,
+    /// Whether none of its values could be compared with another file's.
+    pub(super) is_by_offset: bool,
+}
+
+impl Source {
+    /// A source with what the user says of all files, and then of these paths.
+    pub(super) fn new(name: &str, paths: &[&str], reading: &Reading) -> Source {
+        let is_assigned = reading.sub_via == [SubVia::Assign];
+        let mut source = Source { name: name.into(), is_assigned, ..Source::default() };
+        let of_all = reading.roles.iter().filter(|one| one.file.is_none());
+        let own = paths.iter().flat_map(|path| reading.roles.iter().filter(|one| one.names(path)));
+        for one in of_all.chain(own) {
+            match &one.role {
+                Role::Isolation(level) => source.isolation = Some(*level),
+                role => source.role = Some(role.clone()),
+            }
+        }
+        source
+    }
+
+    /// Notes what a line shows about the file.
+    pub(super) fn note(&mut self, said: &Entry) {
+        match said {
+            Entry::Read(seen) | Entry::Acknowledged(seen) | Entry::GivenUp(seen, _) => {
+                self.printers.insert(seen.by);
+            }
+            Entry::Counted(by, _) => drop(self.printers.insert(*by)),
+            Entry::Dump(_) => drop(self.printers.insert(Printer::Dump)),
+            Entry::Shares | Entry::SharePoll { .. } | Entry::ShareAnswer(..) => {
+                self.printers.insert(Printer::ShareConsumer);
+            }
+            Entry::End { .. } => self.has_kcats_messages = true,
+            Entry::Rebalanced | Entry::Assigned(_) | Entry::Revoked(_) => self.rebalances += 1,
+            Entry::Reassigned => self.moves += 1,
+            Entry::Sought { key, to } => {
+                self.moves += 1;
+                let seeks = self.seeks.entry(key.clone()).or_default();
+                // A client names the end that it sought as soon as it has looked it up.
+                seeks.remove(&None);
+                seeks.insert(*to);
+            }
+            _ => {}
+        }
+        // Both kinds of verifiable consumers print records alike.
+        if self.printers.contains(&Printer::ShareConsumer) {
+            self.printers.remove(&Printer::Consumer);
+        }
+    }
+
+    /// Whether records that the consumer received may be missing from what this printer wrote here.
+    pub(super) fn is_application(&self, by: Printer) -> bool {
+        match (&self.role, by) {
+            (Some(Role::Topic), _) => false,
+            (Some(Role::Partial), _) => true,
+            (_, Printer::Formatted) => self.has_other_lines,
+            (_, by) => matches!(by, Printer::Table | Printer::Application | Printer::Complaint),
+        }
+    }
+
+    /// Whether this printer is known to have shared its partitions with nobody.
+    pub(super) fn is_alone(&self, by: Printer) -> bool {
+        let is_kcat = matches!(by, Printer::Kcat | Printer::Formatted) && !self.is_application(by);
+        match self.role {
+            None => {
+                self.is_assigned || (is_kcat && self.has_kcats_messages && self.rebalances == 0)
+            }
+            Some(Role::Alone | Role::Topic) => true,
+            Some(_) => false,
+        }
+    }
+
+    /// What it is called, and what it can prove.
+    pub(super) fn account(&self) -> FileAccount {
+        let mut kinds: Vec<&str> = self.printers.iter().map(|by| kind(*by)).collect();
+        kinds.dedup();
+        let taken_for = match (kinds.is_empty(), self.lines_used) {
+            (false, _) => kinds.join(" and "),
+            (true, 0) => "nothing that is checked".into(),
+            (true, _) => "a client's messages".into(),
+        };
+        let mut claims: Vec<&str> = self.printers.iter().map(|by| self.claim(*by)).collect();
+        claims.dedup();
+        let is_reader =
+            self.printers.iter().any(|by| !matches!(by, Printer::Producer | Printer::Dump));
+        if is_reader {
+            claims.extend(self.is_by_offset.then_some("identifies records by offset alone"));
+            claims.extend(self.isolation.map(|level| match level {
+                IsolationLevel::ReadCommitted => "was read with read_committed",
+                IsolationLevel::ReadUncommitted => "was read with read_uncommitted",
+            }));
+        }
+        claims.extend((!self.seeks.is_empty()).then_some("shows seeks"));
+        claims.extend((self.rebalances > 0).then_some("shows rebalances"));
+        let claims = claims.into_iter().map(str::to_owned).collect();
+        let (name, lines, lines_used) = (self.name.clone(), self.lines, self.lines_used);
+        FileAccount { name, taken_for, lines, lines_used, claims }
+    }
+
+    fn claim(&self, by: Printer) -> &'static str {
+        match (&self.role, by) {
+            (Some(Role::Producer), _) | (_, Printer::Producer) => "shows what was acknowledged",
+            (Some(Role::Topic), _) => "shows what the topic holds",
+            (_, Printer::Dump) => "shows what a replica stored",
+            (Some(Role::Group(_)), _) => "has all that a member of the stated group received",
+            (None, Printer::Complaint) => "may lack records that were received",
+            _ if self.is_alone(by) => "has all that a lone reader received",
+            _ if self.is_application(by) => "may lack records that were received",
+            _ => "has all that its reader received",
+        }
+    }
+}
+
+fn kind(by: Printer) -> &'static str {
+    match by {
+        Printer::Producer => "VerifiableProducer's log",
+        Printer::Consumer => "VerifiableConsumer's log",
+        Printer::ShareConsumer => "a share consumer's log",
+        Printer::Kcat => "kcat's output",
+        Printer::Rpk => "rpk's output",
+        Printer::Console => "a console consumer's output",
+        Printer::Dump => "a dump of segments",
+        Printer::Formatted => "lines of the pattern",
+        Printer::Table => "a table",
+        Printer::Application | Printer::Complaint => "an application's log",
+    }
+}
