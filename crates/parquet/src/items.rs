@@ -205,8 +205,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-const UNKNOWN_RECORDS: Flaw =
-    "it repeats records that no earlier item has, or more than its file size allows";
+const UNKNOWN_RECORDS: Flaw = "it repeats records that no earlier item has, or more than its file size allows. A run's segments cannot be filtered";
 
 /// The ids of the keys or values in an integer column and a text column, in the order of their items. `number` fails on text that
 /// is not UTF-8.

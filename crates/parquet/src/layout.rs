@@ -1,7 +1,7 @@
 //! Where a file has the columns of a history, and how it nests them.
 //!
-//! Programs that rewrite a file keep the names of its columns. But they wrap `item` in the standard three-level list, and many
-//! declare every field optional. Both change the definition levels, which are translated to those of [`crate::columns`].
+//! Programs that rewrite a file keep the names of its columns. But many declare every field optional, and earlier releases
+//! wrote `item` as a bare repeated group. That changes the definition levels, which are translated to those of [`crate::columns`].
 
 use crate::columns::Column;
 use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor, SchemaDescriptor};
@@ -29,10 +29,7 @@ fn name(column: &ColumnDescriptor) -> String {
 ///
 /// # Errors
 /// Which column is missing or different.
-pub(crate) fn find(
-    ours: &SchemaDescriptor,
-    file: &SchemaDescriptor,
-) -> Result<Vec<Layout>, String> {
+pub(crate) fn find(ours: &[ColumnDescPtr], file: &SchemaDescriptor) -> Result<Vec<Layout>, String> {
     let one = |ours: &ColumnDescPtr| {
         let wanted = name(ours);
         let at = file.columns().iter().position(|column| name(column) == wanted);
@@ -47,7 +44,7 @@ pub(crate) fn find(
         }
         Ok(Layout { at, levels: levels(ours, &found), found })
     };
-    ours.columns().iter().map(one).collect()
+    ours.iter().map(one).collect()
 }
 
 fn levels(ours: &ColumnDescriptor, found: &ColumnDescriptor) -> Vec<Option<i16>> {

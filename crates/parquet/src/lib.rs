@@ -5,7 +5,7 @@
 //! and −2 for the cluster. `type` and `f` use the same words. `extra` is a JSON object with the rare fields: `keys` or `json` (a
 //! value that is not made of micro-operations), `error`, `ext`.
 //!
-//! `item` lists the micro-operations in order. `what` says which fields apply:
+//! `item` lists the micro-operations in order, as a standard three-level list. `what` says which fields apply:
 //!
 //! | what | meaning | fields |
 //! |---|---|---|
@@ -18,14 +18,15 @@
 //! | 6 | the records of one key follow, and the first of them are those that polls of earlier rows returned | key, offset of the first, how many as value |
 //!
 //! An integer key or value is stored in `key` or `value`, text in `key_text` or `value_text`. The header of the native form is the
-//! file's metadata entry `perjury`, and `perjury.torn` counts the bytes of a torn last line that was dropped.
+//! file's metadata entry `perjury`, and `perjury.torn` counts the bytes of a torn last line that was dropped. The column `header`
+//! repeats both in the first row. [`write_whole_rows`] writes no items of kind 6.
 //!
 //! # Files that other programs have rewritten
-//! Columns are found by name, `item` may be a standard three-level list, and any field may be declared optional. Pages may be
-//! compressed with snappy, gzip or zstd. The metadata entries must have been kept: pyarrow does that, DuckDB only on request.
+//! Columns are found by name, `item` may be a bare repeated group, and any field may be declared optional. Pages may be
+//! compressed with snappy, gzip or zstd. Either the metadata entries or a text in `header` must have been kept.
 //!
 //! # Bounds
-//! Files are written without compression. The size of a file limits its number of rows and items ([`room`]) and the size of its
+//! Files are written with snappy. The size of a file limits its number of rows and items ([`room`]) and the size of its
 //! pages after decompression, so a hostile file costs memory in proportion to its size, whatever it declares.
 
 mod columns;
@@ -38,7 +39,7 @@ mod words;
 mod write;
 
 pub use read::read;
-pub use write::write;
+pub use write::{write, write_whole_rows};
 
 /// Rows and items that any file may have, whatever its size.
 const FREE: u64 = 1 << 21;

@@ -77,14 +77,15 @@ fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result
     let size = source.len();
     let file = ParquetMetaDataReader::new().parse_and_finish(&source)?;
     let ours = SchemaDescriptor::new(Arc::new(message()?));
-    let layouts = layout::find(&ours, file.file_metadata().schema_descr());
+    let (of_events, of_header) = ours.columns().split_at(column::HEADER);
+    let layouts = layout::find(of_events, file.file_metadata().schema_descr());
     let layouts = &layouts.map_err(|why| flaw(0, 0, why))?;
-    let mut state = begin(file.file_metadata())?;
-    state.again_left = fits(&file, size)?.saturating_mul(AGAIN_PER_ITEM);
+    let (left, source) = (fits(&file, size)?, Arc::new(source));
+    let mut state = begin(file.file_metadata(), || header_in_rows(&source, &file, of_header))?;
+    state.again_left = left.saturating_mul(AGAIN_PER_ITEM);
     let sizes = || file.row_groups().iter().map(rows_of);
     let rows: usize = sizes().sum();
     state.builder.reserve(rows);
-    let source = Arc::new(source);
     let open = |at, batch| {
         let group = file.row_group(at);
         let pages = |chunk: &_| pages::open(Arc::clone(&source), chunk, rows_of(group));
@@ -212,17 +213,42 @@ impl Chunks<'_> {
 
 /// Guessing the header could convict a cluster of what its settings allow, or take a part of a history for all of it.
 const NO_HEADER: &str = "its events are there, but its metadata entry perjury is missing: the header, with the settings that the \
-    verdict depends on. DuckDB, Polars and Spark drop it. In DuckDB, read it from the original with parquet_kv_metadata() and give \
-    it to COPY as (KV_METADATA {perjury: '…'})";
+    verdict depends on. DuckDB, Polars and Spark drop it. Keep the text that the column header has in the first row, in any row. Or, in \
+    DuckDB, read the entry from the original with parquet_kv_metadata() and give it to COPY as (KV_METADATA {perjury: '…'})";
 
-/// Reads the header.
-fn begin(metadata: &FileMetaData) -> Result<State, Bad> {
+/// The first text in the column `header`, which outlives the metadata when another program rewrites the file.
+fn header_in_rows(
+    source: &Arc<impl ChunkReader + 'static>,
+    file: &ParquetMetaData,
+    column: &[ColumnDescPtr],
+) -> Result<Vec<u8>, Bad> {
+    let missing = || flaw(0, 0, NO_HEADER);
+    let layouts =
+        &layout::find(column, file.file_metadata().schema_descr()).map_err(|_| missing())?;
+    for group in file.row_groups() {
+        let pages = |chunk: &_| pages::open(Arc::clone(source), chunk, rows_of(group));
+        let mut texts = Field::<ByteArrayType>::open(&Chunks { group, layouts, pages: &pages }, 0)?;
+        for from in (0..rows_of(group)).step_by(BATCH) {
+            texts.next(BATCH.min(rows_of(group) - from))?;
+            if let Some(header) = texts.rows.values.first() {
+                return Ok(header.data().to_vec());
+            }
+        }
+    }
+    Err(missing())
+}
+
+/// Reads the header from the metadata, or else from where `otherwise` finds it.
+fn begin(
+    metadata: &FileMetaData,
+    otherwise: impl FnOnce() -> Result<Vec<u8>, Bad>,
+) -> Result<State, Bad> {
     let entry = |key: &str| {
         let entries = metadata.key_value_metadata()?;
         entries.iter().find(|e| e.key == key)?.value.as_deref()
     };
-    let header = entry(HEADER).ok_or_else(|| flaw(0, 0, NO_HEADER))?;
-    let header = jsonl::read_header(header.as_bytes(), HEADER, &ReadOptions::default())
+    let header = entry(HEADER).map_or_else(otherwise, |text| Ok(text.into()))?;
+    let header = jsonl::read_header(header.as_slice(), HEADER, &ReadOptions::default())
         .map_err(|error| Bad { row: 0, item: 0, kind: error.kind })?;
     let mut builder = HistoryBuilder::new(header);
     if let Some(bytes) = entry(TORN) {

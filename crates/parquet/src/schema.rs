@@ -9,15 +9,20 @@ pub(crate) const MESSAGE: &str = "message history {
     required binary type (utf8);
     required binary f (utf8);
     optional binary extra (utf8);
-    repeated group item {
-        required int32 what;
-        optional int64 key;
-        optional binary key_text (utf8);
-        optional int64 offset;
-        optional int64 value;
-        optional binary value_text (utf8);
-        optional binary meta (utf8);
+    required group item (list) {
+        repeated group list {
+            required group element {
+                required int32 what;
+                optional int64 key;
+                optional binary key_text (utf8);
+                optional int64 offset;
+                optional int64 value;
+                optional binary value_text (utf8);
+                optional binary meta (utf8);
+            }
+        }
     }
+    optional binary header (utf8);
 }";
 
 /// The metadata entry that holds the header.
@@ -47,8 +52,8 @@ pub(crate) mod column {
     pub(in super::super) const VALUE: usize = 9;
     pub(in super::super) const VALUE_TEXT: usize = 10;
     pub(in super::super) const META: usize = 11;
-    /// How many columns there are.
-    pub(in super::super) const COUNT: usize = 12;
+    /// The last one, which files of earlier releases lack.
+    pub(in super::super) const HEADER: usize = 12;
 }
 
 /// The kinds of items.

@@ -25,13 +25,26 @@ const ITEMS: usize = 1 << 20;
 /// # Errors
 /// When the sink fails.
 pub fn write(history: &History, mut out: impl Write + Send) -> io::Result<()> {
-    write_with(history, &mut out, properties()).map_err(|error| match error {
+    write_with(history, &mut out, properties(), Group::new(history)).map_err(to_io)
+}
+
+/// As [`write`], but each poll has all its records and refers to no earlier row. The file is larger, and other programs can filter it.
+///
+/// # Errors
+/// When the sink fails.
+pub fn write_whole_rows(history: &History, mut out: impl Write + Send) -> io::Result<()> {
+    let group = Group { has_whole_rows: true, ..Group::new(history) };
+    write_with(history, &mut out, properties(), group).map_err(to_io)
+}
+
+fn to_io(error: ParquetError) -> io::Error {
+    match error {
         ParquetError::External(inner) => match inner.downcast::<io::Error>() {
             Ok(error) => *error,
             Err(other) => io::Error::other(other),
         },
         other => io::Error::other(other),
-    })
+    }
 }
 
 /// Without a type parameter the encoders are compiled once, and with this crate's optimisation.
@@ -39,6 +52,7 @@ fn write_with(
     history: &History,
     out: &mut (dyn Write + Send),
     properties: WriterProperties,
+    mut group: Group,
 ) -> Result<()> {
     let header = json(&history.header)?;
     let mut file = SerializedFileWriter::new(out, Arc::new(message()?), Arc::new(properties))?;
@@ -46,7 +60,6 @@ fn write_with(
     if history.torn {
         file.append_key_value_metadata(KeyValue::new(TORN.into(), history.torn_bytes.to_string()));
     }
-    let mut group = Group::new(history);
     let mut levels = 0;
     for row in 0..history.len() {
         group.push(history, row)?;
@@ -70,17 +83,22 @@ fn write_with(
 /// Ascending numbers are stored as differences, and repeated words in a dictionary.
 fn properties() -> WriterProperties {
     let mut properties = WriterProperties::builder()
-        .set_compression(Compression::UNCOMPRESSED)
+        .set_compression(Compression::SNAPPY)
         .set_statistics_enabled(EnabledStatistics::None)
         .set_offset_index_disabled(true)
         .set_created_by(concat!("perjury ", env!("CARGO_PKG_VERSION")).into());
     for name in ["time", "item.offset", "item.value"] {
-        let path = ColumnPath::from(name.split('.').map(str::to_owned).collect::<Vec<_>>());
+        let path = path(name);
         properties = properties
             .set_column_dictionary_enabled(path.clone(), false)
             .set_column_encoding(path, Encoding::DELTA_BINARY_PACKED);
     }
     properties.build()
+}
+
+/// The path of `time` or of `item.offset`.
+fn path(name: &str) -> ColumnPath {
+    ColumnPath::new(name.replace('.', ".list.element.").split('.').map(str::to_owned).collect())
 }
 
 /// The rows of a row group, until they are written.
@@ -98,6 +116,9 @@ struct Group {
     value: Column<i64>,
     value_text: Column<ByteArray>,
     meta: Column<ByteArray>,
+    header: Column<ByteArray>,
+    /// Whether records that earlier rows have are written again.
+    has_whole_rows: bool,
     /// The repetition level of the next item.
     rep: i16,
     /// How many records of each stretch of a log have been written so far.
@@ -142,6 +163,8 @@ impl Group {
         self.f.required(self.functions[usize::from(history.f_id(row))].clone());
         let extra = history.extra(row).map(|e| json(&described(e))).transpose()?;
         self.extra.optional(extra.map(text));
+        self.header
+            .optional((row == 0).then(|| json(&history.marked_header())).transpose()?.map(text));
         self.rep = 0;
         for mop in history.mops(row) {
             match mop {
@@ -182,7 +205,7 @@ impl Group {
     /// Begins the records of one key in a poll. Returns how many of them are stored in earlier rows.
     fn records(&mut self, group: RecordsRef<'_>) -> usize {
         let mut again = 0;
-        if let Some(place) = group.place() {
+        if let Some(place) = group.place().filter(|_| !self.has_whole_rows) {
             let (written, at) = (self.written[place.stretch as usize], place.at as usize);
             again = written.saturating_sub(at).min(group.len());
             self.continued.push((place.stretch, at + group.len()));
@@ -228,7 +251,7 @@ impl Group {
         &mut self,
         writer: &mut SerializedRowGroupWriter<'_, W>,
     ) -> Result<()> {
-        for at in 0..column::COUNT {
+        for at in 0..=column::HEADER {
             match at {
                 column::TIME => flush::<Int64Type, W>(writer, &mut self.time)?,
                 column::PROCESS => flush::<Int64Type, W>(writer, &mut self.process)?,
@@ -241,7 +264,8 @@ impl Group {
                 column::OFFSET => flush::<Int64Type, W>(writer, &mut self.offset)?,
                 column::VALUE => flush::<Int64Type, W>(writer, &mut self.value)?,
                 column::VALUE_TEXT => flush::<ByteArrayType, W>(writer, &mut self.value_text)?,
-                _ => flush::<ByteArrayType, W>(writer, &mut self.meta)?,
+                column::META => flush::<ByteArrayType, W>(writer, &mut self.meta)?,
+                _ => flush::<ByteArrayType, W>(writer, &mut self.header)?,
             }
         }
         Ok(())
@@ -382,11 +406,11 @@ mod tests {
                 .set_dictionary_page_size_limit(300)
                 .set_data_page_row_count_limit(rows);
             for name in ["time", "process", "item.what", "item.key", "item.offset", "item.value"] {
-                let path = name.split('.').map(str::to_owned).collect::<Vec<_>>();
-                properties = properties.set_column_encoding(ColumnPath::from(path), numbers);
+                properties = properties.set_column_encoding(path(name), numbers);
             }
             let mut bytes = Vec::new();
-            write_with(&before, &mut bytes, properties.build()).expect("memory takes it");
+            write_with(&before, &mut bytes, properties.build(), Group::new(&before))
+                .expect("memory takes it");
             let source = Bytes::from(bytes);
             let after = crate::read(source, "x", &ReadOptions::default());
             let after = after.unwrap_or_else(|e| panic!("{version:?}, {dictionary}, {rows}: {e}"));

@@ -40,6 +40,9 @@ pub(crate) enum Form {
     JepsenEdn,
     /// The same columns as Parquet. Lossless.
     Parquet,
+    /// Parquet whose rows refer to no others, so that other programs can filter them.
+    #[value(skip)]
+    WholeRows,
 }
 
 impl Form {
@@ -59,6 +62,7 @@ impl Form {
             Form::Jsonl => jsonl::write(history, &mut out)?,
             Form::JepsenEdn => edn::write_edn(history, &mut out)?,
             Form::Parquet => perjury_parquet::write(history, &mut out)?,
+            Form::WholeRows => perjury_parquet::write_whole_rows(history, &mut out)?,
         }
         out.flush()
     }
@@ -132,6 +136,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     progress::during("writing", quiet, || match args.segments {
         Some(events) => save_segments(&history, events, &args.into),
+        None if to == Form::Parquet => Form::WholeRows.save(&history, &args.into),
         None => to.save(&history, &args.into),
     })?;
     Ok(ExitCode::SUCCESS)

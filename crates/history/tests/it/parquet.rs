@@ -221,13 +221,13 @@ fn polls_that_repeat_records_and_continue_in_any_way_are_read_again() {
     }
 }
 
-/// The file without the metadata entry that makes it larger than its content.
-fn without_padding(bytes: &[u8]) -> Vec<u8> {
+/// The file without this metadata entry.
+fn without(key: &str, bytes: &[u8]) -> Vec<u8> {
     let all = Bytes::copy_from_slice(bytes);
     let metadata = ParquetMetaDataReader::new().parse_and_finish(&all).unwrap();
     let file = metadata.file_metadata();
     let mut entries = file.key_value_metadata().unwrap().clone();
-    entries.retain(|entry| entry.key != "perjury.padding");
+    entries.retain(|entry| entry.key != key);
     let (by, schema) = (file.created_by().map(str::to_owned), file.schema_descr_ptr());
     let file = FileMetaData::new(file.version(), file.num_rows(), by, Some(entries), schema, None);
     let metadata = ParquetMetaData::new(file, metadata.row_groups().to_vec());
@@ -257,7 +257,7 @@ fn a_row_that_repeats_more_than_its_file_may_is_refused_at_that_item() {
         builder.finish_row_shared(None, None, Kind::Ok, &F::Poll, None);
         let before = builder.finish();
         let bytes = written(&before);
-        let error = read(without_padding(&bytes)).unwrap_err();
+        let error = read(without("perjury.padding", &bytes)).unwrap_err();
         assert!(error.line == 2 && (2..times).contains(&error.column), "{error}");
         assert_eq!(read(bytes).unwrap().records_len(), before.records_len());
     }
@@ -352,4 +352,31 @@ fn pages_decompress_to_no_more_than_the_size_of_the_file_allows() {
             assert!(error.contains(why), "{name}: {error}");
         }
     }
+}
+
+#[test]
+fn files_are_compressed_and_have_the_standard_list() {
+    let file =
+        ParquetMetaDataReader::new().parse_and_finish(&Bytes::from(written(&plain(3)))).unwrap();
+    let columns = file.row_group(0).columns();
+    assert!(columns.iter().all(|one| one.compression() == parquet::basic::Compression::SNAPPY));
+    assert!(columns.iter().any(|one| one.column_path().string() == "item.list.element.offset"));
+}
+
+#[test]
+fn the_header_outlives_the_metadata() {
+    let mut history = plain(3);
+    history.header.seed = Some(7);
+    assert_eq!(native(&read(without("perjury", &written(&history))).unwrap()), native(&history));
+}
+
+#[test]
+fn whole_rows_can_be_read_without_those_before_them() {
+    let poll = r#"{"process":0,"type":"ok","f":"poll","value":[["poll",{"t-0":[[0,1],[1,2]]}]]}"#;
+    let polls = vec![serde_json::from_str::<Event>(poll).unwrap(); (1 << 16) + 1];
+    let (all, mut whole) = (history(&polls, Header::default()), Vec::new());
+    perjury_parquet::write_whole_rows(&all, &mut whole).unwrap();
+    let last = |bytes: &[u8]| read(with_groups(bytes, |mut groups| groups.split_off(1)));
+    assert_eq!(last(&whole).unwrap().event(0).value, polls[0].value);
+    assert!(last(&written(&all)).unwrap_err().to_string().contains("cannot be filtered"));
 }
