@@ -43,6 +43,7 @@ impl ReadingArgs {
         reading.patterns.clone_from(&self.pattern);
         reading.columns.clone_from(&self.column);
         reading.roles.clone_from(&self.role);
+        reading.threads = perjury_intake::cores();
         reading.time_unit = self.time_unit;
         reading.sub_via.clone_from(&options.sub_via);
         reading.whole_values = options.assumed().get(&Claim::WholeValues) == Some(&true);

@@ -67,6 +67,12 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
+    /// The source, after the last line that was yielded.
+    pub(crate) fn into_rest(mut self) -> R {
+        self.inner.consume(self.taken);
+        self.inner
+    }
+
     fn fill(&mut self) -> Result<&[u8], ReadErrorKind> {
         // Twice, since a borrow that is returned from inside the loop would outlive it.
         loop {

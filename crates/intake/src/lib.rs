@@ -9,7 +9,7 @@ mod segments;
 mod unpack;
 
 pub use archive::{MEMBERS_MAX, open_zip};
-pub use segments::{join_segments, read_run, read_segment};
+pub use segments::{cores, join_segments, read_run, read_segment};
 
 use perjury_history::formats::{self, Format, Id, Reading};
 use perjury_history::parts::SEGMENTS;

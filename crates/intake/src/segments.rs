@@ -15,13 +15,18 @@ use std::thread;
 /// The most segments that are read ahead while one is appended: appending does not keep up with more.
 const AHEAD_MAX: usize = 4;
 
+/// How many threads this process can run at once.
+pub fn cores() -> usize {
+    thread::available_parallelism().map_or(1, Into::into)
+}
+
 /// Reads the whole history of the run whose `history.jsonl` has this path. `name` is for messages.
 ///
 /// # Errors
 /// Reports the file and line that cannot be read.
 pub fn read_run(path: &Path, name: &str) -> Result<History, IntakeError> {
     let file = File::open(path).map_err(|source| IntakeError::Io { name: name.into(), source })?;
-    join_segments(lines(file, name)?, path, name)
+    join_segments(lines(file, name, cores())?, path, name)
 }
 
 /// Prepends a run's segments to `last`, the content of its `history.jsonl` at this path. If the segments are missing, the
@@ -49,7 +54,7 @@ pub(crate) fn joined<T: Send>(
     all: impl Iterator<Item = T>,
     read: impl Fn(T) -> Result<(History, String), IntakeError> + Sync,
 ) -> Result<Parts, IntakeError> {
-    let ahead = thread::available_parallelism().map_or(1, |cores| cores.get().min(AHEAD_MAX));
+    let ahead = cores().min(AHEAD_MAX);
     let (mut parts, read) = (Parts::default(), &read);
     thread::scope(|scope| {
         let mut unread = all.map(|one| scope.spawn(move || read(one)));
@@ -74,7 +79,7 @@ pub fn read_segment(folder: &Path, number: u64) -> Result<History, IntakeError> 
         let path = folder.join(relative);
         let name = path.display().to_string();
         match File::open(&path) {
-            Ok(file) if relative == &rows => return lines(file, &name),
+            Ok(file) if relative == &rows => return lines(file, &name, 1),
             Ok(file) => return Ok(perjury_parquet::read(file, &name, &ReadOptions::default())?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(source) => return Err(IntakeError::Io { name, source }),
@@ -84,7 +89,7 @@ pub fn read_segment(folder: &Path, number: u64) -> Result<History, IntakeError> 
     Err(IntakeError::NoHistory { name: folder.display().to_string(), what })
 }
 
-fn lines(file: File, name: &str) -> Result<History, IntakeError> {
-    let reader = BufReader::with_capacity(1 << 20, file);
-    Ok(jsonl::read(reader, name, &ReadOptions::default())?)
+fn lines(file: File, name: &str, threads: usize) -> Result<History, IntakeError> {
+    let mut reader = BufReader::with_capacity(1 << 20, file);
+    Ok(jsonl::read_on(&mut reader, name, threads, &ReadOptions::default())?)
 }

@@ -224,6 +224,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
     }
     let mut reading = args.reading.reading(&check_config.options_for(&Header::default()));
+    reading.threads = args.check_config.threads.unwrap_or(reading.threads);
     let given = [&args.paths[..], &args.sides.sent, &args.sides.received].concat();
     reading.named = given.iter().map(|path| path.display().to_string()).collect();
     let kept = args.keep.as_ref().map(|name| keep(args, name, &reading, &check_config.arguments));
@@ -243,9 +244,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
     if args.check_config.threads.is_none() {
-        let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         check_config.options.threads =
-            cores.min(1 + history.len().max(history.mops_len()) / EVENTS_A_THREAD);
+            reading.threads.min(1 + history.len().max(history.mops_len()) / EVENTS_A_THREAD);
     }
     let checking = Instant::now();
     let mut report = if args.exchange {

@@ -250,6 +250,13 @@ impl HistoryBuilder {
         self.polled.values.push(value.0);
     }
 
+    /// Appends a record with an offset, a value that is no negative number, and nothing else to the group that was begun.
+    #[inline]
+    pub(crate) fn plain_record(&mut self, offset: i64, value: i64) {
+        self.polled.offsets.push(offset);
+        self.polled.values.push(value);
+    }
+
     /// Appends all records of one key to the current poll, and returns their position in its log.
     pub(super) fn whole_group(&mut self, key: KeyId, records: Records<'_>) -> Option<Place> {
         self.full |= key.0 > KEY_MASK;
@@ -395,7 +402,7 @@ impl HistoryBuilder {
     }
 
     /// Saves the state that [`abandon_row`](Self::abandon_row) restores.
-    pub(super) fn begin_row(&mut self) {
+    pub(crate) fn begin_row(&mut self) {
         let h = &self.history;
         self.mark = Mark {
             mops: h.mops.len(),

@@ -18,6 +18,7 @@ pub(super) struct Copier<'a> {
     from: &'a History,
     pub(super) into: HistoryBuilder,
     keys: Vec<Option<KeyId>>,
+    values: FxHashMap<ValueId, ValueId>,
     extras: FxHashMap<u32, ExtraId>,
     /// For each stretch, the records that were copied before. Most polls repeat them, and need no comparison.
     matched: Vec<Matched>,
@@ -27,7 +28,14 @@ impl<'a> Copier<'a> {
     pub(super) fn new(from: &'a History, into: HistoryBuilder) -> Self {
         let (keys, matched) = (from.keys_len(), from.stretches_len());
         let (keys, matched) = (vec![None; keys], vec![Matched::default(); matched]);
-        Copier { from, into, keys, extras: FxHashMap::default(), matched }
+        Copier {
+            from,
+            into,
+            keys,
+            values: FxHashMap::default(),
+            extras: FxHashMap::default(),
+            matched,
+        }
     }
 
     #[inline]
@@ -36,7 +44,10 @@ impl<'a> Copier<'a> {
     }
 
     fn value(&mut self, value: ValueId) -> ValueId {
-        if ValueTable::is_plain(value.0) { value } else { self.into.value(&self.from.value(value)) }
+        if ValueTable::is_plain(value.0) {
+            return value;
+        }
+        *self.values.entry(value).or_insert_with(|| self.into.value(&self.from.value(value)))
     }
 
     #[inline]

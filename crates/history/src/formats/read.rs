@@ -262,7 +262,7 @@ fn one(
     };
     let mut history = match format {
         Format::Jsonl if is_spread => jsonl::spread::read(source, name, options),
-        Format::Jsonl => jsonl::read(source, name, options),
+        Format::Jsonl => jsonl::read_on(source, name, reading.threads, options),
         Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn => {
             return timed(crate::edn::read_numbered(source, name, options)?);
         }

@@ -27,6 +27,8 @@ pub struct Reading {
     pub whole_values: bool,
     /// The unit of the times in JSON and EDN of other recorders.
     pub time_unit: Option<TimeUnit>,
+    /// How many threads parse a native history; 0 is 1.
+    pub threads: usize,
 }
 
 impl From<Option<Format>> for Reading {

@@ -16,11 +16,13 @@ impl<'a> Cursor<'a> {
     }
 
     /// The text between two positions.
+    #[inline]
     pub(super) fn slice(&self, from: usize, to: usize) -> &'a str {
         self.text.get(from..to).unwrap_or_default()
     }
 
     /// The next byte that is not white space, not consumed; 0 at the end.
+    #[inline]
     pub(super) fn peek(&mut self) -> u8 {
         loop {
             match self.bytes.get(self.at) {
@@ -32,6 +34,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Consumes this byte if it is next.
+    #[inline]
     pub(super) fn eat(&mut self, byte: u8) -> bool {
         let found = self.peek() == byte && self.at < self.bytes.len();
         self.at += usize::from(found);
@@ -39,15 +42,48 @@ impl<'a> Cursor<'a> {
     }
 
     /// Consumes this byte or fails.
+    #[inline]
     pub(super) fn expect(&mut self, byte: u8) -> Result<(), Fault> {
-        if self.eat(byte) {
-            Ok(())
-        } else {
-            Err(self.unexpected(&format!("{:?}", char::from(byte))))
+        if self.eat(byte) { Ok(()) } else { Err(self.lacking("", byte)) }
+    }
+
+    #[cold]
+    fn lacking(&mut self, others: &str, byte: u8) -> Fault {
+        self.unexpected(&format!("{others}{:?}", char::from(byte)))
+    }
+
+    /// Consumes exactly these bytes if they are next.
+    #[inline(always)]
+    pub(super) fn literal<const N: usize>(&mut self, bytes: &[u8; N]) -> Option<()> {
+        (self.bytes.get(self.at..)?.first_chunk()? == bytes).then(|| self.at += N)
+    }
+
+    /// Consumes a number without a sign that is next, unless it has over 18 digits or a needless zero. The caller checks what follows.
+    #[inline(always)]
+    pub(super) fn digits(&mut self) -> Option<i64> {
+        let rest = self.bytes.get(self.at..)?;
+        let (mut number, mut len) = rest.first_chunk().map_or((0, 0), |eight| first_digits(*eight));
+        if len % 8 == 0 {
+            while let Some(digit @ b'0'..=b'9') = rest.get(len) {
+                number = number.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
+                len += 1;
+            }
         }
+        self.at += len;
+        (len == 1 || ((2..=18).contains(&len) && rest[0] != b'0')).then_some(number.cast_signed())
+    }
+
+    /// Takes these steps, which expect the layout of Perjury's own writer, or else consumes nothing.
+    #[inline(always)]
+    pub(super) fn attempt<T>(&mut self, steps: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        let mut ahead = Cursor { ..*self };
+        let read = steps(&mut ahead)?;
+        self.at = ahead.at;
+        Some(read)
     }
 
     /// The error for unexpected input here.
+    #[cold]
     pub(super) fn unexpected(&mut self, wanted: &str) -> Fault {
         self.peek();
         match self.slice(self.at, self.text.len()).chars().next() {
@@ -57,6 +93,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Consumes a comma or this closing byte; whether it was the comma.
+    #[inline]
     pub(super) fn more(&mut self, close: u8) -> Result<bool, Fault> {
         match self.peek() {
             b',' => {
@@ -67,7 +104,7 @@ impl<'a> Cursor<'a> {
                 self.at += 1;
                 Ok(false)
             }
-            _ => Err(self.unexpected(&format!("\",\" or {:?}", char::from(close)))),
+            _ => Err(self.lacking("\",\" or ", close)),
         }
     }
 
@@ -80,6 +117,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// A string; borrowed unless it has escapes.
+    #[inline]
     pub(super) fn string(&mut self) -> Result<Cow<'a, str>, Fault> {
         if self.peek() != b'"' {
             return Err(self.unexpected("a string"));
@@ -108,6 +146,7 @@ impl<'a> Cursor<'a> {
 
     /// An integer of at most 64 bits written without fraction and exponent; `None`, and nothing consumed, when the
     /// cursor is at another kind of value.
+    #[inline]
     pub(super) fn integer(&mut self) -> Option<i64> {
         self.peek();
         let negative = self.bytes.get(self.at) == Some(&b'-');
@@ -190,6 +229,19 @@ impl<'a> Cursor<'a> {
     }
 }
 
+/// The number with which eight bytes begin, and how many digits it has. All are handled at once: a loop would mispredict where it ends.
+#[inline(always)]
+fn first_digits(bytes: [u8; 8]) -> (u64, usize) {
+    const EACH: u64 = 0x0101_0101_0101_0101;
+    let digits = u64::from_le_bytes(bytes) ^ (EACH * 0x30);
+    // A byte above 9 gets its upper bit. A carry spoils only the bytes after it.
+    let len = ((digits.wrapping_add(EACH * 0x76) | digits) & (EACH * 0x80)).trailing_zeros() / 8;
+    let digits = digits.unbounded_shl(64 - 8 * len);
+    let pairs = (digits.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
+    let fours = (pairs.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
+    (fours.wrapping_mul(10_000 << 32 | 1) >> 32, len as usize)
+}
+
 /// Parses a whole JSON text that begins at `start` of its line.
 ///
 /// # Errors
@@ -201,4 +253,23 @@ pub(super) fn decode<T: serde::de::DeserializeOwned>(text: &str, start: usize) -
         let message = message.split(" at line ").next().unwrap_or_default().to_owned();
         if e.is_data() { Fault::field(at, message) } else { Fault::json(at, message) }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digits_are_read_as_integers_are() {
+        for number in ["9876543210123456789", "1000000000000000000", "0999999999999999999"] {
+            for (len, rest) in (0..=19).flat_map(|len| {
+                ["", "]", ":1234567", "/1234567", "é1234567"].map(|rest| (len, rest))
+            }) {
+                let text = format!("{}{rest}", &number[..len]);
+                let expected = Cursor::new(&text).integer().filter(|_| len <= 18).map(|n| (n, len));
+                let mut cursor = Cursor::new(&text);
+                assert_eq!(cursor.digits().map(|n| (n, cursor.at)), expected, "{text}");
+            }
+        }
+    }
 }

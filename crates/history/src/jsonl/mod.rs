@@ -1,9 +1,10 @@
 //! The native format: JSONL. The first line is the [`Header`], every other line is one event.
 //!
-//! The reader fills the columns directly: no line is parsed twice, and a row without extra fields needs no allocation. An
+//! The reader fills the columns directly: a row without extra fields needs no allocation. An
 //! incomplete last line, left by a recorder that was killed while writing, is dropped and reported. Any other defect is
 //! an error with line and column.
 
+mod chunks;
 mod cursor;
 mod row;
 pub(crate) mod spread;
@@ -52,10 +53,35 @@ pub fn read(
     name: &str,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
-    let mut lines = Lines::new(&mut source as &mut dyn BufRead, options.line_bytes_max);
-    let builder = HistoryBuilder::new(read_header_line(&mut lines, name)?);
-    let place = Place { index: 0, line: 1, time: i64::MIN };
-    read_rows(&mut lines, builder, name, place, true, options)
+    read_on(&mut source, name, 1, options)
+}
+
+/// As [`read`], with this many threads that parse. They change neither the result nor any error.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_on(
+    source: &mut dyn BufRead,
+    name: &str,
+    threads: usize,
+    options: &ReadOptions,
+) -> Result<History, ReadError> {
+    const CHUNK_BYTES: usize = 2 << 20;
+    let mut lines = Lines::new(source, options.line_bytes_max);
+    let mut builder = HistoryBuilder::new(read_header_line(&mut lines, name)?);
+    if threads > 1 {
+        let line = lines.number + 1;
+        return chunks::read(
+            lines.into_rest(),
+            builder,
+            (name, line),
+            (threads, CHUNK_BYTES),
+            options,
+        );
+    }
+    let mut order = Order { first: 0, last_time: i64::MIN, salvages: true };
+    read_rows(&mut lines, &mut builder, (name, 1), &mut order, options)?;
+    Ok(builder.finish())
 }
 
 /// Reads only the header.
@@ -94,41 +120,41 @@ pub fn read_stretch(
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
     let mut lines = Lines::new(&mut text as &mut dyn BufRead, options.line_bytes_max);
-    read_rows(&mut lines, HistoryBuilder::default(), name, place, false, options)
+    let mut builder = HistoryBuilder::default();
+    let mut order = Order { first: place.index, last_time: place.time, salvages: false };
+    read_rows(&mut lines, &mut builder, (name, place.line), &mut order, options)?;
+    Ok(builder.finish())
 }
 
-/// Reads the lines that are left as events. With `salvage`, a torn last line is left out and reported; otherwise it is an
-/// error.
+/// Reads the lines that are left as events. `first` is the number in its file of the line with which `lines` began.
 fn read_rows(
     lines: &mut Lines<&mut dyn BufRead>,
-    mut builder: HistoryBuilder,
-    name: &str,
-    place: Place,
-    salvage: bool,
+    builder: &mut HistoryBuilder,
+    (name, first): (&str, u64),
+    order: &mut Order,
     options: &ReadOptions,
-) -> Result<History, ReadError> {
+) -> Result<(), ReadError> {
     let mut reader = RowReader::default();
-    let mut order = Order { first: place.index, last_time: place.time };
     loop {
-        let number = place.line + lines.number;
+        let number = first + lines.number;
         let line = match lines.next_line() {
             Ok(Some(line)) => line,
-            Ok(None) => return Ok(builder.finish()),
+            Ok(None) => return Ok(()),
             Err(kind) => {
                 return Err(ReadError { name: name.into(), line: number, column: 1, kind });
             }
         };
         let fault = |f: Fault| f.in_line(name, number, line.bytes);
-        let parsed = match parse(&line, &mut reader, &mut builder) {
+        let parsed = match parse(&line, &mut reader, builder) {
             Ok(Some(parsed)) => parsed,
             Ok(None) => continue,
-            Err(_) if salvage && !line.ended => {
+            Err(_) if order.salvages && !line.ended => {
                 builder.mark_torn(line.bytes.len() as u64);
-                return Ok(builder.finish());
+                return Ok(());
             }
             Err(f) => return Err(fault(f)),
         };
-        order.append(&parsed, &mut builder, options).map_err(fault)?;
+        order.append(&parsed, builder, options).map_err(fault)?;
     }
 }
 
@@ -138,6 +164,8 @@ struct Order {
     first: u64,
     /// The latest time so far.
     last_time: i64,
+    /// Whether a torn last line is left out and reported, and is no error.
+    salvages: bool,
 }
 
 impl Order {
@@ -212,8 +240,8 @@ fn check_order(
         return Err(Fault { at, kind: ReadErrorKind::Index { expected, found } });
     }
     // An imported history keeps its original times: their order is judged with everything else.
-    let ours = !builder.so_far().header.other.contains_key(SOURCE);
-    if let Some((time, at)) = parsed.time.filter(|(t, _)| ours && *t < last_time) {
+    let is_ours = || !builder.so_far().header.other.contains_key(SOURCE);
+    if let Some((time, at)) = parsed.time.filter(|(t, _)| *t < last_time && is_ours()) {
         return Err(Fault { at, kind: ReadErrorKind::ReversedTime { time, before: last_time } });
     }
     Ok(())

@@ -47,6 +47,56 @@ struct Fields {
     seen: u8,
 }
 
+impl Fields {
+    fn read_value(
+        &mut self,
+        c: &mut Cursor<'_>,
+        builder: &mut HistoryBuilder,
+    ) -> Result<(), Fault> {
+        self.value_early = self.f.is_none();
+        match &self.f {
+            Some(f) if mops(c, f, builder)? => {}
+            _ => self.value = Some(c.skip()?),
+        }
+        Ok(())
+    }
+}
+
+/// The fields before the value of a send or a poll as Perjury's recorder writes them, which need no names to be compared.
+#[inline(always)]
+fn usual_head(c: &mut Cursor<'_>) -> Option<Fields> {
+    c.literal(br#"{"index":"#)?;
+    let (index_at, index) = (c.at, c.digits()?);
+    c.literal(br#","time":"#)?;
+    let (time_at, time) = (c.at, c.digits()?);
+    c.literal(br#","process":"#)?;
+    let process = u32::try_from(c.digits()?).ok().filter(|number| *number <= PROCESS_MAX)?;
+    let kind = c.literal(br#","type":"invoke","f":"#).map(|()| Kind::Invoke);
+    let kind = kind.or_else(|| c.literal(br#","type":"ok","f":"#).map(|()| Kind::Ok))?;
+    let f = c.literal(br#""send","value":"#).map(|()| F::Send);
+    let f = f.or_else(|| c.literal(br#""poll","value":"#).map(|()| F::Poll))?;
+    Some(Fields {
+        index: Some((index.cast_unsigned(), index_at)),
+        time: Some((time, time_at)),
+        process: Some(Process::Client(process)),
+        kind: Some(kind),
+        f: Some(f),
+        // These five and the value.
+        seen: 0b11_1111,
+        ..Fields::default()
+    })
+}
+
+/// `[offset,value]` of two plain numbers.
+#[inline(always)]
+fn usual_record(c: &mut Cursor<'_>) -> Option<(i64, i64)> {
+    c.literal(b"[")?;
+    let offset = c.digits()?;
+    c.literal(b",")?;
+    let value = c.digits()?;
+    c.literal(b"]").map(|()| (offset, value))
+}
+
 impl RowReader {
     /// Parses a line. The micro-operations go to the builder; on a fault they are dropped again.
     pub(super) fn read(
@@ -63,16 +113,20 @@ impl RowReader {
 
     fn read_inner(&mut self, line: &str, builder: &mut HistoryBuilder) -> Result<Parsed, Fault> {
         let mut c = Cursor::new(line);
-        let mut fields = Fields::default();
         self.others.clear();
-        c.expect(b'{')?;
-        if !c.eat(b'}') {
-            loop {
-                self.field(&mut c, &mut fields, builder)?;
-                if !c.more(b'}')? {
-                    break;
-                }
-            }
+        let head = c.attempt(usual_head);
+        let is_usual = head.is_some();
+        let mut fields = head.unwrap_or_default();
+        let mut goes_on = if is_usual {
+            fields.read_value(&mut c, builder)?;
+            c.more(b'}')?
+        } else {
+            c.expect(b'{')?;
+            !c.eat(b'}')
+        };
+        while goes_on {
+            self.field(&mut c, &mut fields, builder)?;
+            goes_on = c.more(b'}')?;
         }
         let end = c.at;
         c.peek();
@@ -147,12 +201,7 @@ impl RowReader {
             }
             "value" => {
                 once(&mut fields.seen, 32, "value", name_at)?;
-                // In the order of our own writer the function is known here.
-                fields.value_early = fields.f.is_none();
-                match &fields.f {
-                    Some(f) if mops(c, f, builder)? => {}
-                    _ => fields.value = Some(c.skip()?),
-                }
+                fields.read_value(c, builder)?;
             }
             "error" => {
                 once(&mut fields.seen, 64, "error", name_at)?;
@@ -312,6 +361,10 @@ fn send(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault> {
     c.expect(b',')?;
     let key = key(c, builder)?;
     c.expect(b',')?;
+    if let Some((offset, value)) = c.attempt(usual_record) {
+        builder.mop_send_done(key, ValueId(value), Some(offset));
+        return Ok(());
+    }
     if !c.eat(b'[') {
         let value = value(c, builder)?;
         builder.mop_send_open(key, value);
@@ -343,8 +396,11 @@ fn polled(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault>
             c.at += 1;
             if !c.eat(b']') {
                 loop {
-                    record(c, builder).map_err(|f| f.within("in a record"))?;
-                    if !c.more(b']')? {
+                    match c.attempt(usual_record) {
+                        Some((offset, value)) => builder.plain_record(offset, value),
+                        None => record(c, builder).map_err(|f| f.within("in a record"))?,
+                    }
+                    if c.literal(b",").is_none() && !c.more(b']')? {
                         break;
                     }
                 }

@@ -41,7 +41,8 @@ pub(crate) fn read(
         None => Err(Fault { at: 0, kind: ReadErrorKind::BadHeader("it is incomplete".into()) }),
     };
     let mut builder = HistoryBuilder::new(header.map_err(|fault| forms.error(fault))?);
-    let (mut reader, mut order) = (RowReader::default(), Order { first: 0, last_time: i64::MIN });
+    let (mut reader, mut order) =
+        (RowReader::default(), Order { first: 0, last_time: i64::MIN, salvages: false });
     while let Some(text) = forms.next_form()? {
         reader
             .read(text, &mut builder)
