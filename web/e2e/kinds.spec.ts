@@ -490,3 +490,11 @@ test("a dark page is printed light, and its picture can be read as a file", asyn
   // Otherwise the halo of a label covers its letters.
   await expect(page.getByText("acknowledged", { exact: true })).toHaveCSS("paint-order", "stroke");
 });
+
+test("two sides begin with their files, and their ledger counts what was reordered", async ({ page }) => {
+  const files = [{ name: "<b>ids.txt", taken_for: "a list of ids", lines: 1200, lines_used: 1199, claims: [] }];
+  const report = { ...REPORT, model: "sides", files, ledger: { ...LEDGER, reordered: 17, partitions: [] } };
+  await open(page, "complete", [], { report });
+  await expect(page.getByTestId("files")).toContainText("<b>ids.txta list of ids1,199 of 1,200");
+  await expect(page.locator(".ledger")).toContainText("Reordered17");
+});

@@ -67,7 +67,7 @@ enum Command {
     /// Test an application: crash it at every point that matters, and check what it made of its input.
     App(Box<commands::app::Args>),
     /// Check a history: a file, a run directory, or - for standard input.
-    Check(commands::check::Args),
+    Check(Box<commands::check::Args>),
     /// List the runs of a store, newest first, with what each has lost.
     Runs(commands::runs::Args),
     /// Open the report of a run in a browser.

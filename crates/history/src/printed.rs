@@ -68,7 +68,7 @@ pub enum Remark {
     DumpedBatch(Batch),
     /// Records that a reader's output lacks between two that it has.
     PassedOver(Passage),
-    /// A reader printed a record that a dump shows as aborted.
+    /// A reader printed a record that a dump shows as aborted, or in an open transaction.
     AbortedRead(HiddenRead),
     /// A reader printed what a dump shows as a transaction marker.
     MarkerRead(HiddenRead),
@@ -194,8 +194,8 @@ pub struct HiddenRead {
     pub file: String,
     /// The offset.
     pub offset: i64,
-    /// The offset of the marker that ended the transaction.
-    pub marker: i64,
+    /// The offset of the marker that ended the transaction, unless the dump ends before it.
+    pub marker: Option<i64>,
     /// Whether the reader used `read_committed`, if the user said that of its file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_committed: Option<bool>,

@@ -132,7 +132,7 @@ impl ReadErrorKind {
 
     /// The error for a whole file.
     pub(crate) fn of_file(self, name: &str) -> ReadError {
-        ReadError { name: name.into(), line: 0, column: 0, kind: self }
+        ReadError { name: name.into(), line: 1, column: 1, kind: self }
     }
 
     fn own_advice(&self) -> &str {
@@ -200,7 +200,7 @@ impl ReadErrorKind {
         match (self, line) {
             (ReadErrorKind::Parquet(_), 0) => ", the whole file".into(),
             (ReadErrorKind::Parquet(_), row) => format!(", row {row}, item {column}"),
-            (_, 0) => String::new(),
+            (ReadErrorKind::Open { .. }, 1) => String::new(),
             _ => format!(", line {line}, column {column}"),
         }
     }

@@ -52,6 +52,8 @@ pub(crate) enum Need {
     TransactionTimeout,
     /// Who wrote printed files, and how.
     Roles,
+    /// How a transaction ended that is open in a dump.
+    LaterDump,
 }
 
 impl From<Claim> for Need {

@@ -24,6 +24,7 @@ impl CoverageCheck {
             Need::CleanupPolicy => "superseded-or-lost",
             Need::Start => "start-not-stated",
             Need::Roles => "roles-not-stated",
+            Need::LaterDump => "dump-incomplete",
             _ => "claim-missing",
         };
         if !self.needs.insert(need) {
@@ -141,6 +142,7 @@ fn question(entry: &Entry, need: Need, cases: u64) -> String {
         Need::Roles => "the broker has the records, and an application skipped them unless its log is incomplete. Say which with --role \
                         FILE=alone, FILE=group or FILE=partial"
             .into(),
+        Need::LaterDump => "the dump ends before the transaction does. Dump the segments again".into(),
         Need::Isolation => setting(
             "what consumers are shown",
             "isolation.level=read_committed, or read_uncommitted",

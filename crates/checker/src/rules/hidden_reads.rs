@@ -12,6 +12,8 @@ use crate::facts::tally::{Excuse, Need, Standing, Tally};
 use perjury_history::IsolationLevel;
 use perjury_history::printed::{HiddenRead, Remark};
 
+const OPEN: &str = "The transaction may have been committed after the dump was made.";
+
 pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for (row, remark) in &ctx.history.printed.remarks {
@@ -19,7 +21,8 @@ pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
         let of_all =
             ctx.promises.isolation(ctx.history, *row).map(|is| is == IsolationLevel::ReadCommitted);
         let excuse = match read.read_committed.or(of_all) {
-            Some(true) => None,
+            Some(true) => read.marker.is_none().then(|| Excuse::unless(Need::LaterDump, OPEN)),
+            _ if read.marker.is_none() => continue,
             Some(false) => Some(Excuse::allowed(UNCOMMITTED)),
             None => Some(Excuse::unless(Need::Isolation, UNSAID)),
         };
@@ -27,8 +30,11 @@ pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
         tally.add_at(Standing::of(excuse.as_ref()), 0, place, ((*row, read), excuse));
     }
     Found::excused(tally, |(row, HiddenRead { key, file, offset, marker, .. })| {
+        let end = marker.map_or("no marker for its transaction".into(), |at| {
+            format!("the ABORT marker of its transaction at offset {at}")
+        });
         let text = format!(
-            "The reader of {file} received offset {offset} of {key}, although the dump has the ABORT marker of its transaction at offset {marker}."
+            "The reader of {file} received offset {offset} of {key}, although the dump has {end}."
         );
         ctx.note(Some(key), Some(*offset), [row], text)
     })

@@ -140,11 +140,7 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
         Clause::TimeLookup => ruling(Violation, TIME_LOOKUP),
         Clause::GroupOwnership | Clause::GroupFencing => ruling(Violation, membership(clause)),
         Clause::Assignment => ruling(Violation, ASSIGNMENT),
-        Clause::Specification => ruling(
-            Violation,
-            "A partition is one log that consumers read in order, and a group has one committed offset in it. Only retries, elections, \
-             aborts, removals, seeks and rebalances change what clients see (Kafka design).",
-        ),
+        Clause::Specification => ruling(Violation, SPECIFICATION),
         Clause::LastValue => last_value(p),
         Clause::Deletion => deletion(),
         Clause::Fencing => ruling(
@@ -164,6 +160,9 @@ fn promise(p: &Promises, clause: Clause) -> Rule {
 
 const TRANSACTION_TIMEOUT: &str = "The coordinator aborts a transaction that is open for longer than transaction.timeout.ms (Kafka \
                                    producer configuration, transaction.timeout.ms).";
+
+const SPECIFICATION: &str = "A partition is one log that consumers read in order, and a group has one committed offset in it. Only retries, elections, \
+             aborts, removals, seeks and rebalances change what clients see (Kafka design).";
 
 const LOG_ORDER: &str = "A broker appends each batch at the end of its log, with the next offsets (Kafka implementation, log).";
 

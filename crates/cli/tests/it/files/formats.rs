@@ -23,6 +23,8 @@ fn a_file_that_contributes_nothing_is_named() {
         json!(lines),
         json!([["notes.txt", 0, 1], ["p.err", 0, 0], ["p.log", 3, 3], ["t.csv", 4, 4]])
     );
+    desk.put("both.log", &format!("==> p.log <==\n{}==> out.txt <==\nbills 0 0 a\n", producer()));
+    desk.refuses("both.log", "out.txt: the format was not recognised");
     desk.put("d/kcat.txt", "bills 0 0 a\n% Reached end of topic bills [0] at offset 1: exiting\n");
     desk.refuses("d", "--pattern '%t %p %o %s'");
 }
@@ -113,6 +115,8 @@ fn a_value_that_rpk_leaves_out_is_no_tombstone() {
     assert_eq!(desk.report("rpk.log")["files"][0]["lines_used"], 21);
     desk.put("rpk.log", &format!("{}\n{}\n", record(0), record(2)));
     assert_eq!(desk.result("p.log rpk.log"), "lost-write");
+    desk.put("rpk.log", "0/0 {3} 61\n0/1 {3} 62\n0/2 {3} 63\n");
+    assert_eq!(desk.result("p.log rpk.log --pattern '%p/%o{ascii} %{%]%} %v{hex}'"), "valid");
 }
 
 #[test]

@@ -44,6 +44,14 @@ fn each_reader_has_its_isolation_level() {
 }
 
 #[test]
+fn a_committed_read_of_an_open_transaction_needs_a_later_dump() {
+    let desk = Desk::of_corpus("valid/transactions-in-a-dump");
+    desk.put("console.log", "Partition:0\tOffset:6\td\n");
+    assert_eq!(desk.result("all.log console.log --role read_committed"), "?dump-incomplete");
+    assert_eq!(desk.result("all.log console.log --role read_uncommitted"), "valid");
+}
+
+#[test]
 fn the_dump_of_a_leader_has_no_stale_end() {
     let desk = Desk::of_corpus("unknown/dump-of-a-former-leader-alone");
     let report = desk.report("all.log --role dump.log=topic");

@@ -62,6 +62,8 @@ fn a_list_is_the_same_however_it_was_saved_or_the_message_says_why_not() {
     titled.refuses(BOTH, "may be a title");
     assert_eq!(titled.result(&format!("{BOTH} --id number")), "valid");
     assert_eq!(titled.result(&format!("{BOTH} --sent-id line")), "missing-record");
+    desk("id,sum\n1,5\nTotal,5\n", "1\n").refuses(BOTH, "or a total");
+    desk("1\r2\r", "1\n").refuses(BOTH, "carriage returns");
     desk("007\n12\n", "7\n12\n").refuses(BOTH, "another spelling");
     desk("1\n", "").refuses(BOTH, "got.csv: it has no records");
     titled.refuses("--sent sent.txt", "--received");

@@ -3,7 +3,7 @@
 use super::cells::{Cells, NO_OFFSET};
 use super::ids::Id;
 use super::line::{self, Entry, Printed};
-use super::pattern::{self, Pattern};
+use super::pattern::Pattern;
 use super::seen::{Fidelity, Printer, Seen, named};
 use super::source::Source;
 use super::spliced::Spliced;
@@ -16,7 +16,7 @@ use crate::formats::reading::{Column, Field, Reading, Role};
 use crate::formats::{BYTE_ORDER_MARK, text_log};
 use crate::jsonl::ReadOptions;
 use crate::lines::{Lines, plain};
-use crate::read_error::{Fault, ReadError, ReadErrorKind, excerpt};
+use crate::read_error::{Fault, ReadError, ReadErrorKind};
 use std::collections::BTreeSet;
 use std::io::BufRead;
 
@@ -34,8 +34,6 @@ pub(super) struct Files<'a> {
     id: Option<&'a Id>,
     /// The positions of the patterns, columns and roles that applied to something.
     pub(super) applied: [BTreeSet<usize>; 3],
-    /// The lines of the current file that were not understood: all of them on a side, where they may be a list.
-    pub(super) others: Vec<String>,
     unlisted: u64,
 }
 
@@ -45,15 +43,7 @@ impl<'a> Files<'a> {
             sources: vec![Source { name: "the dumps".into(), ..Source::default() }],
             ..Logs::default()
         };
-        Files {
-            logs,
-            reading,
-            options,
-            id,
-            applied: Default::default(),
-            others: Vec::new(),
-            unlisted: 0,
-        }
+        Files { logs, reading, options, id, applied: Default::default(), unlisted: 0 }
     }
 
     fn source(&mut self, name: &str, paths: &[&str]) -> usize {
@@ -73,7 +63,6 @@ impl<'a> Files<'a> {
         let io = |why| ReadErrorKind::Io(why).of_file(path);
         let (own, begin, listings) =
             (self.source(name, &[path]), self.logs.rows.len(), self.logs.listings.len());
-        self.others.clear();
         if source.fill_buf().map_err(io)?.starts_with(BYTE_ORDER_MARK) {
             source.consume(BYTE_ORDER_MARK.len());
         }
@@ -89,8 +78,17 @@ impl<'a> Files<'a> {
             self.logs.sources[own].lines = counted.count();
             return Ok(self.logs.rows.len() > begin || self.id.is_some());
         }
+        let first = counted.fill_buf().map_err(io)?.trim_ascii_end();
+        if !first.contains(&b'\n') && first.contains(&b'\r') {
+            let what = "its lines end in carriage returns alone";
+            return Err(ReadErrorKind::open(what, "Save it with line feeds").of_file(path));
+        }
+        let remarks = self.logs.remarks.len();
         self.lines(path, &mut counted, &mut streams)?;
-        oldest_first(&mut self.logs.rows[begin..]);
+        if is_newest_first(&self.logs.rows[begin..]) {
+            self.logs.rows[begin..].reverse();
+            self.logs.remarks[remarks..].reverse();
+        }
         let batches = self.logs.listings[listings..].iter().flat_map(|listing| &listing.batches);
         self.unlisted = batches.fold(self.unlisted, |sum, one| sum.saturating_add(one.unlisted()));
         if self.unlisted > UNLISTED_MAX {
@@ -98,38 +96,7 @@ impl<'a> Files<'a> {
                 format!("the dumps count more than {UNLISTED_MAX} records that they do not list");
             return Err(ReadErrorKind::open(what, "Give fewer segments at a time").of_file(path));
         }
-        // A client's messages must not make up for records that were not understood.
-        let has_place = |(pattern, _): (&Pattern, usize)| pattern.has(Field::Partition);
-        let has_unread = |source: &Source| {
-            source.has_other_lines
-                && (source.has_kcats_messages
-                    || pattern::suggested(&self.others).is_some_and(has_place))
-        };
-        let is_used = |source: &Source| {
-            !source.printers.is_empty() || (source.lines_used > 0 && !has_unread(source))
-        };
-        Ok(self.logs.sources[own..].iter().any(is_used))
-    }
-
-    /// Why the file that was just read contributed nothing, and whether it seems to hold records nevertheless.
-    pub(super) fn unused(&self, path: &str) -> (ReadError, bool) {
-        let Some(first) = self.others.first() else {
-            let advice = "Leave it out, or check the command that wrote it";
-            return (ReadErrorKind::open("it has no records", advice).of_file(path), false);
-        };
-        let what = format!(
-            "the format was not recognised: it begins with {:?}",
-            excerpt(first.trim()).to_string()
-        );
-        let suggested = pattern::suggested(&self.others);
-        let advice = match suggested {
-            Some((pattern, _)) => format!("If its lines show records, try --pattern '{}'; otherwise say --role FILE=unused", pattern.text),
-            None => "Describe its records with --pattern, such as '%t %p %o %s', or name a table's column with --column offset=NAME. \
-                     Records without offsets are compared with --sent and --received"
-                .into(),
-        };
-        let has_records = suggested.is_some_and(|(_, lines)| 2 * lines > self.others.len());
-        (ReadErrorKind::open(what, advice).of_file(path), has_records)
+        Ok(self.logs.sources[own..].iter().any(|source| source.lines_used > 0))
     }
 
     /// Refuses an option that applied to none of these files.
@@ -276,11 +243,11 @@ impl<'a> Files<'a> {
         if line.is_empty() || super::spliced::is_message(line.as_bytes()) {
             return;
         }
-        self.logs.sources[source].has_other_lines = true;
+        let others = &mut self.logs.sources[source].others;
         if self.id.is_some() {
-            self.others.push(line.into());
-        } else if self.others.len() < SAMPLE_MAX {
-            self.others.push(plain(line).chars().take(SAMPLE_MAX).collect());
+            others.push(line.into());
+        } else if others.len() < SAMPLE_MAX {
+            others.push(plain(line).chars().take(SAMPLE_MAX).collect());
         }
     }
 
@@ -337,13 +304,10 @@ impl<'a> Files<'a> {
     }
 }
 
-/// Reverses the rows of a file whose newest line comes first, as in exports from log collectors.
-fn oldest_first(rows: &mut [Row]) {
+/// Whether these are the rows of a file whose newest line comes first, as in exports from log collectors.
+fn is_newest_first(rows: &[Row]) -> bool {
     let times: Vec<i64> = rows.iter().filter_map(|row| row.time).collect();
     let steps = |is_step: fn(&[i64]) -> bool| times.windows(2).filter(|pair| is_step(pair)).count();
-    if times.first() > times.last()
+    times.first() > times.last()
         && steps(|pair| pair[0] > pair[1]) > steps(|pair| pair[0] < pair[1])
-    {
-        rows.reverse();
-    }
 }

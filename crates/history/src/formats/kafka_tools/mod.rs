@@ -177,16 +177,18 @@ pub(super) fn read(
     let mut files = Files::new(reading, options, None);
     let (mut any, mut unused) = (false, None);
     for ((path, source), name) in sources.iter_mut().zip(short_names(&paths)) {
-        if files.read((path, name), &mut **source)? {
-            any = true;
-            continue;
+        let own = files.logs.sources.len();
+        let is_used = files.read((path, name), &mut **source)?;
+        let parts = &files.logs.sources[own..];
+        if let Some(part) = parts.iter().find(|part| part.has_unread_records()) {
+            return Err(part.complaint().of_file(if parts.len() > 1 { &part.name } else { path }));
         }
         // A directory also has what nobody meant to give, such as the empty error file of a client.
-        let (error, has_records) = files.unused(path);
-        if reading.names(path) || has_records {
-            return Err(error);
+        match (is_used, reading.names(path)) {
+            (true, _) => any = true,
+            (false, true) => return Err(parts[0].complaint().of_file(path)),
+            (false, false) => unused = unused.or_else(|| Some(parts[0].complaint().of_file(path))),
         }
-        unused.get_or_insert(error);
     }
     if !any {
         return Err(unused.unwrap_or_else(|| ReadErrorKind::Empty.of_file("")));

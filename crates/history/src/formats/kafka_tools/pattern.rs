@@ -56,7 +56,20 @@ fn translated(text: &str) -> Result<String, BadOption> {
     let text = text.replace("\\t", "\t").replace("\\r", "\r").replace("\\n", "\n");
     let (mut regex, mut chars) = (String::new(), text.trim_matches(['\r', '\n']).chars());
     while let Some(c) = chars.next() {
-        let (field, matched) = match (c, if c == '%' { chars.next() } else { Some('%') }) {
+        let letter = if c == '%' { chars.next() } else { Some('%') };
+        // rpk takes modifiers in braces, such as %v{hex} or %d{go[15:04]}. What they encode is skipped.
+        let is_modified =
+            letter.is_some_and(char::is_alphabetic) && chars.as_str().starts_with('{');
+        let mut depth = 0;
+        let mut is_inside = |c: &char| {
+            depth += i32::from(*c == '{') - i32::from(*c == '}');
+            depth > 0
+        };
+        let is_encoded = is_modified
+            && chars.by_ref().take_while(&mut is_inside).collect::<String>() != "{ascii";
+        let (field, matched) = match (c, letter) {
+            _ if is_encoded => (None, TEXT),
+            (_, Some(brace @ ('{' | '}'))) => (None, &*format!(r"\{brace}")),
             ('\n', _) => return Err(BadOption("a record must be on one line".into())),
             // Editors and log collectors drop the space before an empty value.
             (' ' | '\t', _) => (None, &*format!("(?:{c}|$)")),
@@ -67,7 +80,9 @@ fn translated(text: &str) -> Result<String, BadOption> {
             (_, Some('k')) => (Some(Field::Key), TEXT),
             (_, Some('s' | 'v')) => (Some(Field::Value), TEXT),
             (_, Some('S' | 'V')) => (Some(Field::Size), NUMBER),
-            (_, Some('K' | 'T' | 'd' | 'e' | 'i' | 'x' | 'y' | 'H')) => (None, NUMBER),
+            (_, Some('K' | 'T' | 'd' | 'e' | 'i' | 'x' | 'y' | 'H' | '[' | '|' | ']')) => {
+                (None, NUMBER)
+            }
             (_, Some('h')) => (None, TEXT),
             (_, other) => {
                 return Err(BadOption(format!(

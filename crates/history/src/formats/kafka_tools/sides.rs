@@ -32,7 +32,7 @@ struct Item {
     offset: Option<i64>,
     id: String,
     kind: Kind,
-    /// Whether it is a line at either end of a list.
+    /// Whether it is a line at either end of a list, or one of the last rows of a table.
     is_marginal: bool,
 }
 
@@ -119,9 +119,11 @@ fn side(
         let mut accounts = files.logs.accounts(own);
         // Without a pattern, `kcat -e` prints values and its messages.
         let is_list = files.logs.sources[own..].iter().all(|source| source.printers.is_empty());
-        if is_list && !files.others.is_empty() {
-            let lines = files.others.len();
-            for (at, line) in files.others.iter().enumerate() {
+        let others: Vec<&String> =
+            files.logs.sources[own..].iter().flat_map(|source| &source.others).collect();
+        if is_list && !others.is_empty() {
+            let lines = others.len();
+            for (at, line) in others.iter().enumerate() {
                 let is_marginal = *id != Id::Line && (at < MARGIN || lines - at <= MARGIN);
                 let id = id.in_line(line).map_err(|why| why.of_file(path))?.to_string();
                 side.items.push(Item {
@@ -135,7 +137,7 @@ fn side(
             accounts[0].taken_for = "a list of ids".into();
             accounts[0].lines_used += lines as u64;
         } else if !is_used {
-            return Err(files.unused(path).0);
+            return Err(files.logs.sources[own].complaint().of_file(path));
         }
         accounts.iter_mut().for_each(|one| {
             one.claims = Vec::from_iter((one.lines_used > 0).then(|| claim.into()))
@@ -151,7 +153,12 @@ fn side(
         ReadErrorKind::open("records are counted and not shown, so they have no ids", advice)
             .of_file(&paths.join(", "))
     })?;
-    side.items.extend(records);
+    // Whoever names the column has looked at it.
+    side.items.extend(
+        records
+            .into_iter()
+            .map(|item| Item { is_marginal: item.is_marginal && *id == Id::Usual, ..item }),
+    );
     Ok(Side { open: std::mem::take(&mut logs.open), torn: logs.torn, ..side })
 }
 
@@ -193,6 +200,13 @@ fn records(logs: &Logs, f: &F) -> Option<Vec<Item>> {
             add(&seen.key, seen.offset, &seen.value, Kind::Ok, is_effect);
         }
     }
+    // A table may end in a total.
+    let is_table = |name: &Scalar| {
+        logs.sources
+            .iter()
+            .any(|one| one.printers.contains(&Printer::Table) && *name == one.name.as_str().into())
+    };
+    items.iter_mut().rev().take(MARGIN).for_each(|item| item.is_marginal = is_table(&item.key));
     items.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
     Some(items)
 }

@@ -1,11 +1,13 @@
 //! What is known of a file, or of the part of one below a heading: who printed it, and what its records can prove.
 
 use super::line::Entry;
+use super::pattern::{Pattern, suggested};
 use super::seen::Printer;
 use crate::config::{IsolationLevel, SubVia};
 use crate::event::Scalar;
-use crate::formats::reading::{Reading, Role};
+use crate::formats::reading::{Field, Reading, Role};
 use crate::printed::FileAccount;
+use crate::read_error::{ReadErrorKind, excerpt};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The source of the processes that no single file stands for, such as the reader of all dumps.
@@ -23,8 +25,8 @@ pub(super) struct Source {
     pub(super) lines_used: u64,
     /// Whether parts of it are sources of their own.
     pub(super) has_headings: bool,
-    /// Whether it has lines that are neither used nor messages of kcat.
-    pub(super) has_other_lines: bool,
+    /// Lines that are neither used nor messages of kcat: the first ones, or on a side, where they may be a list, all.
+    pub(super) others: Vec<String>,
     /// Whether it has kcat's messages, which would report a group.
     pub(super) has_kcats_messages: bool,
     /// How many rebalances it reports.
@@ -82,12 +84,43 @@ impl Source {
         }
     }
 
+    /// Whether it seems to have records, and none was understood.
+    pub(super) fn has_unread_records(&self) -> bool {
+        let fits = |(pattern, lines): (&Pattern, usize)| {
+            2 * lines > self.others.len() || (self.lines_used > 0 && pattern.has(Field::Partition))
+        };
+        self.printers.is_empty()
+            && !self.others.is_empty()
+            && (self.has_kcats_messages || suggested(&self.others).is_some_and(fits))
+    }
+
+    /// Why it contributed nothing, with what may help.
+    pub(super) fn complaint(&self) -> ReadErrorKind {
+        let Some(first) = self.others.first() else {
+            return ReadErrorKind::open(
+                "it has no records",
+                "Leave it out, or check the command that wrote it",
+            );
+        };
+        let begin = excerpt(first.trim()).to_string();
+        let advice = match suggested(&self.others) {
+            Some((Pattern { text, .. }, _)) => format!("If its lines show records, try --pattern '{text}'; otherwise say --role FILE=unused"),
+            None => "Describe its records with --pattern, such as '%t %p %o %s', or name a table's column with --column offset=NAME. \
+                     Records without offsets are compared with --sent and --received"
+                .into(),
+        };
+        ReadErrorKind::open(
+            format!("the format was not recognised: it begins with {begin:?}"),
+            advice,
+        )
+    }
+
     /// Whether records that the consumer received may be missing from what this printer wrote here.
     pub(super) fn is_application(&self, by: Printer) -> bool {
         match (&self.role, by) {
             (Some(Role::Topic), _) => false,
             (Some(Role::Partial), _) => true,
-            (_, Printer::Formatted) => self.has_other_lines,
+            (_, Printer::Formatted) => !self.others.is_empty(),
             (_, by) => matches!(by, Printer::Table | Printer::Application | Printer::Complaint),
         }
     }

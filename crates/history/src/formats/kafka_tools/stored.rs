@@ -279,7 +279,7 @@ fn take_out_hidden(all: &BTreeMap<&Scalar, Log<'_>>, logs: &mut Logs) {
         Act::Poll(records) => {
             let source = &sources[source_of[row.process as usize]];
             records.retain(|seen| {
-                let read = |marker: i64| HiddenRead {
+                let read = |marker: Option<i64>| HiddenRead {
                     key: seen.key.to_string(),
                     file: source.name.clone(),
                     offset: seen.offset,
@@ -289,10 +289,11 @@ fn take_out_hidden(all: &BTreeMap<&Scalar, Log<'_>>, logs: &mut Logs) {
                 let remark = match state(&seen.key, seen.offset) {
                     State::Committed => return true,
                     state if source.role == Some(Role::Producer) => return state == State::Marker,
-                    State::Aborted(marker) => Remark::AbortedRead(read(marker)),
+                    State::Aborted(marker) => Remark::AbortedRead(read(Some(marker))),
+                    State::Open => Remark::AbortedRead(read(None)),
                     // rpk has an option that prints them.
                     State::Marker if seen.by != Printer::Rpk => {
-                        Remark::MarkerRead(read(seen.offset))
+                        Remark::MarkerRead(read(Some(seen.offset)))
                     }
                     _ => return false,
                 };

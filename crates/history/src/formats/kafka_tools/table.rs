@@ -39,7 +39,7 @@ fn reader<R: Read>(separator: u8, source: R) -> csv::Reader<R> {
 }
 
 /// The column that the user named for a field, or else the one that has the field's name. `offset` and `partition` are reserved words in
-/// SQL, so sinks put `kafka` before them.
+/// SQL, so sinks put `kafka` before them; kcat calls the value `payload`.
 fn column(names: &[String], field: Field, given: &[Column]) -> Option<usize> {
     let find = |name: String| names.iter().position(|known| *known == name);
     let mut given = given.iter().filter(|column| column.field == field);
@@ -49,7 +49,8 @@ fn column(names: &[String], field: Field, given: &[Column]) -> Option<usize> {
         Field::Id => given.find_map(|column| find(normal(&column.name))),
         _ => (given.find_map(|column| find(normal(&column.name))))
             .or_else(|| find(format!("kafka{own}")))
-            .or_else(|| find(own)),
+            .or_else(|| find(own))
+            .or_else(|| find("payload".into()).filter(|_| field == Field::Value)),
     }
 }
 
