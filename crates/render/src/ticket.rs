@@ -154,15 +154,14 @@ fn figures(report: &Report, fates: Fates) -> String {
         format!("{} present at the end", words::count(fates.present)),
         format!("{} lost", words::count(fates.lost)),
     ];
-    for (part, n, what) in [
-        (0, fates.duplicated, "duplicated"),
-        (0, fates.reordered, "reordered"),
-        (1, fates.lost_after_read, "already consumed"),
-    ] {
+    for (part, n, what) in
+        [(0, fates.duplicated, "duplicated"), (1, fates.lost_after_read, "already consumed")]
+    {
         if n > 0 {
             parts[part].push_str(&format!(" ({} of them {what})", words::count(n)));
         }
     }
+    parts[0] += &phrases::reordered(&fates);
     let rest = [(fates.removed, "removed legally"), (fates.undetermined, "undetermined")];
     let rest = rest.into_iter().filter(|(n, _)| *n > 0);
     parts.extend(rest.map(|(n, what)| format!("{} {what}", words::count(n))));

@@ -12,7 +12,7 @@ use crate::facts::Context;
 use crate::facts::tally::{Excuse, Need, Standing, Tally};
 use perjury_history::Claim;
 use perjury_history::printed::{Remark, Shared};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 const OTHER_GROUP: &str =
     "The logs name no groups, and each share group receives every record (KIP-932).";
@@ -50,7 +50,7 @@ enum Settler {
 pub(super) fn redeliveries(ctx: &Context<'_>) -> Found {
     let remarks = &ctx.history.printed.remarks;
     let mut settled: FxHashMap<(&str, i64, Settler), (usize, &Shared)> = FxHashMap::default();
-    let mut refused = rustc_hash::FxHashSet::default();
+    let mut refused = FxHashSet::default();
     for (row, remark) in remarks {
         match remark {
             Remark::ShareSettled(one) => {

@@ -26,6 +26,8 @@ use std::time::Instant;
 
 /// Every thread scans every event, so another thread pays off only for this many more events.
 const EVENTS_A_THREAD: usize = 4_000_000;
+/// The second one has work of its own, and pays off sooner.
+const EVENTS_OF_ONE_THREAD: usize = 1_000_000;
 
 /// Arguments of `perjury check`.
 #[derive(clap::Args)]
@@ -244,8 +246,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let read_ms = began.elapsed().as_millis();
     note_options(&history.header);
     if args.check_config.threads.is_none() {
-        check_config.options.threads =
-            reading.threads.min(1 + history.len().max(history.mops_len()) / EVENTS_A_THREAD);
+        let more = history.len().max(history.mops_len()).saturating_sub(EVENTS_OF_ONE_THREAD);
+        check_config.options.threads = reading.threads.min(1 + more.div_ceil(EVENTS_A_THREAD));
     }
     let checking = Instant::now();
     let mut report = if args.exchange {

@@ -39,7 +39,7 @@ impl Default for ReadOptions {
         ReadOptions {
             line_bytes_max: LINE_BYTES_MAX,
             events_max: u64::from(u32::MAX) - 1,
-            ahead_from: 1 << 22,
+            ahead_from: 1 << 20,
         }
     }
 }

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::io::BufRead;
 
 /// How many lines that were not understood are kept for a suggestion, and how many characters of each.
-const SAMPLE_MAX: usize = 2000;
+pub(super) const SAMPLE_MAX: usize = 2000;
 /// How many records the dumps may count in their batches without listing them.
 const UNLISTED_MAX: u64 = 5_000_000;
 

@@ -158,7 +158,8 @@ pub(super) fn is_table(first: &[u8]) -> bool {
 
 /// Whether a pattern would find records in a file that begins like this.
 pub(super) fn may_have_records(first: &[u8]) -> bool {
-    let lines: Vec<String> = String::from_utf8_lossy(first).lines().map(str::to_owned).collect();
+    let lines: Vec<String> =
+        String::from_utf8_lossy(first).lines().take(files::SAMPLE_MAX).map(str::to_owned).collect();
     pattern::suggested(&lines).is_some()
 }
 

@@ -139,8 +139,13 @@ static CANDIDATES: LazyLock<Vec<Pattern>> = LazyLock::new(|| {
 
 /// The pattern that finds records in most of these lines, and in how many. It is only ever shown to the user.
 pub(super) fn suggested(lines: &[String]) -> Option<(&'static Pattern, usize)> {
+    // Most lines are ruled out without a search.
+    let names_place = |line: &&String| line.contains('@') || line.to_lowercase().contains("offset");
+    let (all, placed): (Vec<_>, Vec<_>) =
+        (lines.iter().collect(), lines.iter().filter(names_place).collect());
     let matches = |pattern: &'static Pattern| {
-        let regex = pattern.whole.as_ref().unwrap_or(&pattern.part);
+        let (regex, lines) =
+            pattern.whole.as_ref().map_or((&pattern.part, &placed), |whole| (whole, &all));
         (pattern, lines.iter().filter(|line| regex.is_match(line)).count())
     };
     let all: Vec<(&Pattern, usize)> = CANDIDATES.iter().map(matches).collect();

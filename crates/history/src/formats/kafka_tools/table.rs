@@ -38,33 +38,38 @@ fn reader<R: Read>(separator: u8, source: R) -> csv::Reader<R> {
     builder.delimiter(separator).has_headers(false).flexible(true).from_reader(source)
 }
 
-/// The column that the user named for a field, or else the one that has the field's name. `offset` and `partition` are reserved words in
-/// SQL, so sinks put `kafka` before them; kcat calls the value `payload`.
-fn column(names: &[String], field: Field, given: &[Column]) -> Option<usize> {
-    let find = |name: String| names.iter().position(|known| *known == name);
-    let mut given = given.iter().filter(|column| column.field == field);
-    let own = normal(field.name());
-    match field {
-        _ if given.clone().any(|column| column.name.is_empty()) => None,
-        Field::Id => given.find_map(|column| find(normal(&column.name))),
-        _ => (given.find_map(|column| find(normal(&column.name))))
-            .or_else(|| find(format!("kafka{own}")))
-            .or_else(|| find(own))
-            .or_else(|| find("payload".into()).filter(|_| field == Field::Value)),
+/// The names that the column of a field may have, the user's first. `offset` and `partition` are reserved words in SQL, so sinks put
+/// `kafka` before them; kcat calls the value `payload`.
+fn names_of(field: Field, given: &[Column]) -> Vec<String> {
+    let given = given.iter().filter(|column| column.field == field);
+    let mut names: Vec<String> = given.map(|column| normal(&column.name)).collect();
+    if names.iter().any(String::is_empty) {
+        return Vec::new();
     }
+    if field != Field::Id {
+        let own = normal(field.name());
+        names.extend([format!("kafka{own}"), own]);
+    }
+    names.extend((field == Field::Value).then(|| "payload".into()));
+    names
+}
+
+fn column(names: &[String], field: Field, given: &[Column]) -> Option<usize> {
+    names_of(field, given).iter().find_map(|name| names.iter().position(|known| known == name))
 }
 
 impl Table {
     /// The header at the beginning of a file: the first line with a column for one of the wanted fields.
     pub(super) fn find(first: &[u8], given: &[Column], wanted: &[Field]) -> Option<Table> {
+        let words: Vec<String> = wanted.iter().flat_map(|field| names_of(*field, given)).collect();
         let mut titles = (0, 0);
         for line in first.split_inclusive(|byte| *byte == b'\n').take(TITLES_MAX) {
-            if super::is_printed(&String::from_utf8_lossy(line)) {
-                break;
-            }
             // Objects and messages have such words between separators too.
             let is_plain =
                 line.len() <= HEADER_BYTES_MAX && !line.iter().any(|byte| b"{}=:".contains(byte));
+            let letters = is_plain.then(|| normal(&String::from_utf8_lossy(line)));
+            let may_be_header =
+                letters.is_some_and(|all| words.iter().any(|word| all.contains(word)));
             let header = |separator: u8| {
                 let cells = reader(separator, line).byte_records().next()?.ok()?;
                 if cells
@@ -80,9 +85,11 @@ impl Table {
                 wanted.iter().any(|field| table.has(*field)).then_some(table)
             };
             // A single column has no separator, and its cells may hold commas.
-            let found = SEPARATORS.into_iter().filter(|_| is_plain).filter_map(header);
+            let found = SEPARATORS.into_iter().filter(|_| may_be_header).filter_map(header);
             if let Some(table) = found.max_by_key(|t| (t.names.len(), t.separator == b'\t')) {
-                return Some(table);
+                let is_log =
+                    String::from_utf8_lossy(&first[..titles.1]).lines().any(super::is_printed);
+                return (!is_log).then_some(table);
             }
             titles = (titles.0 + 1, titles.1 + line.len());
         }
