@@ -26,6 +26,7 @@ use crate::facts::index::Slot;
 use crate::finding::{Finding, Link};
 use crate::names;
 use crate::names::cause;
+use crate::observations::Op;
 use crate::report::{Anomaly, Example, Judgement, Report};
 use crate::rules::observe::Observations;
 use perjury_history::{KeyId, Scalar};
@@ -174,7 +175,12 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
 
 fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
     let (name, anomaly) = *group.anomalies.first()?;
-    let example = anomaly.examples.first();
+    // What only a file shows is no exchange between a client and a broker, so it has no chain and no diagram.
+    let is_remark =
+        |op: &u64| usize::try_from(*op).is_ok_and(|row| ctx.history.op(row) == Op::Remark);
+    let of_clients =
+        |at: usize| anomaly.examples.get(at).filter(|one| !one.ops.iter().any(is_remark));
+    let example = of_clients(0);
     let proved = group.proved();
     let proof = proved.and_then(|(_, proofs)| proofs.first());
     let (cause, why, key, chain) = match proof.cloned() {
@@ -209,7 +215,7 @@ fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
         diagram: None,
     };
     let drawn = |example| diagram::draw(ctx, &finding, example, own.is_some());
-    finding.diagram = anomaly.examples.get(shown).and_then(drawn).map(Box::new);
+    finding.diagram = of_clients(shown).and_then(drawn).map(Box::new);
     Some((finding, shown))
 }
 

@@ -81,7 +81,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     Found::excused(tally, |[(first, before), (second, batch)]| {
         let (id, epoch) = batch.producer.unwrap_or_default();
         let text = format!(
-            "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer {id} in its epoch {epoch}.",
+            "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",
             batch.file,
             before.first,
             batch.first,

@@ -100,7 +100,7 @@ fn in_dumps(ctx: &Context<'_>) -> Found {
     }
     Found::excused(tally, |((from, first), (to, last), stood)| {
         let text = format!(
-            "In {}, the transaction that producer {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
+            "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
             first.file,
             first.producer.unwrap_or_default().0,
             first.first,

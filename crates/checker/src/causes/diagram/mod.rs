@@ -16,7 +16,6 @@ use crate::facts::index::Slot;
 use crate::finding::diagram::{Diagram, Mark};
 use crate::finding::{Finding, Link};
 use crate::names::cause;
-use crate::observations::Op;
 use crate::peers::Message;
 use crate::report::Example;
 use perjury_history::KeyId;
@@ -77,10 +76,6 @@ pub(super) fn draw(
     let chain = if is_proved { finding.chain.as_slice() } else { &[] };
     let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
     let case = Case { anomaly, cause, example, key, chain };
-    // What a file shows is no exchange between a client and a broker.
-    if case.rows().any(|row| ctx.history.op(row) == Op::Remark) {
-        return None;
-    }
     let is_failover = cause.is_some_and(|cause| OF_REPLICAS.contains(&cause));
     let transaction = if is_failover { None } else { transactions::find(ctx, &case) };
     case.ask(ctx, || {
