@@ -1,12 +1,15 @@
 //! Turns a history into a report: runs the analyses, judges their results, and assembles the report.
 
-use crate::catalogue::{self, Entry, Rules};
+use crate::catalogue::{self, Rules};
 use crate::causes;
 use crate::facts::Context;
 use crate::facts::availability;
 use crate::facts::counts;
+use crate::facts::overall::ODD_VALUES;
 use crate::facts::promises::Promises;
+use crate::facts::survey::Survey;
 use crate::facts::tally::Need;
+use crate::facts::walk::Lag;
 use crate::general;
 use crate::judgement::answer::Allowances;
 use crate::judgement::cases::{CASES_MAX, by_case};
@@ -21,19 +24,18 @@ use crate::judgement::refute::refuted;
 use crate::judgement::{Judge, conclude, record};
 use crate::names;
 use crate::observations;
-use crate::observations::{FaultTimeline, Recording};
+use crate::observations::{FaultTimeline, Recording, Share};
 use crate::options::{Contract, Model, Options};
-use crate::par;
-use crate::peers::{Exchange, ExchangeError, Peers};
+use crate::par::{self, attempt};
 use crate::report::{
     Availability, ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, Verdict,
 };
 use crate::rules::cycles::{self, Cycles};
-use crate::rules::{Found, RULES, Rule};
+use crate::rules::{FOUND, Found, RULES, asked_rules};
 use perjury_history::printed::FileAccount;
 use perjury_history::{Claim, Claims, History};
 use perjury_linear::{Budget, Limits};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::borrow::Cow;
 
 /// Checks a history.
 ///
@@ -46,12 +48,12 @@ pub fn check(history: &History, options: &Options) -> Report {
 /// Checks a history within a budget. Searches that can grow without bound call `budget` at every step, so the caller can limit
 /// their time. Everything else is near-linear in the history and ignores the budget.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
-    check_among(history, (options, Extent::Report), budget, &Peers::default())
+    check_among(history, (options, Extent::Report), budget, None)
 }
 
 /// Finds and judges the anomalies that have rules. The report has no cycles, causes or ledger.
 pub(crate) fn check_rules(history: &History, options: &Options) -> Report {
-    check_among(history, (options, Extent::Rules), &mut Limits::new(0, 0), &Peers::default())
+    check_among(history, (options, Extent::Rules), &mut Limits::new(0, 0), None)
 }
 
 /// How much of a report is wanted.
@@ -61,47 +63,64 @@ enum Extent {
     Report,
 }
 
-/// Checks one of the [shards](History::shards) of a history while the others are checked elsewhere, with the same options. Each
-/// returns the report that [`check`] returns for the whole history.
-///
-/// # Errors
-/// When the others cannot be reached, or are not the other shards of this history.
-pub fn check_shard(
-    shard: &History,
+/// What the join of a check in stages has besides its rows.
+type Joining<'a> = (&'a Share<'a>, &'a Survey);
+
+/// The report that the answers of the shards give so far, by the rows of the join.
+pub(crate) fn join(
+    history: &History,
+    joining: Joining<'_>,
     options: &Options,
     budget: &mut dyn Budget,
-    exchange: &dyn Exchange,
-) -> Result<Report, ExchangeError> {
-    let own =
-        shard.header.shard.ok_or_else(|| ExchangeError("this history is not a shard".into()))?;
-    let name = |number| format!("shard {number} of {} with {} events", own.of, shard.len());
-    let all = exchange.all_gather(name(own.number))?;
-    if !all.iter().cloned().eq((0..own.of.get()).map(name)) {
-        return Err(ExchangeError(format!("they are {}", all.join(", "))));
-    }
-    let peers = Peers::new(exchange);
-    let report = check_among(shard, (options, Extent::Report), budget, &peers);
-    peers.failure().map_or(Ok(report), Err)
+) -> Report {
+    check_among(history, (options, Extent::Report), budget, Some(joining))
 }
 
-fn check_among(
+/// Works with the facts of one shard.
+pub(crate) fn with_facts<T>(
     history: &History,
-    (options, extent): (&Options, Extent),
-    budget: &mut dyn Budget,
-    peers: &Peers<'_>,
-) -> Report {
-    let (files, max) = (FileAccount::all(&history.header), options.examples_max);
+    share: &Share<'_>,
+    options: &Options,
+    work: impl FnOnce(&Context<'_>) -> T,
+) -> T {
+    let (history, around) = observations::read_share((history, Some(share)), options);
+    let options = fitted(options, &history);
+    let promises = Promises::new(&history, &around, &options).strongest();
+    work(&Context::new(&history, &around, &promises, &widened(&options, &promises)))
+}
+
+/// If cases are judged one by one, all of them are needed.
+fn widened(options: &Options, promises: &Promises) -> Options {
+    let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
+    Options { examples_max, ..options.clone() }
+}
+
+/// The report on an application or on two sides, if the history is of such.
+fn of_effects(history: &History, options: &Options) -> Option<Report> {
+    let max = options.examples_max;
     let sides = || {
         let claims = Claims::of(&history.header).assuming(&options.assumed());
         let mut report = perjury_effects::check_sides(history, &claims, &options.rules, max)?;
         report.findings = causes::unexamined(&report);
         Some(report)
     };
-    if let Some(report) = perjury_effects::check(history, &options.rules, max).or_else(sides) {
-        let contract = ContractReport { options: options.words(), ..report.contract.clone() };
-        return Report { contract, files, ..report };
+    let report = perjury_effects::check(history, &options.rules, max).or_else(sides)?;
+    let contract = ContractReport { options: options.words(), ..report.contract.clone() };
+    Some(Report { contract, files: FileAccount::all(&history.header), ..report })
+}
+
+fn check_among(
+    history: &History,
+    (options, extent): (&Options, Extent),
+    budget: &mut dyn Budget,
+    joining: Option<Joining<'_>>,
+) -> Report {
+    if let Some(report) = of_effects(history, options) {
+        return report;
     }
-    let (history, around) = observations::read(history, options);
+    let (files, max) = (FileAccount::all(&history.header), options.examples_max);
+    let (history, around) =
+        observations::read_share((history, joining.map(|(share, _)| share)), options);
     let history = &history;
     let (chosen, asked, options) = (options.words(), &options.rules, &fitted(options, history));
     let promises = Promises::new(history, &around, options).strongest();
@@ -111,31 +130,35 @@ fn check_among(
     let is_apart = model == Model::Kafka && history.mops_len() > 0 && unfollowed.is_none();
     let unknown = unfollowed.or_else(|| general::unknown_functions(history, model));
     let judged = unknown.is_none() || (is_apart && !general::reconfigures(history, &around));
-    let lone = coverage::lone_shard(history).filter(|_| peers.is_alone());
+    let lone = coverage::lone_shard(history).filter(|_| joining.is_none());
     let (judged, unknown) = (judged && lone.is_none(), lone.or(unknown));
     let judge = Judge { promises: &promises, options };
-    // If cases are judged one by one, all of them are needed.
-    let examples_max = if promises.differ() { CASES_MAX } else { options.examples_max };
-    let wide = Options { examples_max, ..options.clone() };
-    let facts = || Context::new(history, &around, &promises, &wide, peers);
-    let (context, (mut report, mut gate)) = par::join(
+    let wide = widened(options, &promises);
+    let facts = || Context::new(history, &around, &promises, &wide);
+    let (context, (mut report, mut gate, survey)) = par::join(
         options.threads,
         || (model == Model::Kafka && judged).then(|| attempt(facts)),
-        || survey(history, &around, &judge, (model, judged), (unknown, asked)),
+        || {
+            draft(
+                (history, &around),
+                joining.map(|(_, survey)| survey),
+                &judge,
+                (model, judged),
+                (unknown, asked),
+            )
+        },
     );
     (report.contract.options, report.files) = (chosen, files);
     let mut allowances = Allowances::default();
     match model {
         _ if !judged => {
-            let own = report.counts.polled_records;
-            let all = guarded(&mut gate, "counts", || peers.gather(own).into_iter().sum());
-            report.counts.polled_records = all.unwrap_or(own);
             report.contract.name = names::NO_CONTRACT.into();
             report.contract.rules.clear();
         }
         Model::Kafka => {
             let context = context.and_then(|context| noted(&mut gate, "index", context));
-            allowances = kafka(context, (options, extent), budget, &mut report, &mut gate);
+            allowances =
+                kafka((context, &survey), (options, extent), budget, &mut report, &mut gate);
         }
         Model::Transactions(workload) => {
             let open = guarded(&mut gate, workload.as_str(), || {
@@ -165,14 +188,21 @@ fn check_among(
 }
 
 /// The first draft of the report, and the doubts about it: all that needs no index. `unknown` says what the model cannot check.
-fn survey(
-    history: &Recording<'_>,
-    around: &FaultTimeline,
+fn draft<'s>(
+    (history, around): (&Recording<'_>, &FaultTimeline),
+    of_pieces: Option<&'s Survey>,
     judge: &Judge<'_>,
     (model, judged): (Model, bool),
     (unknown, asked): (Option<ReasonDetail>, &Rules),
-) -> (Report, CoverageCheck) {
-    let mut gate = coverage::gate(history, around, judge.options, model == Model::Kafka && judged);
+) -> (Report, CoverageCheck, Cow<'s, Survey>) {
+    let surveyed = attempt(|| {
+        of_pieces.map_or_else(|| Cow::Owned(Survey::of(history, around, |_| 0)), Cow::Borrowed)
+    });
+    let (panic, survey) =
+        (surveyed.as_ref().map(drop).map_err(Clone::clone), surveyed.unwrap_or_default());
+    let mut gate =
+        coverage::gate((history, &survey), around, judge.options, model == Model::Kafka && judged);
+    noted(&mut gate, "counts", panic);
     if let Some(reason) = unknown {
         gate.reason(&reason.code, reason.message);
     }
@@ -181,27 +211,30 @@ fn survey(
                        checked. Read the topic with a consumer group as well.";
         gate.reason("share-group", message);
     }
-    let mut report = blank(history, judge);
+    let mut report = blank(history, &survey, judge);
     report.model = model.as_str().into();
     gate.notes.extend(asked.note());
-    report.availability = measured(history, around, &mut gate);
+    report.availability = measured(history, around, &survey, &mut gate);
     if model != Model::Kafka && judged {
         gate.notes.extend(general::numbers_as_text(history));
         gate.notes.extend(general::failed_unanswered(history));
     }
-    report.counts = guarded(&mut gate, "counts", || counts::rows(history)).unwrap_or_default();
-    (report, gate)
+    report.counts = counts::with_open(history, survey.counts.clone());
+    (report, gate, survey)
 }
 
 /// The availability that clients saw, as far as their times show it.
 fn measured(
     history: &Recording<'_>,
     around: &FaultTimeline,
+    survey: &Survey,
     gate: &mut CoverageCheck,
 ) -> Availability {
     if !gate.time_reversed {
-        return guarded(gate, "availability", || availability::measure(history, around))
-            .unwrap_or_default();
+        return guarded(gate, "availability", || {
+            availability::measure(history, around, &survey.sends)
+        })
+        .unwrap_or_default();
     }
     gate.notes.push("Time goes backwards in this history, so no durations were measured.".into());
     Availability {
@@ -219,7 +252,7 @@ fn fitted(options: &Options, history: &Recording<'_>) -> Options {
 
 /// Runs all analyses of Kafka histories, and returns which of the damage is allowed. There is no context if building it panicked.
 fn kafka(
-    context: Option<Context<'_>>,
+    (context, survey): (Option<Context<'_>>, &Survey),
     (options, extent): (&Options, Extent),
     budget: &mut dyn Budget,
     report: &mut Report,
@@ -228,20 +261,19 @@ fn kafka(
     match context {
         Some(mut context) if has_comparable_values(&context, gate) => {
             context.availability = report.availability.clone();
-            // Shards must make their exchanges in the same order.
-            let threads = if context.peers.is_alone() { options.threads } else { 1 };
-            let rules: Vec<_> = asked_rules(&context).collect();
+            context.progress = survey.progress.across_pieces(context.history, context.around);
             let (cycles, found) = par::join(
-                threads,
+                options.threads,
                 || (extent == Extent::Report).then(|| attempt(|| cycles::search(&context, budget))),
-                || par::map(rules.len(), threads, |at| attempt(|| rules[at].1(&context))),
+                || attempt(|| context.gather(&FOUND).collect()),
             );
+            let found = noted(gate, "rules", found).unwrap_or_default();
             analyse(&context, found, options, report, gate);
             let Some(cycles) = cycles else { return Allowances::default() };
             measure(&context, report, gate);
             let cycles = noted(gate, "cycles", cycles);
             judge_cycles(&context, cycles, options, report, gate);
-            ask_specification(&context, options, budget, report, gate);
+            ask_specification((&context, survey), options, budget, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
             causes::put(&context, report, found.unwrap_or_default());
             guarded(gate, "ledger", || Allowances::find(&context)).unwrap_or_default()
@@ -261,7 +293,9 @@ fn kafka(
 
 /// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.
 fn has_comparable_values(ctx: &Context<'_>, gate: &mut CoverageCheck) -> bool {
-    let retyped = ctx.overall.retyped.filter(|_| ctx.options.contract == Contract::Kafka);
+    let Some(all) = guarded(gate, "index", || ctx.gather(&ODD_VALUES)) else { return false };
+    let retyped =
+        all.filter_map(|odd| odd.retyped).min().filter(|_| ctx.options.contract == Contract::Kafka);
     let Some((key, value)) = retyped else { return true };
     let message = format!(
         "One record of {} has the value {value} as a number and as text: record the values of sends and polls in one form.",
@@ -302,7 +336,7 @@ fn judge_cycles(
 
 /// Lets the specification judge a history that the rules have found valid.
 fn ask_specification(
-    ctx: &Context<'_>,
+    (ctx, survey): (&Context<'_>, &Survey),
     options: &Options,
     budget: &mut dyn Budget,
     report: &mut Report,
@@ -322,9 +356,14 @@ fn ask_specification(
     // An anomaly that was left out must not come back under this name.
     if options.rules != Rules::default() && !ctx.history.is_shrunk() {
         let all = Options { rules: Rules::default(), ..options.clone() };
-        if !check_among(ctx.history, (&all, Extent::Report), budget, ctx.peers)
-            .anomalies
-            .contains_key(entry.name)
+        if !check_among(
+            ctx.history,
+            (&all, Extent::Report),
+            budget,
+            ctx.history.share.zip(Some(survey)),
+        )
+        .anomalies
+        .contains_key(entry.name)
         {
             return;
         }
@@ -335,7 +374,7 @@ fn ask_specification(
 }
 
 /// An empty report.
-fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
+fn blank(history: &Recording<'_>, survey: &Survey, judge: &Judge<'_>) -> Report {
     let of_clusters = catalogue::all().filter(|e| history.can_show(e));
     let asked = of_clusters.filter(|e| judge.options.rules.looks_for(e.name));
     let rules = asked.map(|e| {
@@ -350,16 +389,10 @@ fn blank(history: &Recording<'_>, judge: &Judge<'_>) -> Report {
         rules,
         ..ContractReport::default()
     };
-    Report { contract, ..Report::blank("kafka", history.operations(), history.len() as u64) }
-}
-
-/// Runs `work`; a panic becomes its message.
-fn attempt<T>(work: impl FnOnce() -> T) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
-        let text = panic.downcast_ref::<&str>().map(|s| (*s).to_owned());
-        let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-        text.unwrap_or_else(|| "no message".into())
-    })
+    Report {
+        contract,
+        ..Report::blank("kafka", survey.operations(history), history.whole_len() as u64)
+    }
 }
 
 /// The result of an [`attempt`]; a panic becomes the reason `checker-panic` and returns `None`.
@@ -376,16 +409,10 @@ fn guarded<T>(gate: &mut CoverageCheck, what: &str, work: impl FnOnce() -> T) ->
     noted(gate, what, attempt(work))
 }
 
-fn asked_rules(ctx: &Context<'_>) -> impl Iterator<Item = (&'static Entry, Rule)> {
-    RULES
-        .into_iter()
-        .filter(|(entry, _)| ctx.history.can_show(entry) && ctx.options.rules.looks_for(entry.name))
-}
-
 /// Judges what the [`asked_rules`] found in all shards.
 fn analyse(
     ctx: &Context<'_>,
-    found: Vec<Result<Found, String>>,
+    shards: Vec<Vec<Result<Found, String>>>,
     options: &Options,
     report: &mut Report,
     gate: &mut CoverageCheck,
@@ -395,24 +422,14 @@ fn analyse(
     superseded.into_iter().for_each(|why| gate.waits_for(Need::CleanupPolicy, why));
     let unstated = guarded(gate, "starts", || coverage::unstated_start(ctx)).flatten();
     unstated.into_iter().for_each(|why| gate.waits_for(Need::Start, why));
-    let own = asked_rules(ctx).zip(found).map(|((entry, _), found)| noted(gate, entry.name, found));
-    let own: Vec<_> = own.collect();
-    let shards = guarded(gate, "shards", || ctx.peers.gather(own)).unwrap_or_default();
+
     let mut shards: Vec<_> = shards.into_iter().map(Vec::into_iter).collect();
     let mut confirmation = Confirmation::default();
     for (entry, _) in asked_rules(ctx) {
-        let all = shards.iter_mut().map(|shard| shard.next().flatten());
-        let merge = |one: Option<Found>, other: Option<Found>| {
-            Some(one?.merge(other?, ctx.options.examples_max))
-        };
-        let verdict = match all.reduce(merge).flatten() {
-            None => {
-                gate.reason(
-                    "checker-panic",
-                    format!("The analysis {} panicked in another shard.", entry.name),
-                );
-                Verdict::Unknown
-            }
+        let all = shards.iter_mut().filter_map(Iterator::next);
+        let merged = all.reduce(|one, other| Ok(one?.merge(other?, ctx.options.examples_max)));
+        let verdict = match merged.and_then(|found| noted(gate, entry.name, found)) {
+            None => Verdict::Unknown,
             Some(found) => {
                 let found = by_case(&judge, ctx.history, entry, found);
                 let found = by_clocks(ctx, &judge, entry, found, gate);
@@ -425,20 +442,20 @@ fn analyse(
     }
     guarded(gate, "counts", || counts::values(ctx, &mut report.counts));
     repeated_values(ctx, gate);
-    if ctx.history.is_run() {
-        guarded(gate, "final-reads", || coverage::whole_reads(ctx))
-            .flatten()
-            .into_iter()
-            .for_each(|why| gate.reason("final-read-incomplete", why));
-    }
+    let unread = guarded(gate, "final-reads", || coverage::whole_reads(ctx)).flatten();
+    unread.into_iter().for_each(|why| gate.reason("final-read-incomplete", why));
     let opaque = guarded(gate, "faults", || open::opaque_fault(ctx)).flatten();
     opaque.into_iter().for_each(|why| gate.reason("unknown-function", why));
 }
 
 /// Completes the figures of the report.
 fn measure(ctx: &Context<'_>, report: &mut Report, gate: &mut CoverageCheck) {
-    report.worst_realtime_lag = ctx.walk.lag.filter(|_| !gate.time_reversed).map(|lag| {
-        RealtimeLag { time: lag.time, process: lag.process, key: ctx.key(lag.key), lag_ns: lag.ns }
+    let lag = ctx.gather(&counts::LAG).fold(None, Lag::longer);
+    report.worst_realtime_lag = lag.filter(|_| !gate.time_reversed).map(|lag| RealtimeLag {
+        time: lag.time,
+        process: lag.process,
+        key: ctx.key(lag.key),
+        lag_ns: lag.ns,
     });
     report.ledger = guarded(gate, "ledger", || counts::ledger(ctx));
     let kills = gate.coverage.leader_kills;
@@ -451,7 +468,9 @@ fn measure(ctx: &Context<'_>, report: &mut Report, gate: &mut CoverageCheck) {
 
 /// What several operations sent proves less about the cluster, and is a defect of a recorder that claims unique values.
 fn repeated_values(ctx: &Context<'_>, gate: &mut CoverageCheck) {
-    let Some((key, value)) = &ctx.overall.repeated else { return };
+    let Some((key, value)) = &ctx.gather(&ODD_VALUES).filter_map(|odd| odd.repeated).min() else {
+        return;
+    };
     let key = ctx.key(*key);
     let message = format!(
         "Several operations sent {} to {key}: values must be unique for a key.",

@@ -81,7 +81,7 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
         first.get_or_insert(i);
         names.push(name);
     }
-    let first = first?;
+    let (is_txn, first) = (*history.f(first?) == F::Txn, history.number(first?));
     // What fits no model counts as Kafka's.
     let fits_none = model == Model::Kafka && history.mops_len() == 0;
     if fits_none && names.iter().all(|name| name.trim_start_matches(':') == "read") {
@@ -94,7 +94,7 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
     let is_known = |name: &&str| models_that_know(name).next().is_some();
     let model_given =
         if fits_none { "any model".into() } else { format!("the model {}", model.as_str()) };
-    let message = if *history.f(first) == F::Txn && history.mops_len() == 0 {
+    let message = if is_txn && history.mops_len() == 0 {
         format!(
             "Event {first} is a transaction that is not known to {model_given} ({quoted}). Record one as a list of [\"r\", key, null] \
              and either [\"append\", key, value] (--model list-append) or [\"w\", key, value] (--model rw-register), and what was \
@@ -117,13 +117,13 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
 }
 
 /// Why nothing can be judged if records, topics or offsets were removed in a way that is not known.
-pub(crate) fn unfollowed(history: &History, around: &FaultTimeline) -> Option<ReasonDetail> {
+pub(crate) fn unfollowed(history: &Recording<'_>, around: &FaultTimeline) -> Option<ReasonDetail> {
     let row = around.unfollowed?;
     let message = format!(
         "`{}` (event {}) may have removed records, topics or offsets, and Perjury cannot tell which. Record it as a client's \
          `delete-records` with {{key: offset}}, or as `delete-topics` or `delete-groups` with a list of names.",
         history.f(row).as_str(),
-        history.first() + row as u64
+        history.index(row)
     );
     Some(ReasonDetail { code: "unknown-function".into(), message })
 }

@@ -6,4 +6,4 @@ pub use perjury_graph::{
     ALL_NAMES, Class, Cycle, CycleExists, Findings, GivenUp, Options, Reason, Rel, Source, Span,
     Step, Variant, classify, find,
 };
-pub(crate) use perjury_graph::{ends, find_among, sentence};
+pub(crate) use perjury_graph::{Excerpt, Trim, ends, sentence};

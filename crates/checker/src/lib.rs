@@ -59,8 +59,8 @@
 //! [`check`] hands histories that are not Kafka's to `perjury_general`, and those of applications to `perjury_effects`.
 //! `perjury_render` turns a report into text and other formats.
 //!
-//! # Shards, streams and shrinking
-//! [`check_shard`] checks one history on several machines. [`Stream`] takes a history event by event and reports definite violations at any
+//! # Stages, streams and shrinking
+//! [`stages`] check a history from disk or on several machines. [`Stream`] takes a history event by event and reports definite violations at any
 //! time. [`shrink()`] reduces an invalid history to the operations that matter.
 //!
 //! # Purity
@@ -85,20 +85,21 @@ mod points;
 mod rules;
 mod shrink;
 mod specified;
+pub mod stages;
 mod stream;
 
-use perjury_graph::peers;
 use perjury_report::{catalogue, phrases, words};
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
-pub use check::{check, check_shard, check_within};
+pub use check::{check, check_within};
+#[expect(deprecated, reason = "the paths of earlier releases")]
+pub use deprecated::shards::{Exchange, ExchangeError, check_shard};
 #[expect(deprecated, reason = "the paths of earlier releases")]
 pub use deprecated::{elle, linear, linearizable, render, slices};
 pub use explain::explain;
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use judged::CheckArguments;
 pub use options::{Budgets, Contract, Model, Options};
-pub use peers::{Exchange, ExchangeError};
 pub use perjury_linear::{Budget, Exhausted, Limits};
 pub use perjury_report::{FormerGlossaryFields, finding, ledger, report};
 pub use perjury_spec::Decision;

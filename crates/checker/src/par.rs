@@ -4,7 +4,7 @@
 //! in a worker propagates to the caller.
 
 use perjury_history::{History, KeyId};
-use std::panic::resume_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 
 /// With fewer micro-operations per row than this, most of a pass over the rows is the same for all keys.
@@ -106,4 +106,13 @@ pub(crate) fn for_each_mut<T: Send>(items: &mut [T], threads: usize, work: impl 
             scope.spawn(move || part.iter_mut().for_each(work));
         }
     });
+}
+
+/// Runs `work`; a panic becomes its message.
+pub(crate) fn attempt<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
+        let text = panic.downcast_ref::<&str>().map(|s| (*s).to_owned());
+        let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
+        text.unwrap_or_else(|| "no message".into())
+    })
 }

@@ -6,7 +6,6 @@ use crate::facts::trace::{Reading, traces};
 use crate::judgement::confirm;
 use crate::observations;
 use crate::options::Options;
-use crate::peers::Peers;
 use perjury_history::History;
 use perjury_spec::Decision;
 use std::collections::BTreeMap;
@@ -17,8 +16,8 @@ use std::collections::BTreeMap;
 /// runs: it has to explain everything that a correct cluster does, even where what the history leaves open permits least.
 pub fn decisions(history: &History, options: &Options) -> BTreeMap<String, Decision> {
     let (history, around) = observations::read(history, options);
-    let (promises, peers) = (Promises::new(&history, &around, options), Peers::default());
-    let ctx = Context::new(&history, &around, &promises, options, &peers);
+    let promises = Promises::new(&history, &around, options);
+    let ctx = Context::new(&history, &around, &promises, options);
     let all = traces(&ctx, Reading::Strict, ctx.index.keys().map(|(id, _)| id));
     all.iter().map(|(id, trace)| (ctx.key(*id), confirm::decide(trace))).collect()
 }

@@ -8,6 +8,7 @@
 mod commands;
 mod consent;
 mod deprecated;
+mod disk;
 mod exit;
 mod fail_on;
 mod help;
@@ -119,7 +120,7 @@ enum Command {
     Guard,
     /// Split a history by topic-partition, for the tasks of a check on Spark.
     #[command(hide = true)]
-    Shard(spark::ShardArgs),
+    Shard(deprecated::shards::ShardArgs),
 }
 
 fn main() -> ExitCode {
@@ -163,7 +164,7 @@ fn main() -> ExitCode {
         Command::Prune(prune) => commands::store::prune(&prune),
         Command::Token(token) => commands::token::run(&token),
         Command::Testbed(testbed) => commands::testbed::run(testbed, args.quiet),
-        Command::Shard(shard) => spark::shard(&shard),
+        Command::Shard(shard) => deprecated::shards::shard(&shard),
         Command::Guard => commands::guard(),
     };
     match result {

@@ -3,6 +3,8 @@
 use crate::exit::usage;
 use anyhow::Result;
 use bytesize::ByteSize;
+use perjury_spill::SpillError;
+use std::path::Path;
 
 /// The program itself takes about as much.
 const LEAST: ByteSize = ByteSize::mib(8);
@@ -18,12 +20,25 @@ pub(crate) struct MemoryArgs {
 impl MemoryArgs {
     /// Limits what this process holds in memory from now on.
     pub(crate) fn apply(&self) -> Result<()> {
+        self.with(perjury_spill::start)
+    }
+
+    /// The same for work that was divided to fit.
+    pub(crate) fn guard(&self) -> Result<()> {
+        self.with(perjury_spill::stand_by)
+    }
+
+    pub(crate) fn bytes(&self) -> Option<u64> {
+        self.memory.map(|size| size.as_u64())
+    }
+
+    fn with(&self, limit: fn(usize, &Path) -> Result<(), SpillError>) -> Result<()> {
         let Some(size) = self.memory else { return Ok(()) };
         if size < LEAST {
             return Err(usage(format!("--memory {size} is too little: give a size such as 2GiB")));
         }
         let bytes = usize::try_from(size.as_u64()).unwrap_or(usize::MAX);
-        perjury_spill::start(bytes, &perjury_spill::folder())
+        limit(bytes, &perjury_spill::folder())
             .map_err(|error| usage(format!("--memory {size}: {error}")))
     }
 }

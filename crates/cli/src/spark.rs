@@ -1,58 +1,123 @@
 //! The program's side of a check on Apache Spark; the other is `perjury/spark.py` of the Python package.
 //!
-//! Tasks split the files of a history with `perjury shard`. Spark collects the files of each shard, and `perjury check --exchange`
-//! checks them there, communicating with the other shards through its task.
+//! A task is `perjury check --stage NAME` with the options of the whole check. It finds its inputs in its working directory, and leaves its
+//! results there. Files hold JSON, one value to a line, except those in `slices`.
 
-use crate::commands::check;
-use crate::commands::convert::Form;
+use crate::disk::Means;
 use crate::exit::usage;
-use anyhow::Result;
-use perjury_checker::{Exchange, ExchangeError};
-use perjury_history::Format;
-use std::io::{self, BufRead, Write};
-use std::num::NonZeroU32;
+use anyhow::{Context, Result};
+use perjury_checker::Report;
+use perjury_checker::stages::{Joined, Outline, Plan, Planner, Task};
+use perjury_history::{Header, History};
+use perjury_intake::{IntakeError, Pieces};
+use perjury_run::CheckConfig;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
-/// Arguments of `perjury shard`.
-#[derive(clap::Args)]
-pub(crate) struct ShardArgs {
-    /// A history, or a segment of one: the task's own copy, even if its name reads as a URL.
-    file: PathBuf,
-    /// Directory for the shards, each a file that is named by its number.
-    into: PathBuf,
-    /// Number of shards.
-    #[arg(long)]
-    of: NonZeroU32,
-    /// Format of the input [default: recognised by its content].
-    #[arg(long)]
-    format: Option<Format>,
+/// What a task does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Stage {
+    /// From PATH to `outlines`.
+    Outline,
+    /// From all `outlines` to `plan` and the first `tasks`.
+    Plan,
+    /// From `plan` and PATH to `slices/SHARD/FIRST-EVENT`.
+    Project,
+    /// From `plan`, `tasks` and their slices to `summaries`.
+    Examine,
+    /// From `plan`, all `summaries` and the join's slices to the report, or to further `tasks`.
+    Join,
 }
 
-pub(crate) fn shard(args: &ShardArgs) -> Result<ExitCode> {
-    let (history, _) = check::read_local(std::slice::from_ref(&args.file), args.format)?;
-    for (number, shard) in history.shards(args.of).iter().enumerate() {
-        Form::Parquet.save(shard, &args.into.join(number.to_string()))?;
-    }
-    Ok(ExitCode::SUCCESS)
+fn read<T: DeserializeOwned>(name: &str) -> Result<impl Iterator<Item = Result<T>>> {
+    let file = File::open(name).with_context(|| format!("cannot read the task's {name}"))?;
+    Ok(BufReader::new(file).lines().map(|line| Ok(serde_json::from_str(&line?)?)))
 }
 
-/// A line goes out on stdout, and those of all shards come in on stdin. An empty line ends them, and the last exchange.
-pub(crate) struct Pipes;
+fn append(name: &str, value: &impl Serialize) -> Result<()> {
+    let mut file = File::options().create(true).append(true).open(name)?;
+    writeln!(file, "{}", serde_json::to_string(value)?)
+        .with_context(|| format!("cannot write the task's {name}"))
+}
 
-impl Exchange for Pipes {
-    fn all_gather(&self, line: String) -> Result<Vec<String>, ExchangeError> {
-        let broken = |error: io::Error| ExchangeError(error.to_string());
-        writeln!(io::stdout(), "{line}").map_err(broken)?;
-        let mut all = Vec::new();
-        for line in io::stdin().lock().lines() {
-            match line.map_err(broken)? {
-                end if end.is_empty() => return Ok(all),
-                line => all.push(line),
+fn slices(shard: u32) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>>> {
+    let files = fs::read_dir(format!("slices/{shard}"))?.map(|file| Ok(file?.path()));
+    let mut files: Vec<PathBuf> = files.collect::<io::Result<_>>()?;
+    files.sort_unstable();
+    Ok(files.into_iter().map(fs::read))
+}
+
+impl Stage {
+    /// Does the task. Returns the report and the header of the history, if this was the last one.
+    pub(crate) fn run(
+        self,
+        pieces: Option<Pieces>,
+        config: &CheckConfig,
+        means: Means,
+    ) -> Result<Option<(Report, Header)>> {
+        let pieces =
+            pieces.ok_or_else(|| usage("only Perjury's own JSONL and Parquet are divided"));
+        let plan = || read::<Plan>("plan")?.next().context("the task has no plan")?;
+        match self {
+            Stage::Outline => {
+                let read = pieces?
+                    .each(means.threads, Outline::of, |outline| append("outlines", &outline));
+                read.map_err(
+                    |why| if why.is::<IntakeError>() { usage(why.to_string()) } else { why },
+                )?;
+            }
+            Stage::Plan => {
+                let (mut planner, undivided) = (Planner::default(), |why| usage(format!("{why}")));
+                read("outlines")?
+                    .try_for_each(|outline| planner.add(outline?).map_err(undivided))?;
+                let options = config.options_for(planner.header().unwrap_or(&Header::default()));
+                let plan = planner.plan(&options, means.shards_for(1)).map_err(undivided)?;
+                append("plan", &plan)?;
+                (0..plan.shards()).try_for_each(|shard| append("tasks", &Task::first(shard)))?;
+            }
+            Stage::Project => {
+                let plan = plan()?;
+                let store = |piece: &History| {
+                    for (shard, slice) in
+                        plan.project(piece)?.iter().enumerate().filter(|_| !piece.is_empty())
+                    {
+                        fs::create_dir_all(format!("slices/{shard}"))?;
+                        fs::write(format!("slices/{shard}/{:010}", piece.first()), slice)
+                            .context("cannot write the task's slices")?;
+                    }
+                    anyhow::Ok(())
+                };
+                pieces?.each(means.threads, store, |stored| stored)?;
+            }
+            Stage::Examine => {
+                let plan = plan()?;
+                for task in read::<Task>("tasks")? {
+                    let (task, options) = (task?, config.options_for(plan.header()));
+                    append("summaries", &plan.examine(&task, &mut slices(task.shard)?, &options)?)?;
+                }
+            }
+            Stage::Join => {
+                let (plan, summaries) = (plan()?, read("summaries")?.collect::<Result<Vec<_>>>()?);
+                let options = config.options_for(plan.header());
+                match plan.join(
+                    &summaries,
+                    &mut slices(plan.shards())?,
+                    &options,
+                    &mut config.budget(),
+                )? {
+                    Joined::Report(report) => return Ok(Some((*report, plan.header().clone()))),
+                    Joined::Tasks(tasks) => {
+                        tasks.iter().try_for_each(|task| append("tasks", task))?
+                    }
+                }
             }
         }
-        Err(ExchangeError("another one has ended".into()))
+        Ok(None)
     }
 }
 

@@ -31,18 +31,18 @@
 
 mod classes;
 mod digraph;
+mod excerpt;
 mod exists;
 mod explain;
-pub mod peers;
 mod scope;
 mod search;
 
 pub use classes::{ALL_NAMES, Class, Variant};
+pub use excerpt::{Excerpt, Trim};
 pub use explain::{
     Cycle, CycleExists, Findings, GivenUp, Reason, Rel, Step, classify, ends, join, sentence,
 };
 
-use crate::peers::Peers;
 use perjury_linear::Budget;
 
 /// When an operation ran.
@@ -98,20 +98,9 @@ impl Default for Options {
 /// A search that reaches its work limit or exhausts the budget is listed in [`Findings::given_up`]; earlier results are
 /// kept.
 pub fn find(source: &dyn Source, options: &Options, budget: &mut dyn Budget) -> Findings {
-    find_among(source, options, budget, &Peers::default())
-}
-
-/// Finds cycles across shards, each of which has all vertices and some of the edges. They exchange the edges that
-/// trimming leaves.
-pub fn find_among(
-    source: &dyn Source,
-    options: &Options,
-    budget: &mut dyn Budget,
-    peers: &Peers<'_>,
-) -> Findings {
-    let scope = scope::trim(source, options, peers);
-    let mut findings = Findings { is_empty: !scope.has_edges, ..Findings::default() };
-    for stretch in &scope.stretches {
+    let trim = Trim::of(source, options);
+    let mut findings = Findings { is_empty: !trim.has_edges(), ..Findings::default() };
+    for stretch in &scope::stretches(source, &trim.phases) {
         for component in scope::components(source, stretch, options) {
             findings.components += 1;
             exists::look(source, &component, &mut findings);

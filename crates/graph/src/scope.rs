@@ -2,7 +2,7 @@
 
 use super::digraph::Digraph;
 use super::{Options, Rel, Source, Span};
-use crate::peers::Peers;
+use crate::excerpt::place;
 use rustc_hash::FxHashMap;
 
 /// Vertices between which a cycle can be.
@@ -14,55 +14,15 @@ pub(crate) struct Stretch {
     edges: Vec<(u32, u32, Rel)>,
 }
 
-pub(crate) struct Scope {
-    pub(crate) stretches: Vec<Stretch>,
-    /// Whether the graph has any edge.
-    pub(crate) has_edges: bool,
-}
-
-/// Finds the stretches that edges against the phases span, in any shard.
-pub(crate) fn trim(source: &dyn Source, options: &Options, peers: &Peers<'_>) -> Scope {
-    let mut back: Vec<(u64, u64)> = Vec::new();
-    let mut has_edges = false;
-    let mut first_return: Option<u64> = None;
-    let mut last_invoke: Option<u64> = None;
-    for to in source.vertices() {
-        let phase = source.phase(to);
-        source.each_edge_into(to, &mut |from, _| {
-            has_edges |= from != to;
-            let earlier = source.phase(from);
-            if earlier >= phase && from != to {
-                back.push((phase, earlier));
-            }
-        });
-        if options.realtime && !has_edges {
-            let Span { invoke, ret } = source.span(to);
-            first_return = first_return.into_iter().chain(ret).min();
-            last_invoke = last_invoke.max(invoke);
-            has_edges = first_return.zip(last_invoke).is_some_and(|(r, i)| r < i);
+/// The stretches of these [phases](crate::Trim::phases).
+pub(crate) fn stretches(source: &dyn Source, phases: &[(u64, u64)]) -> Vec<Stretch> {
+    let mut all: Vec<Vec<u32>> = vec![Vec::new(); phases.len()];
+    for vertex in source.vertices().take_while(|_| !phases.is_empty()) {
+        if let Some(at) = place(phases, source.phase(vertex)) {
+            all[at].push(vertex);
         }
     }
-    let shards = peers.gather((merge(back), has_edges));
-    let has_edges = shards.iter().any(|(_, has_edges)| *has_edges);
-    let back: Vec<(u64, u64)> = shards.into_iter().flat_map(|(back, _)| back).collect();
-    if back.is_empty() {
-        return Scope { stretches: Vec::new(), has_edges };
-    }
-    let merged = merge(back);
-    let mut stretches: Vec<Stretch> = Vec::new();
-    stretches.resize_with(merged.len(), Stretch::default);
-    for vertex in source.vertices() {
-        let phase = source.phase(vertex);
-        let at = merged.partition_point(|(_, to)| *to < phase);
-        if merged.get(at).is_some_and(|(from, _)| *from <= phase) {
-            stretches[at].vertices.push(vertex);
-        }
-    }
-    let own: Vec<_> = stretches.iter().map(|stretch| edges(source, &stretch.vertices)).collect();
-    for shard in peers.gather(own) {
-        stretches.iter_mut().zip(shard).for_each(|(stretch, edges)| stretch.edges.extend(edges));
-    }
-    Scope { stretches, has_edges }
+    all.into_iter().map(|vertices| Stretch { edges: edges(source, &vertices), vertices }).collect()
 }
 
 /// The edges between these vertices, by their positions.
@@ -77,18 +37,6 @@ fn edges(source: &dyn Source, vertices: &[u32]) -> Vec<(u32, u32, Rel)> {
         });
     }
     edges
-}
-
-fn merge(mut spans: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
-    spans.sort_unstable();
-    let mut merged: Vec<(u64, u64)> = Vec::new();
-    for span in spans {
-        match merged.last_mut() {
-            Some(last) if span.0 <= last.1 => last.1 = last.1.max(span.1),
-            _ => merged.push(span),
-        }
-    }
-    merged
 }
 
 /// A strongly connected component: its vertices, numbered from 0, with the edges between them.

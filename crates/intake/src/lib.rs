@@ -5,10 +5,12 @@
 //! name in an archive becomes a path here. Declared sizes are not trusted: the output is counted and limited.
 
 mod archive;
+mod pieces;
 mod segments;
 mod unpack;
 
 pub use archive::{MEMBERS_MAX, open_zip};
+pub use pieces::Pieces;
 pub use segments::{cores, join_segments, read_run, read_segment};
 
 use perjury_history::formats::{self, Format, Id, Reading};

@@ -16,12 +16,14 @@ use parquet::file::metadata::{
 };
 use parquet::file::reader::ChunkReader;
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor};
+use perjury_history::columns::EachPiece;
 use perjury_history::{
     Extra, ExtraCache, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, NO_TIME,
     OpError, Payload, Process, ProcessCode, ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
 };
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
@@ -40,8 +42,30 @@ pub fn read(
     name: &str,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
+    read_guarded(source, name, options, None)
+}
+
+/// As [`read`], but hands over the events in pieces. The last piece is returned instead. Polled records stay in memory, each once,
+/// since later rows may refer to them.
+///
+/// # Errors
+/// As [`read`], but rows count from the beginning of their piece.
+pub fn read_pieces(
+    source: impl ChunkReader + 'static,
+    name: &str,
+    each: EachPiece<'_>,
+) -> Result<History, ReadError> {
+    read_guarded(source, name, &ReadOptions::default(), Some(each))
+}
+
+fn read_guarded(
+    source: impl ChunkReader + 'static,
+    name: &str,
+    options: &ReadOptions,
+    each: Option<EachPiece<'_>>,
+) -> Result<History, ReadError> {
     // The decoder is third-party code: a panic on a hostile file must become an error.
-    let done = catch_unwind(AssertUnwindSafe(|| read_all(source, options)));
+    let done = catch_unwind(AssertUnwindSafe(|| read_all(source, options, each)));
     let failed =
         |bad: Bad| ReadError { name: name.into(), line: bad.row, column: bad.item, kind: bad.kind };
     match done {
@@ -73,7 +97,11 @@ fn flaw(row: u64, item: u64, message: impl Into<String>) -> Bad {
     Bad { row, item, kind: ReadErrorKind::Parquet(message.into()) }
 }
 
-fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result<History, Bad> {
+fn read_all(
+    source: impl ChunkReader + 'static,
+    options: &ReadOptions,
+    mut each: Option<EachPiece<'_>>,
+) -> Result<History, Bad> {
     let size = source.len();
     let file = ParquetMetaDataReader::new().parse_and_finish(&source)?;
     let ours = SchemaDescriptor::new(Arc::new(message()?));
@@ -85,7 +113,17 @@ fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result
     state.again_left = left.saturating_mul(AGAIN_PER_ITEM);
     let sizes = || file.row_groups().iter().map(rows_of);
     let rows: usize = sizes().sum();
-    state.builder.reserve(rows);
+    if each.is_none() {
+        state.builder.reserve(rows);
+    }
+    let mut append = |groups: &mut dyn Iterator<Item = Result<Group, Bad>>| {
+        for group in groups {
+            if state.group(group?, options, &mut each)?.is_break() {
+                break;
+            }
+        }
+        Ok::<(), Bad>(())
+    };
     let open = |at, batch| {
         let group = file.row_group(at);
         let pages = |chunk: &_| pages::open(Arc::clone(&source), chunk, rows_of(group));
@@ -97,10 +135,10 @@ fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result
             let (ahead, groups) = sync_channel(1);
             let mut all = (0..file.num_row_groups()).map(|at| open(at, ROWS));
             scope.spawn(move || all.all(|group| ahead.send(group).is_ok()));
-            groups.into_iter().try_for_each(|group| state.group(group?, options))
+            append(&mut groups.into_iter())
         })?;
     } else {
-        (0..file.num_row_groups()).try_for_each(|at| state.group(open(at, BATCH)?, options))?;
+        append(&mut (0..file.num_row_groups()).map(|at| open(at, BATCH)))?;
     }
     Ok(state.builder.finish())
 }
@@ -381,13 +419,26 @@ struct State {
 
 impl State {
     /// Appends the current batch and all that follow it.
-    fn group(&mut self, mut group: Group, options: &ReadOptions) -> Result<(), Bad> {
-        self.rows(&group, options)?;
-        while group.left > 0 {
-            group.next(BATCH)?;
+    fn group(
+        &mut self,
+        mut group: Group,
+        options: &ReadOptions,
+        each: &mut Option<EachPiece<'_>>,
+    ) -> Result<ControlFlow<()>, Bad> {
+        loop {
+            if let Some(each) = each.as_mut().filter(|_| self.builder.has_piece()) {
+                if each(self.builder.so_far()).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                self.builder.forget_rows();
+                self.extras = ExtraCache::default();
+            }
             self.rows(&group, options)?;
+            if group.left == 0 {
+                return Ok(ControlFlow::Continue(()));
+            }
+            group.next(BATCH)?;
         }
-        Ok(())
     }
 
     /// Appends the rows of the current batch.

@@ -21,7 +21,6 @@ const LAYERS: [(&str, &[&str]); 10] = [
             "names",
             "report",
             "par",
-            "peers",
             "phrases",
             "words",
         ],
@@ -33,7 +32,10 @@ const LAYERS: [(&str, &[&str]); 10] = [
     ("the rules", &["rules"]),
     ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
-    ("the checks", &["check", "explain", "general", "judged", "shrink", "specified", "stream"]),
+    (
+        "the checks",
+        &["check", "explain", "general", "judged", "shrink", "specified", "stages", "stream"],
+    ),
     ("the deprecated aliases", &["deprecated"]),
 ];
 

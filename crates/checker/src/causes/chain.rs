@@ -3,10 +3,12 @@
 use super::faults::{self, seen_from};
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::questions::Question;
 use crate::finding::{Lane, Link, Span, Step};
 use crate::observations::{
     Ends, FIGURES, Fault, Happened, LEADER_EPOCH, Op, Replicas, Term, is_client,
 };
+use crate::observations::{Message, Row, locked};
 use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
@@ -114,7 +116,7 @@ pub(super) fn of_row(
     let step = if *f == F::Poll { Step::Read } else { Step::Acknowledged };
     let name = example.key.as_deref().unwrap_or_default();
     let plain = || {
-        let described = ctx.described.get().and_then(|all| all.get(&row).cloned());
+        let described = locked(&ctx.described).get(&row).cloned();
         let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), ctx.history.op(row))
         {
             (done, _) if done != NOTHING => done,
@@ -187,22 +189,38 @@ fn rows(example: &Example) -> impl Iterator<Item = usize> {
     example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
 }
 
-/// Shards exchange what the operations of these examples did.
-pub(super) fn describe_together<'e>(
-    ctx: &Context<'_>,
-    examples: impl Iterator<Item = &'e Example>,
-) {
-    if ctx.peers.is_alone() {
+/// What some operations did in all shards, as phrases.
+pub(super) type Described = Vec<(Row, String)>;
+
+impl Message for ByKey {}
+
+pub(super) const DEEDS: Question<Vec<Row>, Vec<ByKey>> =
+    Question::new("deeds", |ctx, rows| rows.iter().map(|row| by_key(ctx, row.0)).collect());
+
+/// Asks the shards what the operations of these examples did.
+pub(super) fn describe<'e>(ctx: &Context<'_>, examples: impl Iterator<Item = &'e Example>) {
+    if ctx.history.share.is_none() {
         return;
     }
     let rows: BTreeSet<usize> = examples.flat_map(rows).collect();
-    let mut all: BTreeMap<usize, ByKey> = BTreeMap::new();
-    for (row, of_shard) in
-        ctx.peers.union(rows.into_iter().map(|row| (row, by_key(ctx, row))).collect())
-    {
-        all.entry(row).or_default().iter_mut().zip(of_shard).for_each(|(all, one)| all.extend(one));
+    let shards = rows.iter().flat_map(|row| ctx.history.shards_at(*row));
+    let mut all = vec![ByKey::default(); rows.len()];
+    for of_shard in ctx.ask(shards, &DEEDS, rows.iter().copied().map(Row).collect()) {
+        all.iter_mut()
+            .flatten()
+            .zip(of_shard.into_iter().flatten())
+            .for_each(|(all, one)| all.extend(one));
     }
-    ctx.described.get_or_init(|| all.iter().map(|(row, keys)| (*row, done(keys))).collect());
+    locked(&ctx.described).extend(rows.into_iter().zip(all.iter().map(done)));
+}
+
+/// What [`describe`] has found, for a shard to [`learn`].
+pub(super) fn described(ctx: &Context<'_>) -> Described {
+    locked(&ctx.described).iter().map(|(row, done)| (Row(*row), done.clone())).collect()
+}
+
+pub(super) fn learn(ctx: &Context<'_>, described: &Described) {
+    locked(&ctx.described).extend(described.iter().map(|(row, done)| (row.0, done.clone())));
 }
 
 /// What an operation sent and received, as text, by topic-partition.

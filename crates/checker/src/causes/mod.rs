@@ -19,14 +19,17 @@ mod transactions;
 mod writes;
 
 use self::folding::{Group, Named};
+use crate::catalogue;
 use crate::catalogue::brief::{self, brief};
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::questions::{Answerable, Question};
 use crate::finding::{Finding, Link};
 use crate::names;
 use crate::names::cause;
 use crate::observations::Op;
+use crate::observations::{Message, Renumber};
 use crate::report::{Anomaly, Example, Judgement, Report};
 use crate::rules::observe::Observations;
 use perjury_history::{KeyId, Scalar};
@@ -74,6 +77,9 @@ pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, found: Vec<Shown>) {
 pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     let anomalies = report.by_severity();
     let mut proofs = proofs(ctx, report);
+    if ctx.is_waiting() {
+        return Vec::new();
+    }
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut open = Vec::new();
     for (name, anomaly) in anomalies {
@@ -148,27 +154,77 @@ pub(crate) fn unexamined(report: &Report) -> Vec<Finding> {
     report.by_severity().into_iter().filter(is_open).map(finding).collect()
 }
 
+impl Message for Proof {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.chain.renumber(with);
+    }
+}
+
+/// What the join asks the shards about causes.
+pub(crate) const QUESTIONS: [&dyn Answerable; 6] = [
+    &chain::DEEDS,
+    &PROOFS,
+    &reads::SKIPS,
+    &diagram::TRANSACTION,
+    &diagram::PARTS,
+    &diagram::DRAWN,
+];
+
+/// The examples by anomaly, the names of all violations, and what the operations of the examples did.
+type Charges = (Vec<(String, Vec<Example>)>, Vec<String>, chain::Described);
+
+const PROOFS: Question<Charges, Vec<(String, Proof)>> =
+    Question::new("proofs", |ctx, (cases, violations, described)| {
+        chain::learn(ctx, described);
+        let is_own = |example: &Example| {
+            example.key.as_ref().is_some_and(|key| ctx.at_named(0, key).is_some())
+        };
+        let examples = cases.iter().flat_map(|(_, examples)| examples);
+        let seen =
+            Observations::collect(ctx, examples.filter(|e| is_own(e)).flat_map(|e| places(ctx, e)));
+        let mut own = Vec::new();
+        for (name, examples) in cases {
+            for (at, example) in examples.iter().enumerate().filter(|(_, e)| is_own(e)) {
+                let proof = prove(ctx, violations, &seen, name, example);
+                own.extend(proof.map(|proof| (name.clone(), Proof { example: Some(at), ..proof })));
+            }
+        }
+        own
+    });
+
 /// The causes that are proved for the examples of each anomaly, in their order: each by the shard that has its records.
 fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
-    let examples = || report.anomalies.values().flat_map(|anomaly| &anomaly.examples);
-    chain::describe_together(ctx, examples());
-    let is_own =
-        |example: &Example| example.key.as_ref().is_some_and(|key| ctx.at_named(0, key).is_some());
-    let seen =
-        Observations::collect(ctx, examples().filter(|e| is_own(e)).flat_map(|e| places(ctx, e)));
-    let mut own = Vec::new();
-    for (name, anomaly) in &report.anomalies {
-        for (at, example) in anomaly.listed_examples().iter().enumerate().filter(|(_, e)| is_own(e))
-        {
-            own.extend(
-                prove(ctx, report, &seen, name, example).map(|proof| ((name.clone(), at), proof)),
-            );
-        }
-    }
+    // The causes of other anomalies would cost a round of the shards, and prove nothing.
+    let is_sought = |name: &str| {
+        let is_plain = catalogue::entry(name)
+            .is_some_and(|entry| entry.clause.is_of_positions() || entry.clause.is_harmless());
+        names::is_loss(name) || (ctx.around.nodes.spoke() && !is_plain)
+    };
+    let shown = report
+        .anomalies
+        .iter()
+        .filter(|(name, one)| one.judgement == Judgement::Violation || is_sought(name));
+    chain::describe(ctx, shown.flat_map(|(_, anomaly)| &anomaly.examples));
     let mut all: BTreeMap<String, Vec<Proof>> = BTreeMap::new();
-    for ((name, at), proof) in ctx.peers.union(own).collect::<BTreeMap<_, _>>() {
-        all.entry(name).or_default().push(Proof { example: Some(at), ..proof });
+    if ctx.is_waiting() {
+        return all;
     }
+    let sought = report.anomalies.iter().filter(|(name, _)| is_sought(name));
+    let cases = Vec::from_iter(
+        sought.map(|(name, anomaly)| (name.clone(), anomaly.listed_examples().to_vec())),
+    );
+    let keys = cases
+        .iter()
+        .flat_map(|(_, examples)| examples)
+        .filter_map(|example| example.key.as_deref());
+    let shards = Vec::from_iter(keys.map(|key| ctx.history.shard_of(ctx.key_named(key))));
+    let violations = report.violations().map(|(name, _)| name.to_owned()).collect();
+    for (name, proof) in
+        ctx.ask(shards, &PROOFS, (cases, violations, chain::described(ctx))).flatten()
+    {
+        all.entry(name).or_default().push(proof);
+    }
+    all.values_mut().for_each(|proofs| proofs.sort_by_key(|proof| proof.example));
     overrule(&mut all);
     all
 }
@@ -288,8 +344,8 @@ fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
 }
 
 /// Whether the report has violations of this name.
-fn violated(report: &Report, name: &str) -> bool {
-    report.anomalies.get(name).is_some_and(|a| a.judgement == Judgement::Violation)
+fn violated(violations: &[String], name: &str) -> bool {
+    violations.iter().any(|one| one == name)
 }
 
 /// Causes in the handling of sequence numbers: two producers that both count as one send the same numbers.
@@ -303,7 +359,7 @@ const OF_SEQUENCES: [&str; 5] = [
 
 fn prove(
     ctx: &Context<'_>,
-    report: &Report,
+    violations: &[String],
     seen: &Observations,
     name: &str,
     example: &Example,
@@ -313,22 +369,22 @@ fn prove(
     if discarded.is_some() || !ctx.around.nodes.spoke() {
         return discarded;
     }
-    let proof = mechanism(ctx, report, seen, name, example)?;
-    if OF_SEQUENCES.contains(&proof.cause) && violated(report, names::ZOMBIE_WRITE) {
-        return transactions::prove(ctx, report, name, example);
+    let proof = mechanism(ctx, violations, seen, name, example)?;
+    if OF_SEQUENCES.contains(&proof.cause) && violated(violations, names::ZOMBIE_WRITE) {
+        return transactions::prove(ctx, violations, name, example);
     }
     Some(proof)
 }
 
 fn mechanism(
     ctx: &Context<'_>,
-    report: &Report,
+    violations: &[String],
     seen: &Observations,
     name: &str,
     example: &Example,
 ) -> Option<Proof> {
     // Where the configuration promises less, clients may have done it.
-    let broken = |wanted: &str| name == wanted && violated(report, name);
+    let broken = |wanted: &str| name == wanted && violated(violations, name);
     match name {
         names::LOST_WRITE
         | names::LOST_TAIL
@@ -341,7 +397,7 @@ fn mechanism(
                 let slots = slots(ctx, key, offset, example.value.as_ref());
                 slots.into_iter().find_map(|slot| loss::prove(ctx, seen, (key, offset, slot)))
             });
-            lost.or_else(|| transactions::prove(ctx, report, name, example))
+            lost.or_else(|| transactions::prove(ctx, violations, name, example))
                 .or_else(|| writes::left_out(ctx, example).filter(|_| broken(names::LOST_WRITE)))
         }
         names::INT_NONMONOTONIC_SEND | names::NONMONOTONIC_SEND if broken(name) => {
@@ -361,7 +417,7 @@ fn mechanism(
         | names::ZOMBIE_WRITE
             if broken(name) =>
         {
-            transactions::prove(ctx, report, name, example)
+            transactions::prove(ctx, violations, name, example)
         }
         names::EXACTLY_ONCE_VIOLATION => transactions::offsets_kept(ctx, example, example.offset?),
         names::PHANTOM_COMMIT => transactions::offsets_kept(ctx, example, example.offset? - 1)

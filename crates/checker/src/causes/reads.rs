@@ -8,10 +8,12 @@
 use super::Proof;
 use super::chain::did;
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::facts::walk::Gap;
 use crate::finding::Step;
 use crate::names;
 use crate::names::cause;
+use crate::observations::{Message, Renumber};
 use perjury_history::{F, KeyId, Process, ReplicaStep};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -37,7 +39,7 @@ pub(super) const PASSED_OVER: [&str; 6] = [
 
 /// A record that was acknowledged and read, and that a poll went past while its leader had it.
 #[derive(Serialize, Deserialize)]
-struct Case {
+pub(super) struct Case {
     key: KeyId,
     offset: i64,
     /// The completion of its send.
@@ -48,16 +50,35 @@ struct Case {
     node: i32,
 }
 
+impl Message for Case {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        (self.sent, self.poll) = (with(self.sent), with(self.poll));
+    }
+}
+
+/// The first skipped record that was older than its consumer's assignment, the first that was new, and whether skips are scattered.
+pub(super) const SKIPS: Question<(), (Option<Case>, Option<Case>, bool)> =
+    Question::new("skips", |ctx, ()| {
+        let assigned = assignments(ctx);
+        let is_old = |sent: usize, poll: usize| {
+            let rows = ctx.history.process(poll).and_then(|process| assigned.get(&process));
+            let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
+            last.is_some_and(|row| sent < *row)
+        };
+        let is_new = |sent: usize, poll: usize| {
+            let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
+            let times = asked.zip(ctx.history.time(sent));
+            times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
+        };
+        (passed_over(ctx, is_old), passed_over(ctx, is_new), is_scattered(ctx))
+    });
+
 /// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
-    let assigned = assignments(ctx);
-    let is_old = |sent: usize, poll: usize| {
-        let rows = ctx.history.process(poll).and_then(|process| assigned.get(&process));
-        let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
-        last.is_some_and(|row| sent < *row)
-    };
-    let is_scattered = ctx.peers.any(is_scattered(ctx));
-    if let Some(case) = passed_over(ctx, is_old) {
+    let (old, new, scattered): (Vec<_>, Vec<_>, Vec<_>) = ctx.gather(&SKIPS).collect();
+    let [old, new] = [old, new].map(|all| all.into_iter().flatten().min_by_key(|case| case.key));
+    let is_scattered = scattered.contains(&true);
+    if let Some(case) = old {
         if is_scattered {
             return None;
         }
@@ -65,12 +86,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
                    before they began to fetch.";
         return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
     }
-    let is_new = |sent: usize, poll: usize| {
-        let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
-        let times = asked.zip(ctx.history.time(sent));
-        times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
-    };
-    let case = passed_over(ctx, is_new).filter(|_| is_scattered)?;
+    let case = new.filter(|_| is_scattered)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
 }
@@ -102,11 +118,10 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
     let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
-    let own = ranges.find_map(|(key, range)| {
+    ranges.find_map(|(key, range)| {
         let end = range.end.min(range.first.saturating_add(PLACES_MAX));
         (range.first..end).find_map(|place| case(ctx, (key, place), range, &is_meant))
-    });
-    ctx.peers.gather(own).into_iter().flatten().min_by_key(|case| case.key)
+    })
 }
 
 fn case(

@@ -13,17 +13,17 @@ use crate::finding::{Link, Step};
 use crate::names;
 use crate::names::cause;
 use crate::observations::{Committed, asked_offsets, says_transaction_ended};
-use crate::report::{Example, Report};
+use crate::report::Example;
 use perjury_history::Kind;
 
 /// Proves why the example shows more or less of a transaction than was committed.
 pub(super) fn prove(
     ctx: &Context<'_>,
-    report: &Report,
+    violations: &[String],
     name: &str,
     example: &Example,
 ) -> Option<Proof> {
-    let violated = |name: &str| super::violated(report, name);
+    let violated = |name: &str| super::violated(violations, name);
     let key = example.key.clone()?;
     let node = ctx.around.nodes.of(&key).and_then(|r| {
         let time = ctx.history.time(usize::try_from(*example.ops.first()?).ok()?)?;

@@ -6,7 +6,8 @@
 pub(crate) mod graph;
 #[deprecated(since = "0.2.0", note = "use `perjury_general::linearizable` and `perjury_linear`")]
 pub mod linear;
-#[deprecated(since = "0.2.0", note = "use `check`, or `check_shard` on several machines")]
+pub(crate) mod shards;
+#[deprecated(since = "0.2.0", note = "use `check`, or `stages` on several machines")]
 pub mod slices;
 
 /// Transactions over lists and registers, and a few small workloads.

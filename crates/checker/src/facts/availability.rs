@@ -1,14 +1,17 @@
 //! How faults affected clients: elections, first successes, gaps.
 
 use crate::observations::{Fault, FaultTimeline, Recording, writes_count};
+use crate::observations::{Message, Renumber};
 use crate::report::{Availability, FaultReport};
 use perjury_history::{KeyId, Kind, MopRef};
-use std::cell::OnceCell;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 const NS_PER_MS: i64 = 1_000_000;
 
 /// The sends of one key, or of all.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Sends {
     /// Ok completions: row, and since when some send had waited for a success.
     ok: Vec<(u32, i64)>,
@@ -21,7 +24,8 @@ struct Sends {
     /// The last row that was processed.
     row: Option<u32>,
     /// The positions in `ok` of the gaps that no later one exceeds, ascending.
-    peaks: OnceCell<Vec<usize>>,
+    #[serde(skip)]
+    peaks: OnceLock<Vec<usize>>,
 }
 
 impl Sends {
@@ -47,7 +51,8 @@ impl Sends {
         }
     }
 
-    /// The longest wait for an ok send between two successes that overlap `[from, to]`, and when it began. Time in which
+    /// The longest wait for an ok send between two successes that overlap `[from, to]`, when it began, and its position.
+    /// Time in which
     /// nobody wanted to send does not count: a gap begins with the last success if a send was open then, else with the
     /// next send.
     fn longest_gap(
@@ -55,7 +60,7 @@ impl Sends {
         history: &Recording<'_>,
         around: &FaultTimeline,
         (from, to): (i64, i64),
-    ) -> Option<(i64, i64)> {
+    ) -> Option<(i64, i64, usize)> {
         // A run of days has thousands of faults.
         let is_before =
             |(row, _): &(u32, i64)| history.is_timed() && history.time(*row as usize) < Some(from);
@@ -66,17 +71,17 @@ impl Sends {
             let peak = peaks.get(peaks.partition_point(|at| *at < later.start));
             later = peak.map_or(0..0, |at| *at..at + 1);
         }
-        let ended = self.ok[later]
-            .iter()
-            .filter_map(|(row, since)| history.time(*row as usize).map(|time| (*since, time)));
-        let mut longest: Option<(i64, i64)> = None;
+        let ended = later
+            .filter_map(|at| Some((at, (self.ok[at].1, history.time(self.ok[at].0 as usize)?))));
+        let unended = self.waiting.zip(self.last_try).map(|times| (self.ok.len(), times));
+        let mut longest: Option<(i64, i64, usize)> = None;
         let mut before = i64::MIN;
-        for (since, time) in ended.chain(self.waiting.zip(self.last_try)) {
+        for (at, (since, time)) in ended.chain(unended) {
             if before > to {
                 break;
             }
             if time >= from && time > since {
-                let gap = (around.between(since, time), since);
+                let gap = (around.between(since, time), since, at);
                 longest = Some(longest.map_or(gap, |l| if gap.0 > l.0 { gap } else { l }));
             }
             before = time;
@@ -99,6 +104,40 @@ impl Sends {
         peaks
     }
 
+    /// Keeps of the successes in a piece of a history only those that a measurement of the whole may come to.
+    fn thin(&mut self, history: &Recording<'_>, around: &FaultTimeline) {
+        let waiting = self.waiting.take();
+        let invoked =
+            |at: usize| history.pair(self.ok[at].0 as usize).and_then(|row| history.time(row));
+        let after = |time: i64| {
+            self.ok.partition_point(|(row, _)| history.time(*row as usize) <= Some(time))
+        };
+        // The wait before the first, and the invocations of some, are in an earlier piece.
+        let mut kept: BTreeSet<usize> =
+            (0..self.ok.len()).filter(|at| *at == 0 || invoked(*at).is_none()).collect();
+        let bands = around.faults.iter().filter_map(|fault| fault.start.zip(around.end_of(fault)));
+        for (from, to) in bands.chain([(i64::MIN, i64::MAX)]) {
+            kept.extend(self.longest_gap(history, around, (from, to)).map(|(.., at)| at));
+            kept.extend(
+                (after(from.saturating_sub(1))..self.ok.len())
+                    .find(|at| invoked(*at) >= Some(from)),
+            );
+            kept.insert(after(to));
+        }
+        self.ok = kept.into_iter().filter_map(|at| self.ok.get(at).copied()).collect();
+        (self.waiting, self.peaks) = (waiting, OnceLock::new());
+    }
+
+    /// Adds the sends of the rows that follow.
+    fn append(&mut self, mut next: Sends) {
+        if let Some((_, since)) = next.ok.first_mut() {
+            *since = self.waiting.take().unwrap_or(*since);
+        }
+        (self.waiting, self.last_try) =
+            (self.waiting.or(next.waiting), self.last_try.max(next.last_try));
+        self.ok.append(&mut next.ok);
+    }
+
     /// The time of the first ok completion whose send was invoked at or after `from`.
     fn first_ok(&self, history: &Recording<'_>, from: i64) -> Option<i64> {
         let at = self
@@ -113,7 +152,7 @@ impl Sends {
 }
 
 /// How sends continued from some time.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// Sends invoked since.
     pub(crate) tries: u64,
@@ -124,9 +163,23 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Looks at the sends that were invoked at or after `time`.
-    pub(crate) fn since(history: &Recording<'_>, time: i64) -> Self {
+    /// Adds the sends of the rows that follow.
+    pub(super) fn append(&mut self, next: Progress) {
+        self.tries += next.tries;
+        self.last_try = next.last_try.or(self.last_try);
+        self.first_ok = self.first_ok.or(next.first_ok);
+    }
+
+    /// The same with the sends that complete in another piece than they begin in. The join has these.
+    pub(crate) fn across_pieces(self, history: &Recording<'_>, around: &FaultTimeline) -> Self {
+        let own = history.share.and_then(|_| Progress::after_faults(history, around).first_ok);
+        Progress { first_ok: self.first_ok.into_iter().chain(own).min(), ..self }
+    }
+
+    /// Looks at the sends that were invoked once all faults were healed.
+    pub(super) fn after_faults(history: &Recording<'_>, around: &FaultTimeline) -> Self {
         let mut progress = Progress::default();
+        let Some(time) = around.all_healed() else { return progress };
         for i in history.client_rows(writes_count, |kind| kind == Kind::Invoke) {
             if history.time(i) < Some(time) || !sends(history, i) {
                 continue;
@@ -146,35 +199,110 @@ fn sends(history: &Recording<'_>, i: usize) -> bool {
     history.mops(i).any(|m| matches!(m, MopRef::Send { .. }))
 }
 
-/// Measures availability. A history without times yields only what its cluster events show.
-pub(crate) fn measure(history: &Recording<'_>, around: &FaultTimeline) -> Availability {
-    let keys: Vec<Option<KeyId>> =
-        around.faults.iter().map(|f| key_of(history, f.key.as_deref())).collect();
-    let mut by_key: Vec<Option<Box<Sends>>> = (0..history.keys_len()).map(|_| None).collect();
-    keys.iter().flatten().for_each(|key| by_key[key.index()] = Some(Box::default()));
-    let mut all = Sends::default();
-    for i in history.client_rows(writes_count, |_| true) {
-        let Ok(row) = u32::try_from(i) else { break };
-        let (kind, time) = (history.kind(i), history.time(i));
-        for mop in history.mops(i) {
-            let MopRef::Send { key, .. } = mop else { continue };
-            all.note(row, kind, time);
-            if let Some(sends) = &mut by_key[key.index()] {
-                sends.note(row, kind, time);
-            }
+/// How some rows change the number of sends that have yet to complete.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Backlog {
+    change: i64,
+    /// What is left at least: the number never goes below 0.
+    least: u64,
+    #[serde(skip)]
+    row: Option<usize>,
+}
+
+impl Backlog {
+    /// Counts a row as [`Sends::note`] does.
+    #[inline]
+    pub(crate) fn note(&mut self, row: usize, kind: Kind) {
+        if self.row.replace(row) != Some(row) {
+            let change = if kind == Kind::Invoke { 1 } else { -1 };
+            (self.change, self.least) =
+                (self.change + change, self.least.saturating_add_signed(change));
         }
     }
-    let faults = around.faults.iter().zip(&keys).map(|(fault, key)| {
-        let sends = key.and_then(|k| by_key[k.index()].as_deref()).unwrap_or(&all);
-        felt(history, around, fault, sends)
+
+    pub(crate) fn after(self, before: u64) -> u64 {
+        before.saturating_add_signed(self.change).max(self.least)
+    }
+}
+
+/// All sends, and those to each topic-partition that a fault aims at.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Streams {
+    all: Sends,
+    by_key: BTreeMap<String, Sends>,
+}
+
+impl Streams {
+    pub(super) fn of(
+        history: &Recording<'_>,
+        around: &FaultTimeline,
+        open: impl Fn(Option<&str>) -> u64,
+    ) -> Self {
+        let begin = |name: Option<&str>| Sends { open: open(name), ..Sends::default() };
+        let mut by_key: Vec<Option<Box<(String, Sends)>>> = vec![None; history.keys_len()];
+        for id in around.faults.iter().filter_map(|fault| key_of(history, fault.key.as_deref())) {
+            let name = history.key(id).to_string();
+            by_key[id.index()] = Some(Box::new((name.clone(), begin(Some(&name)))));
+        }
+        let mut all = begin(None);
+        for i in history.client_rows(writes_count, |_| true) {
+            let Ok(row) = u32::try_from(i) else { break };
+            let (kind, time) = (history.kind(i), history.time(i));
+            for mop in history.mops(i) {
+                let MopRef::Send { key, .. } = mop else { continue };
+                all.note(row, kind, time);
+                if let Some(aimed) = &mut by_key[key.index()] {
+                    aimed.1.note(row, kind, time);
+                }
+            }
+        }
+        Streams { all, by_key: by_key.into_iter().flatten().map(|aimed| *aimed).collect() }
+    }
+
+    fn each(&mut self) -> impl Iterator<Item = &mut Sends> {
+        self.by_key.values_mut().chain([&mut self.all])
+    }
+
+    /// See [`Sends::thin`].
+    pub(crate) fn thin(&mut self, history: &Recording<'_>, around: &FaultTimeline) {
+        self.by_key.retain(|_, sends| sends.row.is_some());
+        self.each().for_each(|sends| sends.thin(history, around));
+    }
+
+    pub(super) fn append(&mut self, next: Streams) {
+        self.all.append(next.all);
+        next.by_key
+            .into_iter()
+            .for_each(|(key, sends)| self.by_key.entry(key).or_default().append(sends));
+    }
+}
+
+impl Message for Streams {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        for (row, _) in self.each().flat_map(|sends| &mut sends.ok) {
+            *row = u32::try_from(with(*row as usize)).unwrap_or(u32::MAX);
+        }
+    }
+}
+
+/// Measures availability. A history without times yields only what its cluster events show.
+pub(crate) fn measure(
+    history: &Recording<'_>,
+    around: &FaultTimeline,
+    Streams { all, by_key }: &Streams,
+) -> Availability {
+    let none = Sends::default();
+    let faults = around.faults.iter().map(|fault| {
+        let own = |id: KeyId| by_key.get(&history.key(id).to_string()).unwrap_or(&none);
+        felt(history, around, fault, key_of(history, fault.key.as_deref()).map_or(all, own))
     });
     let faults = faults.collect();
     let longest = all.longest_gap(history, around, (i64::MIN, i64::MAX));
     Availability {
         formation_ms: around.formation_ms,
         faults,
-        longest_gap_ms: longest.and_then(|(ns, _)| ms(ns)),
-        longest_gap_at: longest.map(|(_, at)| at),
+        longest_gap_ms: longest.and_then(|(ns, ..)| ms(ns)),
+        longest_gap_at: longest.map(|(_, at, _)| at),
         leader_changes: around.leaders.len() as u64,
     }
 }
@@ -203,7 +331,7 @@ fn felt(
         why: fault.why.clone(),
         election_ms: election.or_else(|| leader_after(around, fault)),
         first_ok_send_after_ms: first.and_then(ms),
-        longest_gap_ms: gap.and_then(|(ns, _)| ms(ns)),
+        longest_gap_ms: gap.and_then(|(ns, ..)| ms(ns)),
     }
 }
 

@@ -10,13 +10,17 @@
 //! The phase of an operation that only sends is its invocation, that of one that only polls its completion. A history
 //! of plain sends and polls then has no edge against the phases but a poll that saw a record before it was sent.
 
+use super::Context;
 use crate::facts::index::{Index, KeyIndex, Sign, Slot};
+use crate::facts::questions::Question;
 use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
+use crate::graph::{Excerpt, Trim};
 use crate::observations::Recording;
-use crate::peers::Peers;
+use crate::observations::{Message, Row, least};
 use crate::words;
 use perjury_history::{F, KeyId, Kind};
 use perjury_linear::Budget;
+use std::collections::BTreeSet;
 
 /// Which dependency edges to add.
 #[derive(Debug, Clone, Copy, Default)]
@@ -34,25 +38,98 @@ pub fn find_kafka(
     budget: &mut dyn Budget,
 ) -> Findings {
     let (history, around) = crate::observations::read(history, &crate::options::Options::default());
-    find_indexed(&Index::build(&history, &around), options, budget, &Peers::default())
+    let graph =
+        Kafka { index: &Index::build(&history, &around), history: &history, ww: options.ww };
+    graph::find(&graph, &options.search, budget)
 }
 
-/// [`find_kafka`] on tables that exist already.
-pub(crate) fn find_indexed(
-    index: &Index<'_>,
-    options: &KafkaOptions,
-    budget: &mut dyn Budget,
-    peers: &Peers<'_>,
-) -> Findings {
-    let graph = Kafka { index, history: index.history, ww: options.ww };
-    if graph.is_in_order(peers) {
+impl Message for Trim {}
+impl Message for Excerpt {}
+impl Message for Rel {}
+impl Message for Reason {}
+
+/// For plain sends and polls: whether no record was polled before it was sent, and whether any was polled. If both hold, no edge goes
+/// against the phases. For other operations, where edges do.
+pub(crate) const ORDER: Question<(), (bool, bool, Option<Trim>)> =
+    Question::new("order", |ctx, ()| {
+        if ctx.options.ww_deps || ctx.history.has(|f| *f == F::Txn) {
+            let trim = ctx.history.share.map(|_| Trim::of(&Kafka::of(ctx), &Options::default()));
+            return (false, false, trim);
+        }
+        let is_polled = |key, slot| source(key, slot).and(key.first_read(slot)).is_some();
+        let keys = || ctx.index.keys().map(|(_, key)| key);
+        let is_in_order = !keys().any(|key| key.slots_with(Sign::Early).any(|s| is_polled(key, s)));
+        (is_in_order, keys().any(|key| key.slots().any(|slot| is_polled(key, slot))), None)
+    });
+
+pub(crate) const TRIM: Question<(), Trim> =
+    Question::new("trim", |ctx, ()| Trim::of(&Kafka::of(ctx), &Options::default()));
+
+pub(crate) const EXCERPT: Question<Vec<(u64, u64)>, Excerpt> =
+    Question::new("excerpt", |ctx, phases| Excerpt::of(&Kafka::of(ctx), phases));
+
+/// A step of a cycle: its events, its kind, and their names in the text.
+type Edge = (u64, u64, Rel, (String, String));
+/// Some steps and events.
+type Wanted = (Vec<Edge>, Vec<u64>);
+/// The evidence for steps, and the rows of events.
+type Evidence = (Vec<(Edge, (KeyId, Reason))>, Vec<Row>);
+
+pub(crate) const EVIDENCE: Question<Wanted, Evidence> =
+    Question::new("evidence", |ctx, (edges, events)| {
+        let vertex = |event: u64| ctx.history.row_at(event).map(small);
+        let explained = |edge @ (from, to, rel, (a, b)): &Edge| {
+            Some((edge.clone(), Kafka::of(ctx).reason(vertex(*from)?, vertex(*to)?, *rel, a, b)?))
+        };
+        let rows = events.iter().filter_map(|event| ctx.history.row_at(*event));
+        (edges.iter().filter_map(explained).collect(), rows.map(Row).collect())
+    });
+
+/// Finds the cycles across all shards.
+pub(crate) fn cycles(ctx: &Context<'_>, budget: &mut dyn Budget) -> Findings {
+    let shards = Vec::from_iter(ctx.gather(&ORDER));
+    if shards.iter().all(|shard| shard.0) && shards.iter().any(|shard| shard.1) {
         return Findings::default();
     }
-    let mut findings = graph::find_among(&graph, &options.search, budget, peers);
-    if findings.components > 0 && !peers.is_alone() {
-        graph.explain_together(&mut findings.cycles, peers);
+    if ctx.history.share.is_none() {
+        return graph::find(&Kafka::of(ctx), &Options::default(), budget);
+    }
+    let trims: Option<Vec<Trim>> = shards.into_iter().map(|shard| shard.2).collect();
+    let trim = Trim::merged(trims.unwrap_or_else(|| ctx.gather(&TRIM).collect()));
+    let is_empty = !trim.has_edges();
+    if trim.phases.is_empty() {
+        return Findings { is_empty, ..Findings::default() };
+    }
+    let excerpt = Excerpt::merged(ctx.ask(ctx.history.every_shard(), &EXCERPT, trim.phases));
+    let mut findings = Findings { is_empty, ..graph::find(&excerpt, &Options::default(), budget) };
+    if findings.components > 0 {
+        explain(ctx, &mut findings);
     }
     findings
+}
+
+/// Lets the shards supply the evidence for each step, and the rows of the operations.
+fn explain(ctx: &Context<'_>, Findings { cycles, exists, .. }: &mut Findings) {
+    let edges = |cycle: &Cycle| -> Vec<Edge> {
+        let steps = cycle.steps.iter().enumerate();
+        steps
+            .map(|(n, step)| (step.from, step.to, step.rel, graph::ends(n, cycle.steps.len())))
+            .collect()
+    };
+    let asked = cycles.iter().flat_map(edges).filter(|edge| edge.2 != Rel::Realtime).collect();
+    let events =
+        cycles.iter().flat_map(|cycle| &cycle.ops).chain(exists.iter().flat_map(|one| &one.ops));
+    let events = Vec::from_iter(BTreeSet::from_iter(events.copied()));
+    let evidence = ctx.ask(ctx.history.every_shard(), &EVIDENCE, (asked, events));
+    let reasons = least(evidence.flat_map(|(reasons, _)| reasons).collect());
+    for cycle in cycles {
+        for (edge, step) in edges(cycle).iter().zip(&mut cycle.steps) {
+            if let Some((_, reason)) = reasons.get(edge) {
+                step.reason.clone_from(reason);
+            }
+        }
+        cycle.sentence = graph::sentence(&cycle.ops, &cycle.steps);
+    }
 }
 
 struct Kafka<'i, 'h> {
@@ -70,19 +147,9 @@ fn source(key: &KeyIndex, slot: Slot) -> Option<usize> {
     key.writer(slot).filter(|_| !key.is_tombstone(slot))
 }
 
-impl Kafka<'_, '_> {
-    /// Whether these are plain sends and polls, and records were polled, none of them before it was sent: then no edge goes against
-    /// the phases.
-    fn is_in_order(&self, peers: &Peers<'_>) -> bool {
-        if self.ww || self.history.has(|f| *f == F::Txn) {
-            return false;
-        }
-        let is_polled = |key, slot| source(key, slot).and(key.first_read(slot)).is_some();
-        let keys = || self.index.keys().map(|(_, key)| key);
-        let is_in_order = !keys().any(|key| key.slots_with(Sign::Early).any(|s| is_polled(key, s)));
-        let was_polled = keys().any(|key| key.slots().any(|slot| is_polled(key, slot)));
-        let shards = peers.gather((is_in_order, was_polled));
-        shards.iter().all(|shard| shard.0) && shards.iter().any(|shard| shard.1)
+impl<'i, 'h> Kafka<'i, 'h> {
+    fn of(ctx: &'i Context<'h>) -> Self {
+        Kafka { index: &ctx.index, history: ctx.history, ww: ctx.options.ww_deps }
     }
 
     /// The first value of the least key that `from` sent and `to` polled.
@@ -134,35 +201,6 @@ impl Kafka<'_, '_> {
         Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
     }
 
-    /// Lets the shard that has the records of a step supply its evidence.
-    fn explain_together(&self, cycles: &mut [Cycle], peers: &Peers<'_>) {
-        let vertex = |event: u64| u32::try_from(event - self.history.first()).unwrap_or(u32::MAX);
-        let edges = |cycle: &Cycle| -> Vec<_> {
-            let steps = cycle.steps.iter().enumerate();
-            steps
-                .map(|(n, step)| {
-                    (
-                        vertex(step.from),
-                        vertex(step.to),
-                        step.rel,
-                        graph::ends(n, cycle.steps.len()),
-                    )
-                })
-                .collect()
-        };
-        let asked = cycles.iter().flat_map(edges).filter(|edge| edge.2 != Rel::Realtime);
-        let reasons = peers
-            .ask(asked.collect(), |(from, to, rel, (a, b))| self.reason(*from, *to, *rel, a, b));
-        for cycle in cycles {
-            for (edge, step) in edges(cycle).iter().zip(&mut cycle.steps) {
-                if let Some((_, reason)) = reasons.get(edge) {
-                    step.reason.clone_from(reason);
-                }
-            }
-            cycle.sentence = graph::sentence(&cycle.ops, &cycle.steps);
-        }
-    }
-
     fn show(&self, key: KeyId, slot: Slot) -> String {
         self.history.value(self.index.key(key).value(slot)).to_string()
     }
@@ -174,14 +212,14 @@ impl Source for Kafka<'_, '_> {
     }
 
     fn event(&self, vertex: u32) -> u64 {
-        self.history.first() + u64::from(vertex)
+        self.history.index(vertex as usize)
     }
 
     fn span(&self, vertex: u32) -> Span {
         let row = vertex as usize;
         let is_ok = self.history.kind(row) == Kind::Ok;
         Span {
-            invoke: self.history.pair(row).map(|i| self.history.first() + i as u64),
+            invoke: self.history.pair(row).map(|i| self.history.index(i)),
             ret: is_ok.then_some(self.event(vertex)),
         }
     }

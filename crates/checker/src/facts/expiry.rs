@@ -6,7 +6,7 @@
 
 use super::Context;
 use crate::observations::{
-    Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
+    Field, Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
 };
 use perjury_history::Claim;
 
@@ -242,6 +242,12 @@ fn activity(ctx: &Context<'_>) -> BTreeMap<(String, Keeper), Activity> {
     let mut all: BTreeMap<_, Vec<(usize, i64)>> = BTreeMap::new();
     for row in 0..history.len() {
         let Some(process) = history.process(row).filter(|p| p.is_client()) else { continue };
+        // A client that has only produced is in no group.
+        let only_sends =
+            || !history.says_at(row, Field::Group) && !history.says_at(row, Field::Offsets);
+        if history.op(row) == Op::Send && !members.contains_key(&process) && only_sends() {
+            continue;
+        }
         let new = || (String::new(), BTreeSet::from_iter(may_subscribe.then_some(None)));
         let (group, topics) = members.entry(process).or_insert_with(new);
         if let Some(named) = history.group(row) {

@@ -10,16 +10,18 @@ pub(crate) mod in_force;
 pub(crate) mod index;
 pub(crate) mod lookups;
 pub(crate) mod losses;
-mod overall;
+pub(crate) mod overall;
 pub(crate) mod passed_over;
 pub(crate) mod positions;
 mod producers;
 pub(crate) mod promises;
+pub(crate) mod questions;
 pub(crate) mod removals;
 pub(crate) mod retention;
 mod seeks;
 mod sentences;
 mod sightings;
+pub(crate) mod survey;
 pub(crate) mod tally;
 pub(crate) mod trace;
 pub(crate) mod walk;
@@ -36,18 +38,17 @@ use self::promises::Promises;
 use self::removals::Removals;
 use self::retention::Beginnings;
 use self::tally::At;
-use self::walk::{Keep, Lag, Walk};
+use self::walk::{Keep, Walk};
 use crate::observations::{
     Clocks, FaultTimeline, Field, Observed, Recorder, Recording, Settings, unplaced_keys,
     writes_count,
 };
 use crate::options::{Contract, Options};
-use crate::peers::Peers;
 use crate::report::Availability;
 use perjury_history::Claim;
 use perjury_history::{Acks, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId};
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
 /// The inputs of every analysis.
 pub(crate) struct Context<'a> {
@@ -69,14 +70,14 @@ pub(crate) struct Context<'a> {
     pub(crate) promises: &'a Promises,
     /// The options of the check.
     pub(crate) options: &'a Options,
-    /// The checks of the other shards.
-    pub(crate) peers: &'a Peers<'a>,
+    /// How sends continued after the last fault. It is filled in likewise.
+    pub(crate) progress: availability::Progress,
     /// The clocks that timed the clients.
     pub(crate) clocks: Clocks,
     /// What all shards show together.
     pub(crate) overall: Overall,
     /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
-    pub(crate) described: OnceLock<BTreeMap<usize, String>>,
+    pub(crate) described: Mutex<BTreeMap<usize, String>>,
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
     passed: OnceLock<Vec<Passed>>,
@@ -101,12 +102,11 @@ fn tables(
     around: &FaultTimeline,
     promises: &Promises,
     options: &Options,
-    peers: &Peers<'_>,
 ) -> (Vec<KeyIndex>, Vec<Misnamed>) {
     let mut tables = Index::tables(history, options.threads);
     index::mark_tombstones(history, &mut tables, options.contract);
     tables.iter_mut().for_each(|table| table.is_by_place = options.contract == Contract::Kafka);
-    index::mark_unplaced(history, &mut tables, options.contract, peers);
+    index::mark_unplaced(history, &mut tables, options.contract);
     // The reference checker treats every reported offset as a position in the log.
     let mut misnamed = match options.contract {
         Contract::Kafka => index::take_out(history, around, promises, &mut tables),
@@ -135,11 +135,10 @@ impl<'a> Context<'a> {
         around: &'a FaultTimeline,
         promises: &'a Promises,
         options: &'a Options,
-        peers: &'a Peers<'a>,
     ) -> Self {
-        let (tables, misnamed) = tables(history, around, promises, options, peers);
-        let mut index = Index::complete(history, tables, promises, options.threads, peers);
-        let overall = Overall::find(&index, peers);
+        let (tables, misnamed) = tables(history, around, promises, options);
+        let mut index = Index::complete(history, tables, promises, options.threads);
+        let overall = Overall::find(&index, around);
         let mut observed = Observed::read(history, |row| offsets_taken(&index, promises, row));
         observed.forget(|key| around.is_recreated(key));
         index.mark_older(&observed, options.contract);
@@ -170,8 +169,8 @@ impl<'a> Context<'a> {
             as_reference: options.contract == Contract::Jepsen,
         };
         let positions = Positions::find(history, options);
-        let mut walk = positions.walk((&index, &observed), options.threads, keep);
-        walk.lag = peers.gather(walk.lag).into_iter().fold(None, Lag::longer);
+        let walk = positions.walk((&index, &observed), options.threads, keep);
+
         Context {
             history,
             index,
@@ -182,10 +181,10 @@ impl<'a> Context<'a> {
             availability: Availability::default(),
             promises,
             options,
-            peers,
+            progress: availability::Progress::default(),
             clocks: Clocks::of(history, options.contract),
             overall,
-            described: OnceLock::new(),
+            described: Mutex::default(),
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),
             passed: OnceLock::new(),
@@ -201,11 +200,10 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Where a case is, if this shard counts it. The first counts those that are about no topic-partition with records.
+    /// Where a case is, if this shard counts it. The join counts those that are about no topic-partition with records.
     pub(crate) fn at(&self, row: usize, key: impl Into<Option<KeyId>>) -> At {
         let key = key.into();
-        let is_first = || self.history.shard().is_none_or(|shard| shard.number == 0);
-        key.map_or_else(is_first, |key| self.index.owns(key)).then_some((row, key))
+        self.history.owns(key).then_some((row, key))
     }
 
     /// The position of a case, by the name of the topic-partition.

@@ -7,7 +7,7 @@
 
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::observations::{Deletion, Field, RecordKey, Recording, writes_count};
+use crate::observations::{Deletion, RecordKey, writes_count};
 use crate::points::{Points, by_name, figure};
 use perjury_history::{KeyId, Kind, MopRef, OpError};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -200,11 +200,6 @@ fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
     ctx.history.kind(row) == Kind::Fail
         && ctx.promises.atomic(ctx.history.f(row))
         && !ctx.history.error(row).is_some_and(is_open)
-}
-
-/// Whether the history says anything of the keys of records.
-pub(crate) fn names_keys(history: &Recording<'_>) -> bool {
-    history.record_metas().any(|meta| meta.key.is_some()) || history.says(Field::RecordKey)
 }
 
 /// The record keys that polls showed.

@@ -26,7 +26,7 @@ impl Context<'_> {
             Op::Peek => "uncommitted read",
             _ => self.history.spelling(row),
         };
-        format!("{what} {}", self.history.first() + row as u64)
+        format!("{what} {}", self.history.index(row))
     }
 
     /// "(0.4 s after node 2 was killed while leading orders-2)" and the fault's number, if a fault is around `row`, which shows

@@ -1,6 +1,7 @@
 //! Exact counts with a bounded list of the most informative cases.
 
 use crate::ledger::{OffsetRanges, Spans};
+use crate::observations::{Message, Renumber};
 use crate::report::Judgement;
 use perjury_history::Claim;
 use perjury_history::KeyId;
@@ -183,6 +184,13 @@ pub(crate) struct Rank {
     pub(crate) standing: Standing,
     pub(crate) weight: i64,
     at: At,
+}
+
+impl Message for Rank {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        // The greatest number stands for no row, and ranks last everywhere.
+        self.at = self.at.map(|(row, key)| (if row == usize::MAX { row } else { with(row) }, key));
+    }
 }
 
 impl<T> Tally<T> {

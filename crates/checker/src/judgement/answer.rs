@@ -3,9 +3,11 @@
 use crate::facts::Context;
 use crate::facts::fates::Damaged;
 use crate::facts::promises::Promises;
+use crate::facts::questions::Question;
 use crate::ledger::{Answer, Fates};
 use crate::names;
 use crate::observations::FaultTimeline;
+use crate::observations::Message;
 use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
@@ -110,9 +112,13 @@ pub(crate) struct Allowances {
     in_the_way: BTreeSet<Weakness>,
 }
 
+impl Message for Allowances {}
+
+pub(crate) const ALLOWANCES: Question<(), Allowances> =
+    Question::new("allowances", |ctx, ()| Allowances::of_shard(ctx));
+
 impl Allowances {
-    /// Those of all shards.
-    pub(crate) fn find(ctx: &Context<'_>) -> Self {
+    fn of_shard(ctx: &Context<'_>) -> Self {
         let mut own = Allowances::default();
         for key in ctx.fates() {
             for record in &key.lost {
@@ -133,7 +139,12 @@ impl Allowances {
                 }
             }
         }
-        ctx.peers.gather(own).into_iter().fold(Allowances::default(), |mut all, shard| {
+        own
+    }
+
+    /// Those of all shards.
+    pub(crate) fn find(ctx: &Context<'_>) -> Self {
+        ctx.gather(&ALLOWANCES).fold(Allowances::default(), |mut all, shard| {
             all.lost.add(shard.lost.records, shard.lost.by);
             all.duplicated.add(shard.duplicated.records, shard.duplicated.by);
             all.in_the_way.extend(shard.in_the_way);

@@ -8,9 +8,11 @@ use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::index::Sign;
+use crate::facts::questions::Question;
 use crate::facts::tally::Excuse;
 use crate::facts::tally::Standing;
 use crate::names;
+use crate::observations::Row;
 use crate::report::{Example, Judgement};
 use crate::rules::Found;
 use perjury_history::Claim;
@@ -88,7 +90,7 @@ fn doubt(ctx: &Context<'_>) -> Option<&'static str> {
     if let Some(why) = ctx.clocks.doubt(ctx.history) {
         return Some(why);
     }
-    match early_sends(ctx) {
+    match BTreeSet::from_iter(ctx.gather(&EARLY_SENDS).flatten()).len() {
         0 => None,
         1 => ctx
             .clocks
@@ -98,17 +100,16 @@ fn doubt(ctx: &Context<'_>) -> Option<&'static str> {
     }
 }
 
-/// Of how many sends records were polled before they were invoked: none, one, or more. No cluster knows what a client is going to send.
-fn early_sends(ctx: &Context<'_>) -> usize {
+/// The first two sends whose records were polled before they were invoked. No cluster knows what a client is going to send.
+pub(crate) const EARLY_SENDS: Question<(), Vec<Row>> = Question::new("early sends", |ctx, ()| {
     let mut sends = BTreeSet::new();
     for (_, key) in ctx.index.keys() {
         let unique = key.slots_with(Sign::Early).filter(|slot| !ctx.was_written_again(key, *slot));
         let rows = unique.filter_map(|slot| key.first_read(slot).zip(key.sent_at(slot)));
         sends.extend(rows.filter(|(read, sent)| read < sent).map(|(_, sent)| sent));
     }
-    let own: Vec<usize> = sends.into_iter().take(2).collect();
-    ctx.peers.union(own).collect::<BTreeSet<usize>>().len()
-}
+    sends.into_iter().take(2).map(Row).collect()
+});
 
 /// The rows on whose order a case rests.
 fn rows(ctx: &Context<'_>, name: &str, example: &Example) -> Vec<usize> {

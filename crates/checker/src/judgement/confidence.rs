@@ -15,7 +15,9 @@
 //! to exclude anything.
 
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::ledger::Fates;
+use crate::observations::Message;
 use crate::report::Confidence;
 use crate::words;
 use perjury_history::Kind;
@@ -39,6 +41,21 @@ pub(crate) struct Cluster {
 /// The acknowledged writes by witnessed fault, in the order of the faults' ends. Without a witnessed fault that ended
 /// there are none.
 pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
+    let sum = |(a, b): (Cluster, Cluster)| Cluster {
+        acknowledged: a.acknowledged + b.acknowledged,
+        lost: a.lost + b.lost,
+    };
+    let all =
+        ctx.gather(&CLUSTERS).reduce(|all, shard| all.into_iter().zip(shard).map(sum).collect());
+    all.into_iter().flatten().filter(|cluster| cluster.acknowledged > 0).collect()
+}
+
+impl Message for Cluster {}
+
+pub(crate) const CLUSTERS: Question<(), Vec<Cluster>> =
+    Question::new("clusters", |ctx, ()| of_shard(ctx));
+
+fn of_shard(ctx: &Context<'_>) -> Vec<Cluster> {
     let around = ctx.around;
     let witnessed = around.faults.iter().filter(|f| f.witnessed);
     let mut ends: Vec<i64> = witnessed.filter_map(|f| around.end_of(f)).collect();
@@ -64,13 +81,6 @@ pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
             all[at].lost += 1;
         }
     }
-    let shards = ctx.peers.gather(all);
-    let sum = |at: usize| Cluster {
-        acknowledged: shards.iter().map(|shard| shard[at].acknowledged).sum(),
-        lost: shards.iter().map(|shard| shard[at].lost).sum(),
-    };
-    let mut all: Vec<Cluster> = (0..=last).map(sum).collect();
-    all.retain(|cluster| cluster.acknowledged > 0);
     all
 }
 

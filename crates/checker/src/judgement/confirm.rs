@@ -8,9 +8,11 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::facts::tally::{Excuse, Need, Standing};
 use crate::facts::trace::{Reading, traces};
 use crate::names;
+use crate::observations::Message;
 use crate::observations::{Field, Op, Recorder, Recording, reads_count};
 use crate::options::Contract;
 use crate::report::{Example, Judgement};
@@ -51,7 +53,7 @@ const SPECIFIED: [&str; 23] = [
 
 /// How many records the topic-partitions that are searched together may have. A trace takes several times the memory of its rows, and holds a
 /// record once for its send and once for each poll of it.
-const RECORDS_MAX: usize = 6_000_000;
+const RECORDS_MAX: u64 = 6_000_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
 pub(super) const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
@@ -60,7 +62,7 @@ const UNDECIDED: &str = "Some violations rest on their rules alone: the search f
 
 /// What the specification says of a topic-partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-enum Opinion {
+pub(crate) enum Opinion {
     Explained(Excuse),
     Undecided,
     /// No execution explains it, or it is beyond the specification.
@@ -144,38 +146,64 @@ fn is_beyond(history: &Recording<'_>, entry: &Entry, row: usize) -> bool {
     history.op(row) == Op::Peek || (is_of_sends && is_unordered())
 }
 
-/// As many of these topic-partitions as may be searched together, the smallest first. All shards return the same.
+impl Message for Opinion {}
+
+/// How many values each topic-partition has, and how many records were polled there.
+pub(crate) const SIZES: Question<(), Vec<(KeyId, u64)>> = Question::new("sizes", |ctx, ()| {
+    let mut polled = vec![0; ctx.index.keys_len()];
+    for row in ctx.history.client_rows(reads_count, Kind::is_completion) {
+        ctx.history.polled(row).for_each(|group| polled[group.key.index()] += group.len());
+    }
+    ctx.index
+        .keys()
+        .map(|(id, key)| (id, (key.slots().len() + polled[id.index()]) as u64))
+        .collect()
+});
+
+pub(crate) const OPINIONS: Question<Vec<KeyId>, Vec<(u32, Opinion)>> =
+    Question::new("opinions", |ctx, keys| {
+        opinions(ctx, keys.iter().copied().filter(|id| ctx.index.owns(*id)))
+    });
+
+pub(crate) const LEGAL: Question<Vec<KeyId>, Vec<KeyId>> = Question::new("legal", |ctx, keys| {
+    let all = traces(ctx, Reading::Strict, keys.iter().copied().filter(|id| ctx.index.owns(*id)))
+        .into_iter();
+    all.filter(|(_, trace)| matches!(decide(trace), Decision::Legal(_))).map(|(id, _)| id).collect()
+});
+
+/// What the shards that have these topic-partitions say of them.
+fn of_owners<A: Message>(
+    ctx: &Context<'_>,
+    question: &Question<Vec<KeyId>, Vec<A>>,
+    keys: &[KeyId],
+) -> Vec<A> {
+    ctx.ask(keys.iter().map(|id| ctx.history.shard_of(Some(*id))), question, keys.to_vec())
+        .flatten()
+        .collect()
+}
+
+/// As many of these topic-partitions as may be searched together, the smallest first.
 fn within_limit(ctx: &Context<'_>, keys: &BTreeSet<KeyId>) -> Vec<KeyId> {
     let history = ctx.history;
     // These are part of every trace.
     let is_common = |op: Op| matches!(op, Op::Subscribe | Op::Crash | Op::Restart);
-    let common = history.client_ops(is_common, Kind::is_completion).count();
-    let own = keys.iter().filter(|id| ctx.index.owns(**id));
-    let mut sizes: BTreeMap<u32, usize> =
-        own.map(|id| (id.0, common + ctx.index.key(*id).slots().len())).collect();
-    let polls = history.client_rows(reads_count, Kind::is_completion);
-    for group in polls.flat_map(|row| history.polled(row)) {
-        sizes.entry(group.key.0).and_modify(|size| *size += group.len());
-    }
-    let mut all: Vec<(u32, usize)> = ctx.peers.union(sizes.into_iter().collect()).collect();
+    let common = history.client_ops(is_common, Kind::is_completion).count() as u64;
+    let mut all = Vec::from_iter(ctx.gather(&SIZES).flatten().filter(|(id, _)| keys.contains(id)));
     all.sort_unstable_by_key(|(id, size)| (*size, *id));
     let mut total = 0;
     let fit = all.into_iter().take_while(|(_, size)| {
-        total += size;
+        total += common + size;
         total <= RECORDS_MAX
     });
-    fit.map(|(id, _)| KeyId(id)).collect()
+    fit.map(|(id, _)| id).collect()
 }
 
-/// The ids of those topic-partitions that have an execution even if what the history leaves open permits least. All shards return the same.
-pub(super) fn legal_anyway(ctx: &Context<'_>, keys: BTreeSet<KeyId>) -> BTreeSet<u32> {
+/// The ids of those topic-partitions that have an execution even if what the history leaves open permits least.
+pub(super) fn legal_anyway(ctx: &Context<'_>, keys: BTreeSet<KeyId>) -> BTreeSet<KeyId> {
     if keys.is_empty() {
         return BTreeSet::new();
     }
-    let own = within_limit(ctx, &keys).into_iter().filter(|id| ctx.index.owns(*id));
-    let all = traces(ctx, Reading::Strict, own).into_iter();
-    let legal = all.filter(|(_, trace)| matches!(decide(trace), Decision::Legal(_)));
-    ctx.peers.union(legal.map(|(id, _)| id.0).collect()).collect()
+    BTreeSet::from_iter(of_owners(ctx, &LEGAL, &within_limit(ctx, &keys)))
 }
 
 impl Confirmation {
@@ -264,8 +292,7 @@ impl Confirmation {
         self.0.extend(new.iter().map(|id| (id.0, Opinion::Undecided)));
         let chosen = within_limit(ctx, &new);
         self.0.extend(chosen.iter().map(|id| (id.0, Opinion::None)));
-        let own = opinions(ctx, chosen.into_iter().filter(|id| ctx.index.owns(*id)));
-        self.0.extend(ctx.peers.gather(own).into_iter().flatten());
+        self.0.extend(of_owners(ctx, &OPINIONS, &chosen));
         let is_undecided = self.0.values().any(|opinion| matches!(opinion, Opinion::Undecided));
         if is_undecided && !gate.notes.iter().any(|note| note == UNDECIDED) {
             gate.notes.push(UNDECIDED.into());

@@ -24,6 +24,8 @@ use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::index::Slot;
 use crate::facts::losses;
+use crate::facts::questions::Question;
+use crate::facts::survey::Survey;
 use crate::facts::tally::Need;
 use crate::names;
 use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
@@ -72,13 +74,13 @@ pub(crate) fn lone_shard(history: &Recording<'_>) -> Option<ReasonDetail> {
 /// Judges whether the history shows enough. `kafka` is false for general histories, of which sends, polls and final reads
 /// are not demanded.
 pub(crate) fn gate(
-    history: &Recording<'_>,
+    (history, survey): (&Recording<'_>, &Survey),
     around: &FaultTimeline,
     options: &Options,
     kafka: bool,
 ) -> CoverageCheck {
     let native = history.is_run();
-    let ok = OkOps::count(history, &bands(around));
+    let ok = survey.ok;
     let witnessed = around.faults.iter().filter(|f| f.witnessed);
     let mut gate = CoverageCheck {
         coverage: Coverage {
@@ -115,16 +117,20 @@ pub(crate) fn gate(
             final_read(around, &mut gate);
         }
         bitten(history, around, ok, &mut gate);
-        least(history, &mut gate);
+        least(history, survey, &mut gate);
     }
     gate
 }
 
 /// Did clients do what the workload is about?
-fn least(history: &Recording<'_>, gate: &mut CoverageCheck) {
-    let missing = history.demands().into_iter().filter(|one| one.done < one.least);
+fn least(history: &Recording<'_>, survey: &Survey, gate: &mut CoverageCheck) {
+    let missing = history
+        .demands()
+        .into_iter()
+        .zip(&survey.demanded)
+        .filter(|(one, done)| **done < one.least);
     let missing: Vec<String> = missing
-        .map(|one| format!("{} of {} operations \"{}\"", one.done, one.least, one.what))
+        .map(|(one, done)| format!("{done} of {} operations \"{}\"", one.least, one.what))
         .collect();
     if !missing.is_empty() {
         gate.reason(
@@ -137,28 +143,13 @@ fn least(history: &Recording<'_>, gate: &mut CoverageCheck) {
     }
 }
 
-/// The bands of witnessed faults, merged.
-fn bands(around: &FaultTimeline) -> Vec<(i64, i64)> {
-    let witnessed = around.faults.iter().filter(|f| f.witnessed);
-    let mut all: Vec<(i64, i64)> =
-        witnessed.filter_map(|f| Some((f.start?, around.end_of(f)?))).collect();
-    all.sort_unstable();
-    let mut merged: Vec<(i64, i64)> = Vec::new();
-    for (start, end) in all {
-        match merged.last_mut() {
-            Some((_, last)) if start <= *last => *last = (*last).max(end),
-            _ => merged.push((start, end)),
-        }
-    }
-    merged
-}
-
 /// Is the history whole?
 fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageCheck) {
     history.open_questions().for_each(|(code, message)| gate.reason(code, message));
     if let Some(row) = history.printed.unreadable {
         let message = format!(
-            "Event {row} is no `{}` as Perjury makes them of printed files.",
+            "Event {} is no `{}` as Perjury makes them of printed files.",
+            history.number(row),
             history.spelling(row)
         );
         gate.reason("unknown-function", message);
@@ -213,7 +204,7 @@ fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageChe
             "recorder-error",
             format!(
                 "The recorder reported {times}, the first at event {}: {message}.",
-                history.first() + *row as u64
+                history.index(*row)
             ),
         );
     }
@@ -314,7 +305,19 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
 /// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last record that
 /// anybody ever saw below its target. Returns a sentence if that is not so.
 pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
-    let read = ctx.around.final_read.as_ref().filter(|read| read.completed)?;
+    let behind = Vec::from_iter(BTreeMap::from_iter(ctx.gather(&UNREAD).flatten()).into_values());
+    let said = words::list_some(&behind, 8);
+    let message = format!("The final reads claim to be complete, but are not: {said}.");
+    (!behind.is_empty()).then_some(message)
+}
+
+pub(crate) const UNREAD: Question<(), Vec<(KeyId, String)>> =
+    Question::new("unread", |ctx, ()| unread(ctx));
+
+/// The topic-partitions that the final reads of a run did not read to the end, each with a phrase.
+fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
+    let read = ctx.around.final_read.as_ref().filter(|read| read.completed && ctx.history.is_run());
+    let Some(read) = read else { return Vec::new() };
     let mut highest = vec![i64::MIN; ctx.index.keys_len()];
     let is_read = |row: &usize| {
         ctx.is_ok(*row) && ctx.index.is_data(*row) && reads_count(ctx.history.f(*row))
@@ -352,17 +355,24 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
             behind.push((id, format!("{name} was read to offset {reached} of {target}")));
         }
     }
-    let behind: Vec<String> = ctx.peers.least(behind).into_values().collect();
-    let said = words::list_some(&behind, 8);
-    let message = format!("The final reads claim to be complete, but are not: {said}.");
-    (!behind.is_empty()).then_some(message)
+    behind
 }
 
 /// How many acknowledged records were skipped that compaction may have removed, if nobody says whether their topics are compacted, as a
 /// sentence.
 pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
+    let count: u64 = ctx.gather(&SUPERSEDED).sum();
+    let message = format!(
+        "{} read by nobody, and later records have the same keys: compaction removed them, or they are lost. Say which applies: --config \
+         cleanup.policy=compact, or delete.",
+        words::counted(count, "acknowledged record was", "acknowledged records were")
+    );
+    (count > 0).then_some(message)
+}
+
+pub(crate) const SUPERSEDED: Question<(), u64> = Question::new("superseded", |ctx, ()| {
     if !ctx.may_be_compacted {
-        return None;
+        return 0;
     }
     let mut count = 0u64;
     for (id, key) in ctx.index.keys() {
@@ -377,25 +387,23 @@ pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
         };
         count += unread.filter(is_open).count() as u64;
     }
-    let count: u64 = ctx.peers.gather(count).into_iter().sum();
-    let message = format!(
-        "{} read by nobody, and later records have the same keys: compaction removed them, or they are lost. Say which applies: --config \
-         cleanup.policy=compact, or delete.",
-        words::counted(count, "acknowledged record was", "acknowledged records were")
-    );
-    (count > 0).then_some(message)
-}
+    count
+});
+
+pub(crate) const BEFORE_STARTS: Question<(), Vec<(KeyId, u64)>> =
+    Question::new("before starts", |ctx, ()| {
+        let is_asked = ctx.options.contract == Contract::Kafka
+            && ctx.options.rules.looks_for(names::LOST_WRITE);
+        if !is_asked || ctx.history.is_run() {
+            return Vec::new();
+        }
+        losses::before_starts(ctx)
+    });
 
 /// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
 pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
-    let is_asked =
-        ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for(names::LOST_WRITE);
-    if !is_asked || ctx.history.is_run() {
-        return None;
-    }
-    let own = losses::before_starts(ctx).into_iter().map(|(id, count)| (id.0, count));
-    let doubtful: BTreeMap<u32, u64> = ctx.peers.union(own.collect()).collect();
-    let legal = confirm::legal_anyway(ctx, doubtful.keys().map(|id| KeyId(*id)).collect());
+    let doubtful: BTreeMap<KeyId, u64> = ctx.gather(&BEFORE_STARTS).flatten().collect();
+    let legal = confirm::legal_anyway(ctx, doubtful.keys().copied().collect());
     let open = doubtful.iter().filter(|(id, _)| !legal.contains(id));
     let count: u64 = open.map(|(_, count)| count).sum();
     let remedy = match ctx.promises.config.from_beginning {

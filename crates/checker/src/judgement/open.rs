@@ -8,6 +8,7 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::{Budget, Clause, Entry};
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::facts::tally::{Excuse, Need, Standing};
 use crate::observations::Recording;
 use crate::options::Contract;
@@ -171,19 +172,22 @@ pub(super) fn opaque_note(history: &Recording<'_>, row: usize) -> String {
         "The fault `{}` (event {}) is not known, and counts as one that destroys no data. Record one that does as `power-loss` or \
          `wipe-data`, or say --assume no-all-faults.",
         history.spelling(row),
-        history.first() + row as u64
+        history.index(row)
     )
 }
+
+pub(crate) const RESTS_ON_OPAQUE: Question<(), bool> =
+    Question::new("rests on an opaque fault", |ctx, ()| ctx.around.has_rested_on_opaque());
 
 /// Why the verdict is unknown if only a fault of an unknown name explains a case. Ask after all rules.
 pub(crate) fn opaque_fault(ctx: &Context<'_>) -> Option<String> {
     let row = ctx.around.first_opaque?;
-    ctx.peers.any(ctx.around.has_rested_on_opaque()).then(|| {
+    ctx.gather(&RESTS_ON_OPAQUE).any(|does| does).then(|| {
         format!(
             "A case is legal only if the fault `{}` (event {}) stopped or cut off a broker, and that name is not known. Record faults \
              under names such as `kill`, `pause` and `partition`.",
             ctx.history.spelling(row),
-            ctx.history.first() + row as u64
+            ctx.history.index(row)
         )
     })
 }

@@ -1,7 +1,9 @@
 //! Lets the specification accuse. A small history is not valid if one of its topic-partitions has no execution, whatever the rules excuse.
 
+use super::confirm::SIZES;
 use super::confirm::{STEPS, steps};
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::facts::tally::Tally;
 use crate::facts::trace::{Reading, traces};
 use crate::observations::is_client;
@@ -11,22 +13,29 @@ use perjury_spec::{Refutation, refute};
 
 /// Larger histories are left to the rules: the search costs many times as much as they do.
 const EVENTS_MAX: usize = 10_000;
-const RECORDS_MAX: usize = 50_000;
+const RECORDS_MAX: u64 = 50_000;
 /// What moves a consumer is part of the trace of every topic-partition.
 const EVENTS_TIMES_PARTITIONS_MAX: usize = 1_000_000;
 
-/// One case for each topic-partition whose answers no execution gives. All shards return the same.
+/// Whether a history with this many events and topic-partitions may be searched.
+pub(crate) fn is_small(events: usize, partitions: usize) -> bool {
+    events <= EVENTS_MAX && events * partitions <= EVENTS_TIMES_PARTITIONS_MAX
+}
+
+/// One case for each topic-partition whose answers no execution gives.
 pub(crate) fn refuted(ctx: &Context<'_>) -> Found {
-    let (history, mut tally) = (ctx.history, Tally::new(ctx.options.examples_max));
-    let records =
-        || ctx.peers.gather(history.records_len() + sends(ctx)).into_iter().sum::<usize>();
-    if history.len() > EVENTS_MAX
-        || history.len() * history.keys_len() > EVENTS_TIMES_PARTITIONS_MAX
-        || records() > RECORDS_MAX
-    {
+    let records = || ctx.gather(&SIZES).flatten().map(|(_, size)| size).sum::<u64>();
+    if !is_small(ctx.history.whole_len(), ctx.history.keys_len()) || records() > RECORDS_MAX {
         return Found::default();
     }
-    let own = ctx.index.keys().map(|(id, _)| id).filter(|id| ctx.index.owns(*id));
+    ctx.gather(&REFUTED)
+        .reduce(|one, other| one.merge(other, ctx.options.examples_max))
+        .unwrap_or_default()
+}
+
+pub(crate) const REFUTED: Question<(), Found> = Question::new("refuted", |ctx, ()| {
+    let (history, mut tally) = (ctx.history, Tally::new(ctx.options.examples_max));
+    let own = ctx.index.keys().map(|(id, _)| id);
     let share = STEPS / history.keys_len().max(1) as u64;
     for (id, trace) in traces(ctx, Reading::Lenient, own) {
         if let Some(refutation) = refute(&trace, share + steps(&trace)) {
@@ -34,15 +43,8 @@ pub(crate) fn refuted(ctx: &Context<'_>) -> Found {
             tally.add_at(true, 0, place, (id, refutation));
         }
     }
-    let own = Found::of(tally, |(id, refutation)| example(ctx, &ctx.key(id), refutation));
-    let merge = |one: Found, other: Found| one.merge(other, ctx.options.examples_max);
-    ctx.peers.gather(own).into_iter().reduce(merge).unwrap_or_default()
-}
-
-/// How many values were sent to this shard's topic-partitions.
-fn sends(ctx: &Context<'_>) -> usize {
-    ctx.index.keys().filter(|(id, _)| ctx.index.owns(*id)).map(|(_, key)| key.slots().len()).sum()
-}
+    Found::of(tally, |(id, refutation)| example(ctx, &ctx.key(id), refutation))
+});
 
 fn example(
     ctx: &Context<'_>,
@@ -53,7 +55,7 @@ fn example(
     let last = match () {
         () if is_client(ctx.history, row) => ctx.op(row),
         () if is_final => "the end of the final read".into(),
-        () => format!("event {}", ctx.history.first() + row as u64),
+        () => format!("event {}", ctx.history.index(row)),
     };
     let at = offset.map(|offset| format!("at offset {offset}, ")).unwrap_or_default();
     let (around, fault) = ctx.fault_around(row);

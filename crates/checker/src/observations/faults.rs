@@ -482,6 +482,11 @@ impl FaultTimeline {
         fault.healed.or(self.end)
     }
 
+    /// When the last fault was healed, if there were any and all were.
+    pub(crate) fn all_healed(&self) -> Option<i64> {
+        self.faults.iter().try_fold(None, |last, fault| Some(last.max(Some(fault.healed?))))?
+    }
+
     /// The position of the fault with this id.
     pub(crate) fn place_of(&self, id: u64) -> Option<usize> {
         self.places.get(&id).copied()

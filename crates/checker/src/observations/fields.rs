@@ -6,7 +6,7 @@ use perjury_history::{Acks, History, IsolationLevel, Scalar};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// What an operation may say besides its value.
+/// What an operation may say besides its value. `bearing.rs` lists those that matter beyond its records.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Field {
     Acks,

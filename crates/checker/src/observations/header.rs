@@ -38,8 +38,6 @@ pub(crate) struct Demand<'h> {
     pub(crate) what: &'h str,
     /// How many it demands.
     pub(crate) least: u64,
-    /// How many there are.
-    pub(crate) done: u64,
 }
 
 impl Recording<'_> {
@@ -76,13 +74,14 @@ impl Recording<'_> {
     /// What the plan demands as `coverage_min`.
     pub(crate) fn demands(&self) -> Vec<Demand<'_>> {
         let asked = self.header.plan.get("coverage_min").and_then(Value::as_object);
-        let all = asked.into_iter().flatten().filter_map(|(what, least)| {
-            let (kind, f) = what.split_once(' ').unwrap_or_default();
-            let done =
-                self.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count();
-            Some(Demand { what, least: least.as_u64()?, done: done as u64 })
-        });
-        all.collect()
+        let all = asked.into_iter().flatten();
+        all.filter_map(|(what, least)| Some(Demand { what, least: least.as_u64()? })).collect()
+    }
+
+    /// How many such operations there are.
+    pub(crate) fn done(&self, demand: &Demand<'_>) -> u64 {
+        let (kind, f) = demand.what.split_once(' ').unwrap_or_default();
+        self.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count() as u64
     }
 
     /// The budgets that the plan declares as `budgets.{gap,election,recovery,stuck,delivery}_ms` and `transaction_timeout_ms`.

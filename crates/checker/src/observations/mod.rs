@@ -4,6 +4,7 @@
 //! of exact names, compared without case, a leading colon, `_` and `-`. A name that is in no table is *opaque*. It may withdraw a claim, so
 //! that a violation becomes unknown, and it never makes one legal.
 
+mod bearing;
 mod claims;
 mod clients;
 mod clocks;
@@ -14,16 +15,20 @@ mod fields;
 mod foreign;
 mod header;
 mod keys;
+mod letters;
 mod members;
 mod moves;
 mod observed;
 mod operation;
+mod pool;
 mod printed;
 mod recording;
 mod replicas;
+mod share;
 mod values;
 mod when;
 
+pub(crate) use bearing::{Bearing, ByExtra, Traits};
 pub(crate) use clients::{Levels, Settings, configuration};
 pub(crate) use clocks::Clocks;
 pub(crate) use commits::{Commits, Range};
@@ -33,6 +38,7 @@ pub(crate) use fields::{Field, RecordKey};
 pub(crate) use foreign::Effect;
 pub(crate) use header::Recorder;
 pub(crate) use keys::{is_renamed, is_used, topic, topic_of, unplaced_keys};
+pub(crate) use letters::{Letter, Message, Renumber, Row, give_up};
 pub(crate) use members::{Assignment, Start};
 pub(crate) use moves::{
     Move, has_rebalance_log, moves, seeks, sought, sought_keys, sought_names, unsettles,
@@ -42,7 +48,9 @@ pub(crate) use observed::{
     Observed, asked_offsets, commits_without_offsets, is_confirmed,
 };
 pub(crate) use operation::{Op, has_data, is_client, reads_count, writes_count};
+pub(crate) use pool::{EVERYONE, Fact, least};
 pub(crate) use printed::Dump;
-pub(crate) use recording::{Recording, read};
+pub(crate) use recording::{Recording, read, read_share};
 pub(crate) use replicas::{Happened, Replicas, Term};
+pub(crate) use share::{Asked, Details, Division, Reply, Share, each_key, hull, locked};
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};

@@ -1,5 +1,6 @@
 //! A history together with what its names mean and what its recorder guarantees.
 
+use super::Share;
 use super::printed::Printed;
 use super::{FaultTimeline, Op, Recorder};
 use crate::options::Options;
@@ -19,15 +20,32 @@ pub(crate) struct Recording<'h> {
     pub(super) amid: Claims,
     /// What printed files show besides sends and polls.
     pub(crate) printed: Printed,
+    /// Which rows of a larger history these are, in a check in stages.
+    pub(crate) share: Option<&'h Share<'h>>,
 }
 
 /// Reads a history: its operations and claims, and what nemesis and cluster say.
 pub(crate) fn read<'h>(history: &'h History, options: &Options) -> (Recording<'h>, FaultTimeline) {
+    read_share((history, None), options)
+}
+
+/// The same for what one task has of a history.
+pub(crate) fn read_share<'h>(
+    (history, share): (&'h History, Option<&'h Share<'h>>),
+    options: &Options,
+) -> (Recording<'h>, FaultTimeline) {
     let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
     let claims = Claims::of(&history.header).assuming(&options.assumed());
     let (ops, recorder) = (functions.map(Op::of).collect(), Recorder::of(history));
-    let mut recording =
-        Recording { history, ops, recorder, claims, amid: claims, printed: Printed::default() };
+    let mut recording = Recording {
+        history,
+        ops,
+        recorder,
+        claims,
+        amid: claims,
+        printed: Printed::default(),
+        share,
+    };
     recording.printed = Printed::read(&recording);
     let around = FaultTimeline::read(&recording);
     recording.withdraw_refuted(&around);

@@ -8,7 +8,6 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::availability::Progress;
 use crate::facts::tally::Tally;
 use crate::observations::{ends_producer, has_data};
 use crate::report::Example;
@@ -94,14 +93,8 @@ pub(super) fn election(ctx: &Context<'_>) -> Found {
 pub(super) fn recovery(ctx: &Context<'_>) -> Found {
     const TRIES_MIN: u64 = 10;
     let limit = ctx.promises.budgets.recovery_ms.unwrap_or(30_000);
-    let faults = &ctx.around.faults;
-    if faults.is_empty() || faults.iter().any(|f| f.healed.is_none()) {
-        return Found::default();
-    }
-    let Some(healed) = faults.iter().filter_map(|f| f.healed).max() else {
-        return Found::default();
-    };
-    let progress = Progress::since(ctx.history, healed);
+    let Some(healed) = ctx.around.all_healed() else { return Found::default() };
+    let progress = ctx.progress;
     let took = match progress.first_ok {
         Some(time) => ctx.around.between(healed, time),
         None if progress.tries >= TRIES_MIN => {
@@ -126,8 +119,13 @@ pub(super) fn recovery(ctx: &Context<'_>) -> Found {
     all(ctx, vec![note(text, None, Vec::new(), None, ms)])
 }
 
+/// For how many nanoseconds an operation may stay open with this budget.
+pub(crate) fn stuck_limit(budget_ms: Option<u64>) -> i64 {
+    ns(budget_ms.unwrap_or(60_000))
+}
+
 pub(super) fn stuck(ctx: &Context<'_>) -> Found {
-    let limit = ns(ctx.promises.budgets.stuck_ms.unwrap_or(60_000));
+    let limit = stuck_limit(ctx.promises.budgets.stuck_ms);
     let mut tally = Tally::new(ctx.options.examples_max);
     for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
         let ended = ctx.history.pair(i);

@@ -13,26 +13,31 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::dependencies::{KafkaOptions, find_indexed};
+use crate::facts::dependencies;
 use crate::facts::index::KeyIndex;
+use crate::facts::questions::Question;
 use crate::options::Contract;
 use crate::report::Example;
 use perjury_linear::Budget;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// Searches for cycles and returns what was found, by name.
-pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
-    let options = KafkaOptions { ww: ctx.options.ww_deps, ..KafkaOptions::default() };
-    let findings = find_indexed(&ctx.index, &options, budget, ctx.peers);
-    let mut found: BTreeMap<&'static str, Found> = BTreeMap::new();
-    // With a value that several operations sent, nobody knows which of them a poll saw.
+/// With a value that several operations sent, nobody knows which of them a poll saw.
+pub(crate) const HAS_REPEATS: Question<(), bool> = Question::new("has repeats", |ctx, ()| {
     let repeats = |key: &KeyIndex| {
-        let mut with_edges = key.slots().filter(|s| options.ww || !key.is_tombstone(*s));
+        let mut with_edges = key.slots().filter(|s| ctx.options.ww_deps || !key.is_tombstone(*s));
         with_edges.any(|s| ctx.was_written_again(key, s))
     };
-    let is_repeated = || ctx.index.keys().any(|(_, key)| repeats(key));
-    let sound = !((findings.components > 0 || findings.is_empty) && ctx.peers.any(is_repeated()));
+    ctx.index.keys().any(|(_, key)| repeats(key))
+});
+
+/// Searches for cycles and returns what was found, by name.
+pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
+    let findings = dependencies::cycles(ctx, budget);
+    let mut found: BTreeMap<&'static str, Found> = BTreeMap::new();
+
+    let sound = !((findings.components > 0 || findings.is_empty)
+        && ctx.gather(&HAS_REPEATS).any(|has| has));
     // The contract assumes `read_committed` if any consumer uses it, but a cycle may involve a consumer that does not.
     let is_mixed = ctx.promises.hides_uncommitted && ctx.promises.reads_uncommitted();
     let sound = sound && !is_mixed;
@@ -84,7 +89,8 @@ fn note(found: &mut Found, example: Example, sound: bool, max: usize) {
 }
 
 fn example(ctx: &Context<'_>, sentence: &str, ops: &[u64]) -> Example {
-    let ops: Vec<u64> = ops.iter().map(|event| event - ctx.history.first()).collect();
+    let ops: Vec<u64> =
+        ops.iter().filter_map(|event| Some(ctx.history.row_at(*event)? as u64)).collect();
     let last = ops.iter().max().and_then(|row| usize::try_from(*row).ok());
     let fault = last.and_then(|row| ctx.fault_around(row).1);
     let sentence = sentence.to_owned();

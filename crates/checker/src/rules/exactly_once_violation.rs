@@ -104,10 +104,14 @@ fn derived(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let flows = flows(ctx);
     let several = flows.values().flat_map(Flow::several).flat_map(|(_, outputs)| outputs);
-    let read = ctx.peers.ask(several.map(|(output, _)| output.clone()).collect(), |output| {
-        let (id, slot) = find(ctx, output)?;
-        ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
-    });
+    let read = ctx.history.looked_up(
+        "read outputs",
+        several.map(|(output, _)| output.clone()).collect(),
+        |output| {
+            let (id, slot) = find(ctx, output)?;
+            ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
+        },
+    );
     for (group, flow) in &flows {
         twice(ctx, (group, flow), &read, &mut tally);
         never(ctx, group, flow, &mut tally);

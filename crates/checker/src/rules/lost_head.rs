@@ -51,8 +51,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let lasts = was_read || acknowledged.is_some_and(|w| ctx.promises.durable(ctx.acks(w)));
             let sound = lasts && !ctx.beginnings().explain(ctx, id, slot, Some(seen.row));
             is_read |= sound && was_read;
-            let at = (ctx.at(place as usize, id), Some(offset));
-            tally.add_at(sound, 0, at, (id, slot, offset, seen));
+            let at = (ctx.at(0, id), Some(offset));
+            tally.add_at(sound, place.into(), at, (id, slot, offset, seen));
         }
     }
     let explained = |(id, slot, _, seen): &Case| {

@@ -34,7 +34,9 @@ fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
     }
     // Otherwise the offset may be older than the history.
     let names = all.values().map(|seen| seen.at.1.clone()).collect();
-    let new = ctx.peers.ask(names, |name: &String| ctx.begins_empty(name).then_some(true));
+    let new = ctx
+        .history
+        .looked_up("new logs", names, |name: &String| ctx.begins_empty(name).then_some(true));
     all.retain(|_, seen| new.contains_key(&seen.at.1));
     all
 }

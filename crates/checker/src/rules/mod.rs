@@ -1,7 +1,7 @@
 //! The rules: one file for each anomaly. A rule takes the facts of a history and returns the cases of its anomaly. It neither
 //! names them nor decides whether they are violations.
 //!
-//! In a sharded check, a rule sees the records of its shard, and queries the others through [`crate::peers`].
+//! In a check in stages, a rule sees the rows that `stages/project.rs` gives its shard, and learns of others by `observations/pool.rs`.
 //!
 //! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
@@ -60,14 +60,18 @@ mod wrong_offset_for_time;
 mod zombie_commit;
 mod zombie_write;
 
+pub(crate) use availability::stuck_limit;
 pub(crate) use jumps::COPY;
 
 use crate::catalogue::{
     Entry, availability as progress, durability, files, groups, log, order, transactions,
 };
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::facts::tally::Open;
 use crate::facts::tally::{Excuse, Rank, Spots, Tally};
+use crate::observations::{Message, Renumber};
+use crate::par;
 use crate::report::Example;
 use serde::{Deserialize, Serialize};
 
@@ -146,6 +150,29 @@ impl Found {
         usize::try_from(self.sound).unwrap_or(usize::MAX).min(self.cases.len())
     }
 }
+
+impl Message for Found {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        for case in &mut self.cases {
+            case.rank.renumber(with);
+            case.example.renumber(with);
+        }
+    }
+}
+
+/// The rules that the options ask for.
+pub(crate) fn asked_rules(ctx: &Context<'_>) -> impl Iterator<Item = (&'static Entry, Rule)> {
+    RULES
+        .into_iter()
+        .filter(|(entry, _)| ctx.history.can_show(entry) && ctx.options.rules.looks_for(entry.name))
+}
+
+/// What each of them finds, or the message of its panic.
+pub(crate) const FOUND: Question<(), Vec<Result<Found, String>>> =
+    Question::new("found", |ctx, ()| {
+        let rules: Vec<_> = asked_rules(ctx).collect();
+        par::map(rules.len(), ctx.options.threads, |at| par::attempt(|| rules[at].1(ctx)))
+    });
 
 /// Finds the cases of one anomaly.
 pub(crate) type Rule = fn(&Context<'_>) -> Found;

@@ -60,13 +60,13 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
 
 /// For each of them, why a producer outside the history may have sent it.
 fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
-    if !ctx.peers.any(!phantoms.is_empty()) {
+    if !ctx.history.holds_anywhere("has phantoms", !phantoms.is_empty()) {
         return Vec::new();
     }
     let topic = |id: KeyId| topic_of(ctx.history.key(id));
     let written = ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()));
-    let topics: BTreeSet<&str> =
-        ctx.peers.union(written.map(|(id, _)| id).collect()).map(topic).collect();
+    let own: BTreeSet<String> = written.map(|(id, _)| topic(id).to_owned()).collect();
+    let topics = BTreeSet::from_iter(ctx.history.pooled("written topics", Vec::from_iter(own)));
     let is_written = |id: KeyId| topics.contains(topic(id));
     let mut by_topic: BTreeMap<&str, Vec<&KeyIndex>> = BTreeMap::new();
     for (id, key) in
@@ -76,21 +76,35 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
     }
     let record = |one: &Phantom| (one.key, ctx.value(ctx.index.key(one.key), one.slot));
     let before = phantoms.iter().filter(|one| one.is_before && is_written(one.key));
-    let misplaced = ctx.peers.ask(before.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
-        let value = ctx.history.value_id(value)?;
-        by_topic.get(topic(*id))?.iter().find_map(|key| sender(key, key.slot_of(value)?))
-    });
+    let misplaced = ctx.history.looked_up(
+        "misplaced phantoms",
+        before.map(record).collect(),
+        |(id, value): &(KeyId, Scalar)| {
+            let value = ctx.history.value_id(value)?;
+            by_topic
+                .get(topic(*id))?
+                .iter()
+                .find_map(|key| sender(key, key.slot_of(value)?))
+                .map(|_| true)
+        },
+    );
 
-    let of_topics = phantoms.iter().filter(|one| is_written(one.key));
-    let unplaced =
-        ctx.peers.ask(of_topics.map(record).collect(), |(id, value): &(KeyId, Scalar)| {
+    let of_topics = phantoms
+        .iter()
+        .filter(|one| is_written(one.key) && !unplaced_keys(ctx.history, one.key).is_empty());
+    let unplaced = ctx.history.looked_up(
+        "unplaced phantoms",
+        of_topics.map(record).collect(),
+        |(id, value): &(KeyId, Scalar)| {
             let value = ctx.history.value_id(value)?;
             unplaced_keys(ctx.history, *id)
                 .into_iter()
                 .filter(|to| ctx.index.owns(*to))
                 .map(|to| ctx.index.key(to))
                 .find_map(|key| sender(key, key.slot_of(value)?))
-        });
+                .map(|_| true)
+        },
+    );
     let claims = &ctx.history.claims;
     let excuse = |one: &Phantom| {
         // Jepsen's keys are numbers, each a partition that is new.

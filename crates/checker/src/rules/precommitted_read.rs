@@ -11,6 +11,7 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
+use crate::observations::{Row, least};
 use perjury_history::{F, IsolationLevel, KeyId, MopRef};
 
 const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of open transactions (Kafka consumer configuration, \
@@ -49,10 +50,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 first = Some((is_another, key, slot, offset));
             }
         });
-        cases.extend(first.map(|case| (i, case)));
+        cases.extend(first.map(|case| (Row(i), case)));
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for (i, (is_another, key, slot, offset)) in ctx.peers.least(cases) {
+    let cases = ctx.history.pooled_for("own reads", cases, |(row, _)| ctx.history.shards_at(row.0));
+    for (Row(i), (is_another, key, slot, offset)) in least(cases) {
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = if level == Some(IsolationLevel::ReadUncommitted) {
             Some(Excuse::allowed(UNCOMMITTED))

@@ -9,6 +9,7 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::tally::Tally;
+use crate::observations::Row;
 use crate::report::Example;
 use perjury_history::KeyId;
 use serde_json::json;
@@ -29,28 +30,32 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     }
     let is_whole = |writer: usize| ctx.promises.atomic(ctx.history.f(writer));
     let lost = || ctx.lost().iter().filter(|lost| is_whole(lost.writer));
-    let reads = ctx.peers.ask(lost().map(|lost| lost.writer).collect(), |writer| {
-        let (key, slot, reader) = ctx.index.read_of(*writer)?;
-        let own = ctx.index.key(key).senders(slot).iter().find(|one| one.row == *writer);
-        let reader = ctx
-            .index
-            .taken_by(*writer)
-            .filter(|_| own.is_some() && !ctx.is_ok(*writer))
-            .unwrap_or(reader);
-        Some((key, reader, ctx.placed(key, slot, own.and_then(|one| one.offset))))
-    });
-    let torn = lost().filter(|lost| reads.contains_key(&lost.writer));
-    let torn = torn.map(|l| (l.writer, l.sound, (l.key, l.slot, ctx.placed(l.key, l.slot, None))));
-    let mut by_writer: BTreeMap<usize, (bool, Vec<_>)> = BTreeMap::new();
-    for (writer, sound, record) in ctx.peers.union(torn.collect()) {
+    let reads = ctx.history.looked_up(
+        "read parts",
+        lost().map(|lost| Row(lost.writer)).collect(),
+        |Row(writer)| {
+            let (key, slot, reader) = ctx.index.read_of(*writer)?;
+            let own = ctx.index.key(key).senders(slot).iter().find(|one| one.row == *writer);
+            let reader = ctx
+                .index
+                .taken_by(*writer)
+                .filter(|_| own.is_some() && !ctx.is_ok(*writer))
+                .unwrap_or(reader);
+            Some((key, Row(reader), ctx.placed(key, slot, own.and_then(|one| one.offset))))
+        },
+    );
+    let torn = lost().filter(|lost| reads.contains_key(&Row(lost.writer)));
+    let torn =
+        torn.map(|l| (Row(l.writer), l.sound, (l.key, l.slot, ctx.placed(l.key, l.slot, None))));
+    let mut by_writer: BTreeMap<Row, (bool, Vec<_>)> = BTreeMap::new();
+    for (writer, sound, record) in ctx.history.pooled("lost parts", torn.collect()) {
         let entry = by_writer.entry(writer).or_default();
         entry.0 |= sound;
         entry.1.push(record);
     }
     let mut tally = Tally::new(ctx.options.examples_max);
-    for ((writer, (sound, mut lost)), (_, reader, read)) in
-        by_writer.into_iter().zip(reads.into_values())
-    {
+    for (Row(writer), (_, Row(reader), read)) in reads {
+        let Some((sound, mut lost)) = by_writer.remove(&Row(writer)) else { continue };
         lost.sort_unstable();
         tally.add(sound, 0, ctx.at(writer, lost[0].0), Case { writer, lost, reader, read });
     }

@@ -12,6 +12,7 @@ use crate::facts::Context;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
 use crate::observations::{Init, Op, writes_count};
+use crate::observations::{Row, least};
 use crate::points::{Points, figure};
 use perjury_history::{F, MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,7 @@ fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
             && ctx.is_ok(*other)
             && history.process(*other) != history.process(row)
             && id(*other) == id(row)
+            && (history.op(*other) != Op::Send || id(*other).is_some())
     };
     let invoked = ctx.invoked(row)?;
     let mut uses = (by.row..invoked).rev().filter(is_used).filter_map(|used| ctx.invoked(used));
@@ -111,11 +113,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
     }
     let reads = suspects.iter().filter_map(|(i, _)| Some((*i, ctx.index.read_of(*i)?)));
-    let reads = ctx.peers.least(reads.collect());
+    let reads = reads.map(|(i, (id, slot, read))| (Row(i), (id, slot, Row(read))));
+    let reads = least(ctx.history.pooled("reads of fenced producers", reads.collect()));
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
     for (i, by) in suspects {
-        let read = reads.get(&i).copied();
+        let read = reads.get(&Row(i)).map(|(id, slot, read)| (*id, *slot, read.0));
         if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
             let (excuse, at) = (expired(ctx, by, i), ctx.at(i, read.map(|(id, ..)| id)));
             tally.add(Standing::of(excuse.as_ref()), 0, at, ((i, by, read), excuse));

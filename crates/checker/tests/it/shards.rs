@@ -1,15 +1,13 @@
-//! A history has the same report whether it is checked as a whole, from segments, or in communicating shards.
+//! The shards of earlier releases, which have every row and communicate, still give the report of the whole history.
+#![expect(deprecated, reason = "the shards of earlier releases")]
 
 use crate::support;
 
 use perjury_checker::{
-    Contract, Exchange, ExchangeError, Limits, Options, Report, Verdict, check, check_shard,
+    Exchange, ExchangeError, Limits, Options, Report, Verdict, check, check_shard,
 };
-use perjury_history::{History, Parts, ReadOptions, SubVia};
-use perjury_sim::{Defect, generate};
-use rand::{Rng, SeedableRng};
-use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeSet;
+use perjury_history::{History, Parts, ReadOptions};
+use perjury_sim::generate;
 use std::num::NonZeroU32;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -54,14 +52,14 @@ fn shards(history: &History, of: u32) -> Vec<History> {
 }
 
 /// Reports the first difference between the two.
-fn assert_same(report: &Report, expected: &str, name: &str) {
+pub(crate) fn assert_same(report: &Report, expected: &str, name: &str) {
     let report = support::bytes(report);
     let differing = report.lines().zip(expected.lines()).find(|(one, other)| one != other);
     assert!(report == expected, "{name}: {differing:#?}");
 }
 
 /// Each of this many shards gives the report of the whole history.
-pub(crate) fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
+fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
     let expected = support::bytes(&check(history, options));
     for report in together(&shards(history, of), |_| options.clone()) {
         let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
@@ -76,8 +74,8 @@ fn stored(history: &History) -> History {
         .expect("what was written")
 }
 
-/// Segments are read, split one by one, and merged in each shard, as on Spark.
-fn assert_alike_from_segments(history: &History, options: &Options, of: u32, name: &str) -> Report {
+/// Segments are read, split one by one, and merged in each shard.
+fn assert_alike_from_segments(history: &History, options: &Options, of: u32, name: &str) {
     let report = check(history, options);
     let expected = support::bytes(&report);
     let mut whole = Parts::default();
@@ -94,7 +92,6 @@ fn assert_alike_from_segments(history: &History, options: &Options, of: u32, nam
         let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_same(&report, &expected, &format!("{name} in {of} shards"));
     }
-    report
 }
 
 #[test]
@@ -103,43 +100,9 @@ fn the_corpus_has_the_same_reports_from_segments_and_in_shards() {
         let history = support::read(&case.path);
         if history.header.part.is_none() {
             assert_alike_from_segments(&history, &case.options(), 2, &case.name);
+        } else {
+            assert_alike(&history, &case.options(), 3, &case.name);
         }
-        assert_alike(&history, &case.options(), 3, &case.name);
-    }
-}
-
-#[test]
-fn a_thousand_histories_with_every_defect_have_the_same_reports_from_segments_and_in_shards() {
-    let mut found = BTreeSet::new();
-    for (seed, defect) in (0..1_000).zip(Defect::ALL.into_iter().cycle()) {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let base =
-            if rng.random() { perjury_sim::Options::jepsen } else { perjury_sim::Options::seeded };
-        let simulated = perjury_sim::Options {
-            operations: rng.random_range(5..150),
-            keys: rng.random_range(1..6),
-            mops_max: rng.random_range(1..12),
-            defects: vec![defect],
-            injections: rng.random_range(1..5),
-            info_rate: rng.random_range(0.0..0.3),
-            fail_rate: rng.random_range(0.0..0.2),
-            sub_via: if rng.random() { SubVia::Assign } else { SubVia::Subscribe },
-            native: rng.random(),
-            record_details: rng.random_bool(0.2),
-            ..base(seed)
-        };
-        let options = Options {
-            contract: if rng.random_bool(0.2) { Contract::Jepsen } else { Contract::Kafka },
-            ww_deps: rng.random_bool(0.3),
-            examples_max: rng.random_range(1..6),
-            ..Options::default()
-        };
-        let (history, name) = (generate(&simulated).0, format!("seed {seed}"));
-        let report = assert_alike_from_segments(&history, &options, rng.random_range(2..5), &name);
-        found.extend(report.anomalies.into_keys());
-    }
-    for anomaly in Defect::ALL.iter().flat_map(|defect| defect.must().iter().chain(defect.ours())) {
-        assert!(found.contains(*anomaly), "no history has {anomaly}");
     }
 }
 
@@ -171,10 +134,10 @@ fn without_one_of_the_shards_there_is_no_report() {
 }
 
 #[test]
-fn shards_that_get_out_of_step_have_no_report() {
+fn shards_with_different_options_have_no_report() {
     for outcome in
         together(&shards(&correct(), 2), |at| Options { ww_deps: at == 0, ..Options::default() })
     {
-        assert!(outcome.expect_err("other options").0.contains("is not at"));
+        assert!(outcome.expect_err("other options").0.contains("has other options"));
     }
 }

@@ -1,5 +1,6 @@
 //! `perjury check`: checks a recorded history.
 
+use crate::disk::{self, Means};
 use crate::exit::usage;
 use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
@@ -11,15 +12,16 @@ use crate::{progress, spark, stores};
 use anyhow::Result;
 use chrono::{FixedOffset, Utc};
 use nix::sys::resource::{Resource, setrlimit};
-use perjury_checker::{Options, Report, check_shard};
+use perjury_checker::{Options, Report};
 use perjury_history::formats::{self, Format, Reading};
 use perjury_history::{Claim, Header, History, jsonl};
+use perjury_intake::Pieces;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
-use std::num::NonZeroUsize;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
@@ -86,9 +88,12 @@ pub(crate) struct Args {
     /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then a Spark path, such as s3a://bucket/run.
     #[arg(long, value_name = "MASTER", conflicts_with_all = ["save", "keep"])]
     spark: Option<String>,
-    /// Number of Spark tasks that share the topic-partitions [default: one per 64 MiB of files, at most one per core].
-    #[arg(long, requires = "spark", conflicts_with = "explain")]
-    shards: Option<NonZeroUsize>,
+    /// Check the topic-partitions in at most this many groups, from disk or as Spark tasks [default: as many as --memory needs].
+    #[arg(long, conflicts_with_all = ["explain", "save", "keep", "broker_log", "sent", "received"])]
+    shards: Option<NonZeroU32>,
+    /// Do one task of a check on Spark.
+    #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain", "sent", "received"])]
+    stage: Option<spark::Stage>,
     /// Treat the history as one shard, and communicate with the other shards over stdout and stdin.
     #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
     exchange: bool,
@@ -216,7 +221,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.spark.is_some() {
         return Err(spark::submit(&args.paths));
     }
-    args.memory.apply()?;
     if let Some(mib) = args.memory_max {
         let bytes = mib.saturating_mul(1 << 20);
         // A small file in columns may stand for terabytes of lines.
@@ -229,39 +233,138 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     reading.threads = args.check_config.threads.unwrap_or(reading.threads);
     let given = [&args.paths[..], &args.sides.sent, &args.sides.received].concat();
     reading.named = given.iter().map(|path| path.display().to_string()).collect();
-    let kept = args.keep.as_ref().map(|name| keep(args, name, &reading, &check_config.arguments));
+    let means =
+        Means { memory: args.memory.bytes(), shards: args.shards, threads: reading.threads };
+    let checked = if let Some(stage) = args.stage {
+        // The driver plans, and need not have a disk.
+        (stage != spark::Stage::Plan).then(|| args.memory.guard()).transpose()?;
+        let pieces =
+            (stage != spark::Stage::Join).then(|| Pieces::at(&given[0], &reading)).flatten();
+        let Some((report, header)) = stage.run(pieces, &check_config, means)? else {
+            return Ok(ExitCode::SUCCESS);
+        };
+        admit(&header, &reading)?;
+        note_options(&header);
+        Checked {
+            report,
+            header,
+            given: given[0].clone(),
+            path: given[0].clone(),
+            read: began,
+            checked: Instant::now(),
+        }
+    } else if let Some(checked) = in_shards(args, &reading, (&check_config, means), quiet)? {
+        checked
+    } else {
+        whole(args, (&given, &reading), &mut check_config, quiet)?
+    };
+    let Checked { report, header, given, path, read, checked } = checked;
+    let timings = serde_json::json!({"read_ms": (read - began).as_millis(), "check_ms": (checked - read).as_millis()});
+    output::print(
+        args.output,
+        &report,
+        (&path, Some(&header)),
+        &next(args, &given, &check_config),
+        timings,
+    )?;
+    let verdict = known.of_report(&report, header.cluster["driver"].as_str());
+    Ok(args.fail_on.code(verdict, &report))
+}
+
+/// A history that has been checked.
+struct Checked {
+    report: Report,
+    header: Header,
+    /// The path that was given or made for it, and the file that holds it.
+    given: PathBuf,
+    path: PathBuf,
+    /// When it had been read, and checked.
+    read: Instant,
+    checked: Instant,
+}
+
+/// Checks a few topic-partitions at a time, if that is called for and possible.
+fn in_shards(
+    args: &Args,
+    reading: &Reading,
+    (config, means): (&CheckConfig, Means),
+    quiet: bool,
+) -> Result<Option<Checked>> {
+    let needs_events = args.explain
+        || args.save
+        || args.keep.is_some()
+        || args.exchange
+        || !args.broker_log.is_empty();
+    let is_asked = !needs_events && (means.memory.is_some() || means.shards.is_some());
+    let pieces = match (&args.paths[..], &args.sides.sent[..]) {
+        ([path], []) if is_asked => Pieces::at(path, reading),
+        _ => None,
+    };
+    let Some(pieces) = pieces.filter(|pieces| means.call_for_shards(pieces)) else {
+        if means.shards.is_some() && !quiet {
+            output::to_stderr(
+                "note    --shards divides only a plain local file or run directory in Perjury's JSONL or Parquet",
+            );
+        }
+        return Ok(None);
+    };
+    args.memory.guard()?;
+    let file = perjury_spill::file_in(&perjury_spill::folder())
+        .map_err(|error| usage(error.to_string()))?;
+    let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
+        return Ok(None);
+    };
+    let (header, read) = (projected.header().clone(), Instant::now());
+    admit(&header, reading)?;
+    note_options(&header);
+    let report = projected.check(config, quiet)?;
+    Ok(Some(Checked {
+        report,
+        header,
+        given: args.paths[0].clone(),
+        path: pieces.path,
+        read,
+        checked: Instant::now(),
+    }))
+}
+
+/// Reads all of the history, checks it, and does what else needs its events.
+fn whole(
+    args: &Args,
+    (given, reading): (&[PathBuf], &Reading),
+    check_config: &mut CheckConfig,
+    quiet: bool,
+) -> Result<Checked> {
+    args.memory.apply()?;
+    let kept = args.keep.as_ref().map(|name| keep(args, name, reading, &check_config.arguments));
     let kept = kept.transpose()?;
-    let paths = kept.as_ref().map_or(&given[..], std::slice::from_ref);
+    let paths = kept.as_ref().map_or(given, std::slice::from_ref);
     let (history, path) = progress::during("reading", quiet, || {
         if kept.is_some() {
             return read(paths, None);
         }
-        let (history, path) = match args.sides.read(&args.paths, &reading)? {
+        let (history, path) = match args.sides.read(&args.paths, reading)? {
             Some(history) => (history, paths[0].clone()),
-            None if args.local_copy => read_local(paths, &reading)?,
-            None => read(paths, &reading)?,
+            None if args.local_copy => read_local(paths, reading)?,
+            None => read(paths, reading)?,
         };
-        Ok((completed(history, args, &reading)?, path))
+        Ok((completed(history, args, reading)?, path))
     })?;
-    let read_ms = began.elapsed().as_millis();
+
     note_options(&history.header);
     if args.check_config.threads.is_none() {
         let more = history.len().max(history.mops_len()).saturating_sub(EVENTS_OF_ONE_THREAD);
         check_config.options.threads = reading.threads.min(1 + more.div_ceil(EVENTS_A_THREAD));
     }
-    let checking = Instant::now();
+    let read = Instant::now();
     let mut report = if args.exchange {
-        let options = check_config.options_for(&history.header);
-        let report = check_shard(&history, &options, &mut check_config.budget(), &spark::Pipes)?;
-        output::write("")?;
-        report
+        crate::deprecated::shards::exchange(&history, check_config)?
     } else {
         progress::during(&format!("checking {} events", history.len()), quiet, || {
             check_config.check(&history)
         })
     };
-    let timings =
-        serde_json::json!({"read_ms": read_ms, "check_ms": checking.elapsed().as_millis()});
+    let checked = Instant::now();
     if args.save || args.keep.is_some() {
         save(&paths[0], &history, &report)?;
     }
@@ -269,23 +372,26 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         output::explain(&report, &history)?;
     }
     report.number_from(history.first());
-    let next = next(args, &paths[0], &check_config);
-    output::print(args.output, &report, (&path, Some(&history.header)), &next, timings)?;
-    let verdict = known.of_report(&report, history.header.cluster["driver"].as_str());
-    let code = args.fail_on.code(verdict, &report);
-    // The process exits now, which is quicker than freeing every record, especially on disk.
+    let header = history.header.clone();
+    // The process exits soon, which is quicker than freeing every record, especially on disk.
     std::mem::forget(history);
-    Ok(code)
+    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked })
 }
 
-/// The history with its brokers' logs, unless it contradicts the options.
-fn completed(history: History, args: &Args, reading: &Reading) -> Result<History> {
-    let (stated, given) = (&history.header.config.sub_via, &reading.sub_via);
+/// Refuses a history that contradicts the options.
+fn admit(header: &Header, reading: &Reading) -> Result<()> {
+    let (stated, given) = (&header.config.sub_via, &reading.sub_via);
     if !given.is_empty() && stated.iter().any(|way| !given.contains(way)) {
         return Err(usage(
             "--sub-via: the history's header says otherwise. Leave the option out, or give it with the files that the history was made of",
         ));
     }
+    Ok(())
+}
+
+/// The history with its brokers' logs, unless it contradicts the options.
+fn completed(history: History, args: &Args, reading: &Reading) -> Result<History> {
+    admit(&history.header, reading)?;
     if args.broker_log.is_empty() {
         return Ok(history);
     }

@@ -252,7 +252,7 @@ impl HistoryBuilder {
 
     /// Appends a record with an offset, a value that is no negative number, and nothing else to the group that was begun.
     #[inline]
-    pub(crate) fn plain_record(&mut self, offset: i64, value: i64) {
+    pub fn plain_record(&mut self, offset: i64, value: i64) {
         self.polled.offsets.push(offset);
         self.polled.values.push(value);
     }

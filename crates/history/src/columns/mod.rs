@@ -8,6 +8,7 @@ mod builder;
 mod copy;
 mod heads;
 mod pairs;
+mod pieces;
 mod records;
 mod rows;
 mod shards;
@@ -15,6 +16,7 @@ mod shards;
 pub use builder::{ExtraId, HistoryBuilder, Row};
 pub use heads::{FunctionId, Heads, NO_TIME, ProcessCode};
 pub(crate) use pairs::is_answer;
+pub use pieces::EachPiece;
 pub use records::Place;
 pub use shards::Shard;
 

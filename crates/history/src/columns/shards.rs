@@ -6,7 +6,7 @@
 
 use super::builder::HistoryBuilder;
 use super::copy::Copier;
-use super::{History, MopRef, PollRef};
+use super::{Extra, History, MopRef, PollRef};
 use crate::event::Scalar;
 use crate::header::Header;
 use crate::intern::ValueId;
@@ -44,6 +44,10 @@ fn owner(key: &Scalar, of: NonZeroU32) -> u32 {
 
 impl History {
     /// Splits the history into `of` shards, in order of their numbers.
+    #[deprecated(
+        since = "0.3.0",
+        note = "use `perjury_checker::stages`, whose shards have only their own rows"
+    )]
     pub fn shards(&self, of: NonZeroU32) -> Vec<History> {
         let begin = |number| {
             let header =
@@ -64,6 +68,16 @@ impl History {
     /// When the sends of row `i` were acknowledged, if recorded: pairs of a count and a time, in the order of the sends.
     pub fn answered_at(&self, i: usize) -> Option<Vec<(usize, i64)>> {
         Deserialize::deserialize(self.extra(i)?.ext.get(ANSWERED_AT)?).ok()
+    }
+
+    /// The extra of row `i` if only some of its answered sends are kept, unless that changes nothing.
+    pub fn extra_of_sends(&self, i: usize, mut kept: impl Iterator<Item = bool>) -> Option<Extra> {
+        let runs = self.answered_at(i)?.into_iter();
+        let runs = runs.map(|(sends, at)| (kept.by_ref().take(sends).filter(|is| *is).count(), at));
+        let runs: Vec<(usize, i64)> = runs.filter(|(sends, _)| *sends > 0).collect();
+        let mut extra = self.extra(i)?.clone();
+        extra.ext.insert(ANSWERED_AT.into(), serde_json::json!(runs));
+        Some(extra)
     }
 }
 
@@ -133,18 +147,9 @@ impl Dealer<'_> {
 
     /// Finishes a row. In each shard, the answer times count only the sends that it has.
     fn finish_row(&mut self, row: usize, answered: &[Option<usize>]) {
-        let timed = self.from.answered_at(row).zip(self.from.extra(row));
         for (number, shard) in self.shards.iter_mut().enumerate() {
-            let own = timed.as_ref().map(|(runs, extra)| {
-                let mut kept = answered.iter().map(|only| only.is_none_or(|only| only == number));
-                let runs = runs.iter().map(|(sends, at)| {
-                    (kept.by_ref().take(*sends).filter(|is_kept| *is_kept).count(), *at)
-                });
-                let runs: Vec<_> = runs.filter(|(sends, _)| *sends > 0).collect();
-                let mut extra = (*extra).clone();
-                extra.ext.insert(ANSWERED_AT.into(), serde_json::json!(runs));
-                shard.into.share(extra)
-            });
+            let kept = answered.iter().map(|only| only.is_none_or(|only| only == number));
+            let own = self.from.extra_of_sends(row, kept).map(|extra| shard.into.share(extra));
             let extra = own.or_else(|| shard.extra(row));
             shard.finish_row(row, extra);
         }

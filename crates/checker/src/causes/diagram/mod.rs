@@ -11,14 +11,19 @@ mod retries;
 mod sketch;
 mod transactions;
 
+pub(super) use transactions::{PARTS, TRANSACTION};
+
+use super::chain;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::questions::Question;
 use crate::finding::diagram::{Diagram, Mark};
 use crate::finding::{Finding, Link};
 use crate::names::cause;
-use crate::peers::Message;
+use crate::observations::Message;
 use crate::report::Example;
 use perjury_history::KeyId;
+use transactions::Transaction;
 
 /// The causes that are told by what the brokers did.
 const OF_REPLICAS: [&str; 9] = [
@@ -56,12 +61,6 @@ impl Case<'_> {
         let value = ctx.history.value_id(value)?;
         Some((key, ctx.index.key(key).slot_of_record(self.example.offset, value)?))
     }
-
-    /// What the shard that has the topic-partition makes of it. All shards must ask.
-    fn ask<T: Message>(&self, ctx: &Context<'_>, make: impl FnOnce() -> Option<T>) -> Option<T> {
-        let own = ctx.at_named(0, self.key).and_then(|_| make());
-        ctx.peers.gather(own).into_iter().flatten().next()
-    }
 }
 
 /// Draws this example of the finding's anomaly. `is_proved` says whether the finding's chain is a proof about it.
@@ -73,25 +72,51 @@ pub(super) fn draw(
 ) -> Option<Diagram> {
     // A cycle has a picture of its own.
     let key = example.key.as_deref().filter(|_| !example.more.contains_key("steps"))?;
-    let chain = if is_proved { finding.chain.as_slice() } else { &[] };
+    let transaction = if is_failover(finding) {
+        None
+    } else {
+        transactions::find(ctx, &finding.anomaly, example)
+    };
+    let order = ((finding.clone(), example.clone(), is_proved), transaction, chain::described(ctx));
+    ctx.ask([ctx.history.shard_of(ctx.key_named(key))], &DRAWN, order).flatten().next()
+}
+
+fn is_failover(finding: &Finding) -> bool {
+    finding.cause.as_deref().is_some_and(|cause| OF_REPLICAS.contains(&cause))
+}
+
+/// The example's topic-partition, if this shard has it.
+fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
+    example.key.as_deref().filter(|key| ctx.at_named(0, key).is_some())
+}
+
+impl Message for Diagram {}
+
+/// The arguments of [`draw`], and what other shards know of the case.
+type Order = ((Finding, Example, bool), Option<Transaction>, chain::Described);
+
+pub(super) const DRAWN: Question<Order, Option<Diagram>> = Question::new("diagram", drawn);
+
+fn drawn(
+    ctx: &Context<'_>,
+    ((finding, example, is_proved), transaction, described): &Order,
+) -> Option<Diagram> {
+    chain::learn(ctx, described);
+    let chain = if *is_proved { finding.chain.as_slice() } else { &[] };
     let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
-    let case = Case { anomaly, cause, example, key, chain };
-    let is_failover = cause.is_some_and(|cause| OF_REPLICAS.contains(&cause));
-    let transaction = if is_failover { None } else { transactions::find(ctx, &case) };
-    case.ask(ctx, || {
-        let special = match transaction {
-            _ if is_failover => Some(failover::draw(ctx, &case, finding)),
-            Some(transaction) => transactions::draw(ctx, &case, &transaction),
-            None => retries::draw(ctx, &case),
-        };
-        let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
-        if cause == Some(cause::RETENTION) {
-            // Deleting old records is what retention is for.
-            let cells =
-                diagram.logs.iter_mut().flat_map(|log| &mut log.cells).map(|cell| &mut cell.mark);
-            let marks = diagram.events.iter_mut().map(|event| &mut event.mark).chain(cells);
-            marks.filter(|mark| **mark == Mark::Damage).for_each(|mark| *mark = Mark::Plain);
-        }
-        Some(diagram)
-    })
+    let case = Case { anomaly, cause, example, key: own_key(ctx, example)?, chain };
+    let special = match transaction {
+        _ if is_failover(finding) => Some(failover::draw(ctx, &case, finding)),
+        Some(transaction) => transactions::draw(ctx, &case, transaction),
+        None => retries::draw(ctx, &case),
+    };
+    let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
+    if cause == Some(cause::RETENTION) {
+        // Deleting old records is what retention is for.
+        let cells =
+            diagram.logs.iter_mut().flat_map(|log| &mut log.cells).map(|cell| &mut cell.mark);
+        let marks = diagram.events.iter_mut().map(|event| &mut event.mark).chain(cells);
+        marks.filter(|mark| **mark == Mark::Damage).for_each(|mark| *mark = Mark::Plain);
+    }
+    Some(diagram)
 }

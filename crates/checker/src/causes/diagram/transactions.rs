@@ -6,11 +6,14 @@ use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
 use crate::facts::Context;
+use crate::facts::questions::Question;
 use crate::finding::diagram::{Mark, State};
 use crate::names;
 use crate::names::cause;
 use crate::observations::says_transaction_ended;
 use crate::observations::writes_count;
+use crate::observations::{Message, Renumber, Row};
+use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, Kind};
 use serde::{Deserialize, Serialize};
@@ -21,7 +24,7 @@ const PARTS_MAX: usize = 3;
 
 /// What a transaction wrote to one topic-partition.
 #[derive(Default, Serialize, Deserialize)]
-struct Part {
+pub(crate) struct Part {
     key: String,
     records: u64,
     /// Those that are known, ascending.
@@ -31,38 +34,60 @@ struct Part {
 }
 
 /// The transaction that a case is about.
-pub(super) struct Transaction {
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Transaction {
     /// Its completion.
     row: usize,
     /// The topic-partitions that are drawn, by name.
     parts: Vec<Part>,
 }
 
+impl Message for Part {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.read = self.read.map(|(row, offset)| (with(row), offset));
+    }
+}
+
+impl Message for Transaction {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.row = with(self.row);
+        self.parts.renumber(with);
+    }
+}
+
+/// The operation that wrote at the offset of an example.
+pub(crate) const TRANSACTION: Question<Example, Option<Row>> =
+    Question::new("transaction", |ctx, example| {
+        let table = ctx.index.key(ctx.key_named(example.key.as_deref()?)?);
+        table.writer(table.slot_at_offset(example.offset?)?).map(Row)
+    });
+
+pub(crate) const PARTS: Question<Row, Vec<Part>> =
+    Question::new("parts", |ctx, row| parts(ctx, row.0));
+
 /// The transaction of a case of this family, with what all shards know of it.
-pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
-    let at = match case.anomaly {
-        names::TORN_TRANSACTION | names::G1A => Some(0),
-        names::EARLY_READ | names::ZOMBIE_WRITE => Some(1),
-        names::HANGING_TRANSACTION => None,
+pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Option<Transaction> {
+    let key = example.key.as_deref()?;
+    let row = match anomaly {
+        names::TORN_TRANSACTION | names::G1A => usize::try_from(*example.ops.first()?).ok()?,
+        names::EARLY_READ | names::ZOMBIE_WRITE => usize::try_from(*example.ops.get(1)?).ok()?,
+        names::HANGING_TRANSACTION => {
+            let owner = ctx.history.shard_of(ctx.key_named(key));
+            ctx.ask([owner], &TRANSACTION, example.clone()).flatten().next()?.0
+        }
         _ => return None,
     };
-    let row = case.ask(ctx, || {
-        let holds_back = || {
-            let table = ctx.index.key(ctx.key_named(case.key)?);
-            table.writer(table.slot_at_offset(case.example.offset?)?)
-        };
-        let row = at.map_or_else(holds_back, |at| case.rows().nth(at))?;
-        let f = ctx.history.f(row);
-        let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
-        (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(row)
-    })?;
-    let mut parts: Vec<Part> = ctx.peers.union(parts(ctx, row)).collect();
+    let f = ctx.history.f(row);
+    let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
+    (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
+    let mut parts: Vec<Part> =
+        ctx.ask(ctx.history.shards_at(row), &PARTS, Row(row)).flatten().collect();
     parts.sort_by(|a, b| {
-        let rank = |part: &Part| (part.key != case.key, part.read.is_none());
+        let rank = |part: &Part| (part.key != key, part.read.is_none());
         (rank(a), &a.key).cmp(&(rank(b), &b.key))
     });
-    parts.first().filter(|part| part.key == case.key)?;
-    parts.truncate(if case.anomaly == names::TORN_TRANSACTION { PARTS_MAX } else { 1 });
+    parts.first().filter(|part| part.key == key)?;
+    parts.truncate(if anomaly == names::TORN_TRANSACTION { PARTS_MAX } else { 1 });
     parts.sort_by(|a, b| a.key.cmp(&b.key));
     Some(Transaction { row, parts })
 }

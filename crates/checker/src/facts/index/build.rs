@@ -3,17 +3,16 @@
 use super::key::KeyIndex;
 use super::{Index, senders};
 use crate::facts::promises::Promises;
+use crate::observations::{EVERYONE, Field, Row, least};
 use crate::observations::{Recording, has_data, reads_count, writes_count};
 use crate::par;
-use crate::peers::Peers;
 use perjury_history::{Claim, F, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// For each key, whether the history has its records.
-pub(crate) fn own(history: &Recording<'_>) -> Vec<bool> {
-    let keys = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)));
-    keys.map(|key| history.shard().is_none_or(|shard| shard.owns(key))).collect()
+fn own(history: &Recording<'_>) -> Vec<bool> {
+    (0..).take(history.keys_len()).map(|id| history.owns(Some(KeyId(id)))).collect()
 }
 
 pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
@@ -25,10 +24,9 @@ pub(super) fn complete<'h>(
     mut keys: Vec<KeyIndex>,
     promises: &Promises,
     threads: usize,
-    peers: &Peers<'_>,
 ) -> Index<'h> {
     senders::find(history, promises, &mut keys);
-    let proved = prove(history, &keys, promises, peers);
+    let proved = prove(history, &keys, promises);
     let shows_uncommitted = promises.shows_uncommitted();
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
@@ -120,7 +118,6 @@ fn prove(
     history: &Recording<'_>,
     keys: &[KeyIndex],
     promises: &Promises,
-    peers: &Peers<'_>,
 ) -> BTreeMap<usize, usize> {
     let shows_uncommitted = promises.shows_uncommitted();
     // A send that the history lacks may have had the same value.
@@ -170,5 +167,18 @@ fn prove(
     }
     proofs.sort_unstable();
     proofs.dedup_by_key(|(row, _)| *row);
-    peers.least(proofs)
+    // What it committed for a group took effect too.
+    let to = |(Row(row), _): &(Row, Row)| {
+        let commits =
+            history.says_at(*row, Field::Offsets) || history.says_at(*row, Field::Derived);
+        if commits { EVERYONE } else { history.shards_at(*row) }
+    };
+    let own = proofs.into_iter().map(|(row, read)| (Row(row), Row(read))).collect();
+    least(
+        history
+            .pooled_for("took effect", own, to)
+            .into_iter()
+            .map(|(row, read)| (row.0, read.0))
+            .collect(),
+    )
 }

@@ -3,6 +3,7 @@
 use super::NONE;
 use super::senders::Senders;
 use super::tables::NumberMap;
+use crate::observations::Message;
 use perjury_history::{Kind, ValueId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,8 @@ use serde::{Deserialize, Serialize};
 /// A value of one key: the position in that key's per-value arrays, dense from 0 in order of first appearance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Slot(pub(crate) u32);
+
+impl Message for Slot {}
 
 impl Slot {
     /// The position in per-value arrays.

@@ -45,7 +45,7 @@ mod tables;
 mod tombstones;
 mod unplaced;
 
-pub(crate) use build::{is_partly_answered, own};
+pub(crate) use build::is_partly_answered;
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
 pub(crate) use tombstones::mark_tombstones;
@@ -57,7 +57,6 @@ use crate::observations::{
 };
 use crate::options::Options;
 use crate::par;
-use crate::peers::Peers;
 use perjury_history::{KeyId, Kind, MopRef};
 use std::collections::BTreeMap;
 
@@ -83,7 +82,7 @@ impl<'h> Index<'h> {
     /// Builds the tables with one thread and the default options.
     pub(crate) fn build(history: &'h Recording<'h>, around: &FaultTimeline) -> Self {
         let promises = Promises::new(history, around, &Options::default());
-        Self::complete(history, Self::tables(history, 1), &promises, 1, &Peers::default())
+        Self::complete(history, Self::tables(history, 1), &promises, 1)
     }
 
     /// The tables by key, before their logs are ordered. Those of other shards are empty.
@@ -97,9 +96,8 @@ impl<'h> Index<'h> {
         tables: Vec<KeyIndex>,
         promises: &Promises,
         threads: usize,
-        peers: &Peers<'_>,
     ) -> Self {
-        build::complete(history, tables, promises, threads, peers)
+        build::complete(history, tables, promises, threads)
     }
 
     /// Whether the records of this key are here and not in another shard.

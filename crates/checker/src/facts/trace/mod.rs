@@ -12,6 +12,7 @@ use super::Context;
 use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::{Claim, KeyId, Kind, Process};
+use perjury_spec::trace::Destination;
 use perjury_spec::trace::{Ack, Leader, Operation, Outcome, Partition, Request, Topic, Trace};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,6 +71,7 @@ pub(crate) fn traces(
     consumers.add_answers(&mut traces);
     traces.add_bounds();
     let finished = |(id, (name, mut trace)): (KeyId, (String, Trace))| {
+        drop_strangers(&mut trace.partitions[0]);
         note_older_records(ctx, &mut trace.partitions[0]);
         let is_kept = reading != Reading::Lenient
             || lenient::widen(ctx, (id, &name), &mut trace.partitions[0]);
@@ -112,6 +114,19 @@ fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
         _ => history.lacks(*claim),
     };
     Claim::ALL.iter().copied().filter(is_lacking).collect()
+}
+
+/// Leaves out the consumers that were only ever assigned other topic-partitions. A shard does not have them.
+fn drop_strangers(partition: &mut Partition) {
+    let is_elsewhere =
+        |one: &&Operation| matches!(one.request, Request::Place(_, Destination::Elsewhere));
+    let present: BTreeSet<u32> = partition
+        .operations
+        .iter()
+        .filter(|one| !is_elsewhere(one))
+        .map(|one| one.process)
+        .collect();
+    partition.operations.retain(|one| present.contains(&one.process));
 }
 
 /// A log that had an end before the first send, or begins with a record that nobody sent, was not empty, unless the recorder insists.

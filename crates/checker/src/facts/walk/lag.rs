@@ -10,6 +10,7 @@
 //! While an offset does not change, the lag only grows with the time of the poll. So it is enough to look at the last poll before
 //! each change.
 
+use crate::observations::Message;
 use perjury_history::KeyId;
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -26,6 +27,8 @@ pub(crate) struct Lag {
     /// The topic-partition.
     pub(crate) key: KeyId,
 }
+
+impl Message for Lag {}
 
 impl Lag {
     /// The longer of the two. Ties go to the earlier one, then to the lower process and key.

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import ctypes
+import json
 import os
-import re
 import signal
 import subprocess
 import tempfile
@@ -13,60 +13,84 @@ from pathlib import Path
 from typing import Any
 
 import pyarrow
-from pyspark import BarrierTaskContext, SparkFiles
+from pyspark import SparkFiles
 
 Batches = Iterator[pyarrow.RecordBatch]
 
-#: The rows of `deal`: a file of a shard, or a non-zero exit code and the error message.
-DEALT = "shard long, path string, content binary, code long"
-#: The row of `judge`: the program's exit code and output.
-SAID = "shard long, code long, stdout string, stderr string"
-#: How many characters go through the driver at a time, from all tasks together; it refuses messages of 128 MiB.
-_GATHERED = 16 << 20
+#: The rows of `outline` and `examine`: what each is of, and lines of JSON.
+LINES = "path string, lines binary"
+#: The rows of `project`.
+SLICES = "shard long, path string, content binary"
+#: The row of `judge` and `join`: the program's exit code and output, and the tasks of a further round.
+SAID = "code long, stdout string, stderr string, tasks binary"
+#: The exit code for wrong input.
+REFUSED = 254
 
 
-def deal(shards: int, arguments: list[str], files: Batches) -> Batches:
-    """Splits each file into one file per shard."""
+def judge(history: str, arguments: list[str], files: Batches) -> Batches:
+    """Checks the whole history in these files."""
+    with _scratch() as place:
+        for file in _rows(files):
+            _keep(place, file)
+        yield _said(place, run(_program(), place, arguments, history))
+
+
+def outline(arguments: list[str], files: Batches) -> Batches:
+    """Looks at each file. One that cannot be read in pieces has no row."""
     for file in _rows(files):
         with _scratch() as place:
             _keep(place, file)
-            program = _start(place, ["shard", f"--of={shards}", *arguments, "--", file["path"], "."], subprocess.PIPE)
-            _, why = program.communicate()
-            path, code = re.sub(r"(/segments/[0-9]+)\.jsonl$", r"\1.parquet", file["path"]), program.returncode
-            for shard in range(shards):
-                content = why.encode() if code else Path(place, str(shard)).read_bytes()
-                yield _row(shard=shard, path=path, content=content, code=code)
+            done = run(_program(), place, ["--stage=outline", *arguments], file["path"])
+            if done.returncode != REFUSED:
+                _succeeded(done)
+                yield _row(path=file["path"], lines=Path(place, "outlines").read_bytes())
 
 
-def judge(history: str, shards: int, arguments: list[str], files: Batches) -> Batches:
-    """Checks the history in these files, or its shard together with the other tasks of this stage."""
-    shard = BarrierTaskContext.get().partitionId() if shards > 1 else 0
-    with _scratch() as place, tempfile.TemporaryFile("w+", encoding="utf-8", dir=place) as stderr:
-        flaw = None
-        for file in _rows(files):
+def project(plan: bytes, arguments: list[str], files: Batches) -> Batches:
+    """Splits each file into slices for the shards and the join."""
+    for file in _rows(files):
+        with _scratch() as place:
             _keep(place, file)
-            flaw = file if file.get("code") else flaw
-        # Every shard received this error.
-        if flaw:
-            yield _row(shard=shard, code=flaw["code"], stdout="", stderr=flaw["content"].decode())
-            return
-        together = ["--exchange"] if shards > 1 else []
-        with _start(place, ["check", "--local-copy", *together, *arguments, "--", history], stderr) as program:
-            # A program that has ended, or has its report, yields an empty line.
-            while together and all(lines := _all_gather(program.stdout.readline().removesuffix("\n"), shards)):
-                print(*lines, "", sep="\n", file=program.stdin, flush=True)
-            program.stdin.close()
-            stdout = program.stdout.read()
-        stderr.seek(0)
-        yield _row(shard=shard, code=program.returncode, stdout=stdout, stderr=stderr.read())
+            _succeeded(run(_program(), place, ["--stage=project", *arguments], file["path"], plan=plan))
+            for one in sorted(Path(place).glob("slices/*/*")):
+                yield _row(shard=int(one.parent.name), path=str(one.relative_to(place)), content=one.read_bytes())
 
 
-def _all_gather(line: str, shards: int) -> list[str]:
-    """The lines of all tasks, in their order, however long they are."""
-    size, rounds = _GATHERED // shards, []
-    while not rounds or any(len(piece) == size for piece in rounds[-1]):
-        rounds.append(BarrierTaskContext.get().allGather(line[len(rounds) * size :][:size]))
-    return ["".join(pieces) for pieces in zip(*rounds)]
+def examine(plan: bytes, tasks: dict[int, bytes], arguments: list[str], slices: Batches) -> Batches:
+    """Does the tasks of the shards that these slices belong to."""
+    with _scratch() as place:
+        if shards := {_keep(place, one)["shard"] for one in _rows(slices)}:
+            own = b"".join(tasks[shard] for shard in shards)
+            _succeeded(run(_program(), place, ["--stage=examine", *arguments], "tasks", plan=plan, tasks=own))
+            yield _row(path="summaries", lines=Path(place, "summaries").read_bytes())
+
+
+def join(history: str, plan: bytes, summaries: bytes, arguments: list[str], slices: Batches) -> Batches:
+    """Judges what the shards have found so far, if these are the slices of the join."""
+    with _scratch() as place:
+        if {_keep(place, one)["shard"] for one in _rows(slices)}:
+            yield _said(place, run(_program(), place, ["--stage=join", *arguments], history, plan=plan, summaries=summaries))
+
+
+def by_shard(tasks: bytes) -> dict[int, bytes]:
+    """The lines of these tasks by their shards."""
+    return {json.loads(line)["shard"]: line for line in tasks.splitlines(keepends=True)}
+
+
+def _said(place: str, done: subprocess.CompletedProcess[str]) -> pyarrow.RecordBatch:
+    tasks = Path(place, "tasks")
+    further = tasks.read_bytes() if done.returncode == 0 and tasks.is_file() else b""
+    return _row(code=done.returncode, stdout=done.stdout, stderr=done.stderr, tasks=further)
+
+
+def _succeeded(done: subprocess.CompletedProcess[str]) -> None:
+    """Fails the task if its program did, so that Spark tries it again."""
+    if done.returncode:
+        raise RuntimeError(f"perjury ended with exit code {done.returncode}: {done.stderr}")
+
+
+def _program() -> str:
+    return SparkFiles.get("perjury")
 
 
 def _rows(batches: Batches) -> Iterator[dict[str, Any]]:
@@ -82,21 +106,25 @@ def _scratch() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(dir=os.environ["SPARK_LOCAL_DIRS"].split(",")[0])
 
 
-def _keep(place: str, file: dict[str, Any]) -> None:
+def _keep(place: str, file: dict[str, Any]) -> dict[str, Any]:
     """Copies a file into this directory, where its URI is its relative path, so that reports and errors name the original."""
     copy = Path(place, file["path"])
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_bytes(file["content"])
+    return file
 
 
-def _start(place: str, arguments: list[str], stderr: Any) -> subprocess.Popen[str]:
-    return subprocess.Popen(
-        [SparkFiles.get("perjury"), "--quiet", *arguments],
+def run(program: str, place: str, arguments: list[str], path: str, **inputs: bytes) -> subprocess.CompletedProcess[str]:
+    """Runs `perjury check` in a directory that has these further files."""
+    for name, content in inputs.items():
+        Path(place, name).write_bytes(content)
+    return subprocess.run(
+        [program, "--quiet", "check", "--local-copy", *arguments, "--", path],
         cwd=place,
         env={**os.environ, "TMPDIR": place},
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=stderr,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        check=False,
         encoding="utf-8",
         # The program ends with its task.
         preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL),

@@ -1,7 +1,7 @@
 """Checks histories on Apache Spark, which reads them through its own connectors.
 
-The files of a long history are split by topic-partition and shuffled, and one task checks each shard. These tasks run at
-the same time, in a barrier stage, and exchange the facts that span topic-partitions.
+The files of a long history are split by topic-partition and shuffled, and one task checks each shard. A further task joins
+what they found. No task waits for another, so Spark may run them in any order, and again after a failure.
 
 As a program, `spark-submit …/perjury/spark.py PATH --explain` is `perjury check PATH --explain` on the cluster.
 """
@@ -13,14 +13,16 @@ import functools
 import os
 import re
 import sys
+import tempfile
 import threading
 import warnings
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
-from pyspark import cloudpickle, inheritable_thread_target
-from pyspark.sql import SparkSession, functions
+from pyspark import StorageLevel, cloudpickle, inheritable_thread_target
+from pyspark.sql import DataFrame, SparkSession, functions
 
 from perjury import PROGRAM, InputError, Report, _arguments, _report, _tasks
 
@@ -30,7 +32,7 @@ __all__ = ["check", "check_all"]
 _OF_RUN = r"/(history\.(jsonl|parquet|edn|txt)|segments/[0-9]+\.(jsonl|parquet))$"
 #: The maximum number of histories that Spark is asked to check at a time.
 _JOBS = 256
-#: A shard pays off for this many bytes of files.
+#: Shards pay off from this many bytes of files on.
 _SHARD_BYTES = 64 << 20
 _SENDING = threading.Lock()
 
@@ -43,8 +45,8 @@ _Said = tuple[int, str, str]
 def check(spark: SparkSession, path: str, **options: Any) -> Report:
     """Checks the history at ``path``, a file or a run directory, on the cluster.
 
-    ``shards`` says how many tasks share its topic-partitions. Spark must be able to run them at the same time. By default
-    there is one per 64 MiB of files, and at most one per core.
+    ``shards`` says how many tasks share its topic-partitions at most. By default a history of more than 64 MiB gets as many
+    as it takes for each to fit into ``memory``.
 
     Options and errors are those of `perjury.check`, but ``memory`` defaults to 1 GiB. If Spark itself fails,
     for example to read the files, it raises its own exception.
@@ -107,45 +109,77 @@ def _take(arguments: list[str], *names: str) -> tuple[argparse.Namespace, list[s
     return parser.parse_known_args(arguments)
 
 
-def _shards(spark: SparkSession, asked: str | None, size: int, explains: bool) -> int:
-    """How many tasks check a history of this size in bytes."""
-    # Barrier stages need a fixed set of executors. Spark Connect does not report how many cores there are.
-    is_fixed = spark.conf.get("spark.dynamicAllocation.enabled", "false").lower() != "true"
-    context = getattr(spark, "_sc", None) if is_fixed else None
-    if asked is None:
-        cores = context.defaultParallelism // int(spark.conf.get("spark.task.cpus", "1")) if context else 1
-        return 1 if explains else max(1, min(cores, size // _SHARD_BYTES))
-    if not asked.isdigit() or int(asked) < 1:
-        raise InputError(f"shards is a number of tasks, 1 or more, not {asked}")
-    # Spark would wait for ten minutes.
-    if context and context.master.startswith("local[") and int(asked) > context.defaultParallelism:
-        raise InputError(f"{asked} shards must run at the same time, and {context.master} has fewer cores")
-    return int(asked)
-
-
 def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: list[str]) -> _Said:
     """Runs the program on the history in these files."""
     if kept := {"--save", "--keep"}.intersection(argument.partition("=")[0] for argument in arguments):
         raise InputError(f"{kept.pop()} writes into a store, and there is none on a cluster; keep what is returned")
-    own, arguments = _take(arguments, "shards", "format", "memory", "threads")
+    own, arguments = _take(arguments, "shards", "memory", "threads")
     arguments += [f"--memory={own.memory or '1GiB'}", f"--threads={own.threads or spark.conf.get('spark.task.cpus', '1')}"]
-    reading = [f"--format={own.format}"] if own.format else []
-    shards = _shards(spark, own.shards, sum(files.values()), "--explain" in arguments)
+    if own.shards is not None and not (own.shards.isdigit() and int(own.shards) > 0):
+        raise InputError(f"shards is a number of tasks, 1 or more, not {own.shards}")
     with _SENDING:
         _send_program(spark)
+    note = ""
+    if int(own.shards) > 1 if own.shards else sum(files.values()) > _SHARD_BYTES and "--explain" not in arguments:
+        try:
+            return _in_stages(spark, _in_order(files), arguments + [f"--shards={own.shards}"] * bool(own.shards))
+        except _UndividedError as why:
+            note = str(why).replace("perjury: ", "note    ", 1)
+    judge = functools.partial(_tasks.judge, history, arguments)
+    [said] = _contents(spark, list(files)).coalesce(1).mapInArrow(judge, _tasks.SAID).collect()
+    return said.code, said.stdout, (note if said.code in (0, 1, 2) else "") + said.stderr
+
+
+class _UndividedError(Exception):
+    """One task has to check the whole history. That also reports what is wrong with its files."""
+
+
+def _contents(spark: SparkSession, files: list[str]) -> DataFrame:
     # Spark treats names as glob patterns.
     names = [re.sub(r"([\\*?\[\]{}])", r"\\\1", file) for file in files]
-    rows = spark.read.format("binaryFile").load(names).select("path", "content")
-    if shards > 1:
-        rows = rows.mapInArrow(functools.partial(_tasks.deal, shards, reading), _tasks.DEALT)
-        rows = rows.repartitionById(shards, functions.col("shard").cast("int"))
-    else:
-        rows, arguments = rows.coalesce(1), arguments + reading
-    judge = functools.partial(_tasks.judge, history, shards, arguments)
-    said = sorted(rows.mapInArrow(judge, _tasks.SAID, barrier=shards > 1).collect())
-    # A shard that fails ends the others, whose errors report only that.
-    failed = [one for one in said if one.code not in (0, 1, 2)]
-    return tuple(min(failed, key=lambda one: "another one has ended" in one.stderr, default=said[0])[1:])
+    return spark.read.format("binaryFile").load(names).select("path", "content")
+
+
+def _in_order(files: dict[str, int]) -> list[str]:
+    """The segments by their numbers, each once and in columns if it has both forms, and then the last part."""
+    numbers = {file: re.search(r"/segments/([0-9]+)\.[a-z]+$", file) for file in sorted(files)}
+    segments = {int(number[1]): file for file, number in numbers.items() if number}
+    return [segments[number] for number in sorted(segments)] + [file for file in numbers if not numbers[file]]
+
+
+def _plan(contents: DataFrame, files: list[str], arguments: list[str]) -> tuple[bytes, bytes]:
+    """The plan of the check, and the tasks of its first round."""
+    looked = contents.mapInArrow(functools.partial(_tasks.outline, arguments), _tasks.LINES)
+    outlines = {row.path: row.lines for row in looked.collect()}
+    if len(outlines) < len(files):
+        raise _UndividedError
+    with tempfile.TemporaryDirectory() as place:
+        lines = b"".join(outlines.pop(file) for file in files)
+        done = _tasks.run(str(PROGRAM), place, ["--stage=plan", *arguments], "outlines", outlines=lines)
+        if done.returncode:
+            raise _UndividedError(done.stderr)
+        return Path(place, "plan").read_bytes(), Path(place, "tasks").read_bytes()
+
+
+def _in_stages(spark: SparkSession, files: list[str], arguments: list[str]) -> _Said:
+    """Projects the files to shards, and checks and joins these round after round."""
+    contents, shard = _contents(spark, files), functions.col("shard")
+    plan, first = _plan(contents, files, arguments)
+    tasks, summaries = _tasks.by_shard(first), b""
+    shards = len(tasks)
+    slices = contents.mapInArrow(functools.partial(_tasks.project, plan, arguments), _tasks.SLICES)
+    slices = slices.repartitionById(shards + 1, shard.cast("int")).persist(StorageLevel.DISK_ONLY)
+    try:
+        while tasks:
+            examine = functools.partial(_tasks.examine, plan, tasks, arguments)
+            found = slices.where(shard.isin(list(tasks))).mapInArrow(examine, _tasks.LINES).collect()
+            summaries += b"".join(row.lines for row in found)
+            join = functools.partial(_tasks.join, files[-1], plan, summaries, arguments)
+            [said] = slices.where(shard == shards).mapInArrow(join, _tasks.SAID).collect()
+            tasks = _tasks.by_shard(bytes(said.tasks))
+        return said.code, said.stdout, said.stderr
+    finally:
+        slices.unpersist()
 
 
 def main() -> None:
