@@ -65,17 +65,18 @@ impl Keys {
     }
 }
 
+/// How many threads should each pass over all rows while other work goes on. Where rows are light, that gets half of the cores.
+pub(crate) fn beside_others(history: &History, threads: usize) -> usize {
+    let is_heavy = history.mops_len() >= history.len() * MOPS_PER_HEAVY_ROW;
+    if is_heavy { threads } else { threads.div_ceil(2) }
+}
+
 /// Distributes the wanted keys over threads, each of which returns one item per key. The result has one item for every key.
-///
-/// Each of these threads passes over all rows. Where rows are light, that leaves half of the cores to other passes.
 pub(crate) fn by_key<T: Send + Default>(
-    history: &History,
     wanted: &[bool],
     threads: usize,
     work: impl Fn(&Keys) -> Vec<T> + Sync,
 ) -> Vec<T> {
-    let is_heavy = history.mops_len() >= history.len() * MOPS_PER_HEAVY_ROW;
-    let threads = if is_heavy { threads } else { threads.div_ceil(2) };
     let all: Vec<KeyId> =
         (0..).zip(wanted).filter(|(_, is)| **is).map(|(id, _)| KeyId(id)).collect();
     let done = shards(all.len(), threads, |shard, shards| {

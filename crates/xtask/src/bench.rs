@@ -1,10 +1,10 @@
 //! `cargo xtask bench`: throughput and peak memory of reading and checking, by size and form of the history; how long
 //! the list of runs takes; what recording costs; whether memory grows; whether time grows linearly.
 
-use crate::process::{cargo, command, run as step};
-use crate::{growth, soak};
-use anyhow::Result;
-use std::path::PathBuf;
+use crate::process::{cargo, command, run as step, target};
+use crate::{growth, shards, soak};
+use anyhow::{Context, Result};
+use std::path::{Path, PathBuf};
 
 /// What to measure.
 #[derive(clap::Args)]
@@ -25,10 +25,13 @@ pub(crate) struct Args {
     #[arg(long, value_name = "MINUTES", num_args = 0..=1, default_missing_value = "10", value_parser = clap::value_parser!(u32).range(2..), conflicts_with_all = ["sizes", "quick", "index", "recorder"])]
     soak: Option<u32>,
     /// Instead, measure what ten times the input costs, for these shapes of history or for all. It fails above 15 times the CPU time.
-    #[arg(long, value_name = "SHAPE", num_args = 0.., conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
+    #[arg(long, value_name = "SHAPE", group = "of_program", num_args = 0.., conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
     growth: Option<Vec<String>>,
-    /// With --growth: measure this program instead of a new release build.
-    #[arg(long, requires = "growth")]
+    /// Instead, measure the tasks of a check in shards, for a history of this many operations.
+    #[arg(long, value_name = "OPERATIONS", group = "of_program", num_args = 0..=1, default_missing_value = "8000000", conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
+    shards: Option<u64>,
+    /// With --growth or --shards: measure this program instead of a new release build.
+    #[arg(long, requires = "of_program")]
     program: Option<PathBuf>,
 }
 
@@ -43,6 +46,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if let Some(shapes) = &args.growth {
         return growth::run(shapes, args.program.as_deref());
     }
+    if let Some(operations) = args.shards {
+        return shards::run(operations, &program(args.program.as_deref())?);
+    }
     if let Some(minutes) = args.soak {
         return soak::run(minutes);
     }
@@ -53,6 +59,22 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     };
     let sizes: Vec<String> = sizes.iter().map(u64::to_string).collect();
     measure("perjury-checker", "scale", &sizes)
+}
+
+/// The program that was given, or a new release build.
+pub(crate) fn program(program: Option<&Path>) -> Result<PathBuf> {
+    Ok(match program {
+        Some(path) => {
+            path.canonicalize().with_context(|| format!("cannot find {}", path.display()))?
+        }
+        None => {
+            step(&mut command(
+                &cargo(),
+                &["build", "--release", "--quiet", "--package", "perjury"],
+            ))?;
+            target("release").join("perjury")
+        }
+    })
 }
 
 fn measure(package: &str, name: &str, args: &[String]) -> Result<()> {

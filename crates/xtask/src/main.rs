@@ -23,6 +23,7 @@ mod purity;
 mod python;
 mod record;
 mod release;
+mod shards;
 mod soak;
 mod specification;
 mod test;
@@ -79,6 +80,8 @@ enum Command {
     Applications,
     /// Check what real tools and applications print of Apache Kafka under a kill, in every combination.
     Tools,
+    /// Check a history from S3 on a local Spark cluster that loses an executor.
+    Spark,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -104,6 +107,7 @@ fn run(command: Command) -> Result<()> {
         Command::Image(args) => image::build(&args),
         Command::Applications => test::applications(),
         Command::Tools => test::tools(),
+        Command::Spark => test::spark(),
         Command::Containers => test::containers(),
         Command::Install => install::run(),
         Command::Lint => lint::run(),

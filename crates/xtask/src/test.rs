@@ -133,6 +133,13 @@ fn rust() -> Result<()> {
     sh(&cargo(), &[&all[..], &["--doc"]].concat())
 }
 
+/// `cargo xtask spark`.
+pub(crate) fn spark() -> Result<()> {
+    java()?;
+    sh(&cargo(), &["build", "--workspace", "--bin", "perjury"])?;
+    wheel::test_on_cluster(&target("debug").join("perjury"))
+}
+
 /// Installs what starts Apache Kafka and fetches its jars, where it is missing.
 fn java() -> Result<()> {
     for (program, package) in [("java", "default-jre-headless"), ("mvn", "maven")] {

@@ -36,6 +36,33 @@ pub(crate) fn test(program: &Path) -> Result<()> {
     step(tests.env("PYTHONDONTWRITEBYTECODE", "1"))
 }
 
+/// Spark, and the connector for S3 that fits its Hadoop, with the libraries that this names.
+const SPARK: &str = "pyspark[sql]==4.3.0";
+const S3_JARS: [&str; 3] = [
+    "org.apache.hadoop:hadoop-aws:3.5.0",
+    "software.amazon.awssdk:bundle:2.35.4",
+    "software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1",
+];
+
+/// Tests the package on Spark with separate executors and an S3 server.
+pub(crate) fn test_on_cluster(program: &Path) -> Result<()> {
+    let (place, jars) = (tempfile::tempdir()?, target("s3-jars"));
+    for jar in S3_JARS {
+        let (jar, into) =
+            (format!("-Dartifact={jar}"), format!("-DoutputDirectory={}", jars.display()));
+        step(&mut command("mvn", &["--quiet", "--batch-mode", "dependency:copy", &jar, &into]))?;
+    }
+    let wheel = pack(Some(program), &place.path().join("wheel"))?;
+    let packages =
+        [&wheel.to_string_lossy(), SPARK, "pytest", "psutil", "moto[s3]", "flask", "flask-cors"];
+    let mut tests =
+        Command::new(environment(&place.path().join("python"), &packages)?.join("pytest"));
+    tests
+        .args(["-p", "no:cacheprovider", "tests/test_spark_cluster.py"])
+        .current_dir(root().join(PACKAGE));
+    step(tests.env("PYTHONDONTWRITEBYTECODE", "1").env("PERJURY_TEST_S3_JARS", jars))
+}
+
 /// Packs a program, or the one that the package compiles for itself, into a wheel: the only file in the folder `out`. The wheel's name
 /// says which Linux systems it runs on.
 fn pack(program: Option<&Path>, out: &Path) -> Result<PathBuf> {

@@ -1,17 +1,17 @@
 //! How far beyond its own records an operation matters. That decides which shards get it.
 
 use super::{Field, Op, Recording, ends_producer, says_transaction_ended};
-use perjury_history::{Extra, OpError};
+use perjury_history::{Extra, Kind, OpError};
 use serde::{Deserialize, Serialize};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// What something says about.
+/// What an operation or a field is about.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Bearing {
     /// The records of its operation.
     #[default]
     Records,
-    /// Its client, in every topic-partition that this client uses.
+    /// Its client, in every topic-partition that this client uses between two assigns.
     Client,
     /// Its client, in any topic-partition.
     Anything,
@@ -20,7 +20,7 @@ pub(crate) enum Bearing {
 }
 
 impl Op {
-    pub(crate) fn bearing(self) -> Bearing {
+    fn bearing(self) -> Bearing {
         match self {
             Op::Send => Bearing::Records,
             Op::Poll | Op::Txn | Op::Assign => Bearing::Client,
@@ -45,9 +45,23 @@ impl Op {
     }
 }
 
+impl Recording<'_> {
+    /// Whether this row is a crash after which its process does nothing more. What the process did before matters no more for that.
+    #[inline]
+    pub(crate) fn is_last_crash(&self, row: usize) -> bool {
+        self.op(row) == Op::Crash && self.kind(row) == Kind::Info
+    }
+
+    /// Whether this row completes an assign after which its consumer has nothing but what it lists.
+    #[inline]
+    pub(crate) fn begins_stint(&self, row: usize) -> bool {
+        self.op(row) == Op::Assign && self.kind(row) == Kind::Ok
+    }
+}
+
 /// The fields with more bearing than on records.
 const FIELDS: [(Field, Bearing); 12] = [
-    (Field::Isolation, Bearing::Client),
+    (Field::Isolation, Bearing::Anything),
     (Field::TransactionalId, Bearing::Client),
     (Field::Rewinds, Bearing::Client),
     (Field::Offsets, Bearing::Others),
@@ -132,8 +146,10 @@ impl ByExtra<Traits> {
             row.and_then(|row| self.at(history, row)).copied().unwrap_or_default()
         };
         let (last, first) = (of_row(Some(row)), of_row(history.pair(row)));
+        let own =
+            if history.is_last_crash(row) { Bearing::Client } else { history.op(row).bearing() };
         Traits {
-            bearing: history.op(row).bearing().max(last.bearing).max(first.bearing),
+            bearing: own.max(last.bearing).max(first.bearing),
             sort: last.sort ^ first.sort.rotate_left(1),
             ends_producer: last.ends_producer || first.ends_producer,
         }

@@ -48,7 +48,7 @@ impl Recording<'_> {
     /// What clients may have done in operations that are not followed. What moves only their own consumer is judged case by case.
     fn doubted(&self) -> Vec<Claim> {
         let may_have_done = |op: Op| {
-            if self.mops_len() == 0 || !self.has_op(|one| one == op) {
+            if self.mops_len() == 0 || self.client_ops(|one| one == op, |_| true).next().is_none() {
                 return false;
             }
             let is_remark = wellformed::remarks(self);

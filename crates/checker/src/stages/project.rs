@@ -2,9 +2,10 @@
 //!
 //! A rule about a topic-partition must come to the same result without the other rows. So a shard gets
 //! - the successful sends to its topic-partitions;
-//! - all other operations of each client that ever uses one of them;
+//! - all other operations of a client during each *stint*, from one assign to the next, in which it uses one of them. Its first and last stint
+//!   in a piece count as using all that it ever does;
 //! - everything that a client does if that [bears](Bearing) on any topic-partition, as membership of a group does;
-//! - the rows of the nemesis and the cluster, and the operations that are not whole within one piece;
+//! - the rows of the nemesis and the cluster, crashes, and the operations that are not whole within one piece;
 //! - *samples*: the first operation of each sort in the piece, so that what holds if any row says so holds in every shard.
 
 use super::outline::Conduct;
@@ -25,11 +26,62 @@ use std::ops::Range;
 /// Where a row goes.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
-    /// The position of its client within the piece.
-    client: u32,
+    /// The position of its stint within the piece, and that of the stint that it ends.
+    stints: [u32; 2],
     is_plain_send: bool,
     is_for_all: bool,
     is_for_join: bool,
+}
+
+/// What the clients of a piece do.
+#[derive(Default)]
+struct Clients {
+    /// For each process its conduct, the ids of all its keys, and the position of its last stint.
+    all: FxHashMap<Option<Process>, (Conduct, Range<u32>, usize)>,
+    /// The process of each stint, and the ids of its keys unless it is the first.
+    stints: Vec<(Option<Process>, Option<Range<u32>>)>,
+}
+
+impl Clients {
+    /// Adds the operation with this last row, and returns its [stints](Route::stints).
+    #[inline]
+    fn follow(
+        &mut self,
+        history: &Recording<'_>,
+        row: usize,
+        own: Conduct,
+        ids: &Range<u32>,
+    ) -> [u32; 2] {
+        let process = history.process(row);
+        let (conduct, ever, stint) = self.all.entry(process).or_insert_with(|| {
+            self.stints.push((process, None));
+            (own, 0..0, self.stints.len() - 1)
+        });
+        let before = *stint;
+        if history.begins_stint(row) {
+            *stint = self.stints.len();
+            self.stints.push((process, Some(0..0)));
+        }
+        (*conduct, *ever) = (conduct.and(own), hull(ever, ids));
+        self.stints[*stint].1.iter_mut().for_each(|used| *used = hull(used, ids));
+        [*stint, before].map(|at| u32::try_from(at).unwrap_or(u32::MAX))
+    }
+
+    fn reaches(self, plan: &Plan) -> Vec<Reach> {
+        let reach = |(at, (process, ids)): (usize, (Option<Process>, Option<Range<u32>>))| {
+            let (conduct, ever, last) = &self.all[&process];
+            let lasting = if let Some(Process::Client(process)) = process {
+                plan.lasting.get(&process)
+            } else {
+                None
+            };
+            let all = lasting.cloned().unwrap_or_else(|| plan.reach(*conduct, ever));
+            // Only a client that matters everywhere goes to the join.
+            let own = ids.filter(|_| at != *last && !all.shards.contains(&plan.shards()));
+            own.map_or(all, |ids| Reach { shards: plan.owners(&ids), has_sends: false })
+        };
+        self.stints.into_iter().enumerate().map(reach).collect()
+    }
 }
 
 impl Plan {
@@ -97,23 +149,26 @@ impl Plan {
         if route.is_for_all {
             return shards.extend(0..=self.shards());
         }
-        let reach = &reaches[route.client as usize];
+        let reach = &reaches[route.stints[0] as usize];
         if route.is_plain_send && !reach.has_sends {
             for row in operation(from.history, row) {
                 each_key(from.history, row, |key| shards.push(from.keys[key.index()].1));
             }
-            shards.sort_unstable();
-            shards.dedup();
         } else {
             shards.extend(reach.shards.clone());
+            if route.stints[0] != route.stints[1] {
+                shards.extend(reaches[route.stints[1] as usize].shards.clone());
+            }
         }
+        shards.sort_unstable();
+        shards.dedup();
         // Every operation is somewhere, since it may be part of a cycle.
         if (route.is_for_join || shards.is_empty()) && shards.last() != Some(&self.shards()) {
             shards.push(self.shards());
         }
     }
 
-    /// The route of each row, and the reach of each client.
+    /// The route of each row, and the reach of each stint.
     fn routes(&self, from: &Source<'_>) -> (Vec<Route>, Vec<Reach>) {
         let history = from.history;
         let (traits, has_hosts) = (ByExtra::traits(history), history.says(Field::Host));
@@ -125,23 +180,19 @@ impl Plan {
         });
         let stuck = stuck_limit(self.stuck_ms.or(history.budgets().stuck_ms));
         let mut routes = vec![Route { is_for_all: true, ..Route::default() }; history.len()];
-        let (mut places, mut sorts) = (FxHashMap::default(), FxHashSet::default());
-        let mut clients: Vec<(Option<Process>, Conduct, Range<u32>)> = Vec::new();
+        let (mut clients, mut sorts) = (Clients::default(), FxHashSet::default());
         for row in history.last_rows(|_| true) {
             let (own, kind, process) =
                 (traits.of_operation(history, row), history.kind(row), history.process(row));
-            let client = *places.entry(process).or_insert_with(|| {
-                clients.push((process, Conduct::default(), 0..0));
-                u32::try_from(clients.len() - 1).unwrap_or(u32::MAX)
-            });
-            let (_, conduct, ids) = &mut clients[client as usize];
-            *conduct = conduct.and(Conduct::of(own, kind));
+            let mut ids = 0..0;
             for row in operation(history, row) {
                 each_key(history, row, |key| {
-                    *ids = hull(ids, &(from.keys[key.index()].0..from.keys[key.index()].0 + 1))
+                    let (id, _) = from.keys[key.index()];
+                    ids = hull(&ids, &(id..id + 1));
                 });
-                assigned.at(history, row).into_iter().for_each(|named| *ids = hull(ids, named));
+                assigned.at(history, row).into_iter().for_each(|named| ids = hull(&ids, named));
             }
+            let stints = clients.follow(history, row, Conduct::of(own, kind), &ids);
             let Some(invoked) = history.pair(row) else { continue };
             let has_records = history
                 .mops(row)
@@ -158,9 +209,10 @@ impl Plan {
                 .zip(history.time(invoked))
                 .map(|(to, from)| to.saturating_sub(from));
             let route = Route {
-                client,
+                stints,
                 is_plain_send: kind == Kind::Ok && own.bearing == Bearing::Records,
-                is_for_all: sorts.insert((sort, own.sort, if has_hosts { client } else { 0 })),
+                is_for_all: history.is_last_crash(row)
+                    || sorts.insert((sort, own.sort, process.filter(|_| has_hosts))),
                 is_for_join: own.ends_producer || took > Some(stuck),
             };
             (routes[invoked], routes[row]) = (route, route);
@@ -168,15 +220,7 @@ impl Plan {
         extremes(history)
             .flat_map(|row| operation(history, row))
             .for_each(|row| routes[row].is_for_all = true);
-        let reach = |(process, conduct, ids): (Option<Process>, Conduct, Range<u32>)| {
-            let lasting = if let Some(Process::Client(process)) = process {
-                self.lasting.get(&process)
-            } else {
-                None
-            };
-            lasting.cloned().unwrap_or_else(|| self.reach(conduct, &ids))
-        };
-        (routes, clients.into_iter().map(reach).collect())
+        (routes, clients.reaches(self))
     }
 }
 

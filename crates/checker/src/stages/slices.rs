@@ -66,7 +66,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    #[inline]
+    #[inline(always)]
     fn int(&mut self, int: i64) {
         let mut rest = ((int << 1) ^ (int >> 63)).cast_unsigned();
         while rest >= 0x80 {
@@ -249,14 +249,19 @@ impl<'a> Reader<'a> {
         self.bytes.split_off_first().copied()
     }
 
-    #[inline]
+    #[inline(always)]
     fn int(&mut self) -> Option<i64> {
-        let (mut all, mut shift) = (0u64, 0);
+        let signed = |all: u64| (all >> 1).cast_signed() ^ -(all & 1).cast_signed();
+        let first = self.byte()?;
+        if first < 0x80 {
+            return Some(signed(first.into()));
+        }
+        let (mut all, mut shift) = (u64::from(first & 0x7f), 7);
         loop {
             let byte = self.byte()?;
             all |= u64::from(byte & 0x7f).checked_shl(shift)?;
             if byte < 0x80 {
-                return Some((all >> 1).cast_signed() ^ -(all & 1).cast_signed());
+                return Some(signed(all));
             }
             shift += 7;
         }

@@ -186,7 +186,8 @@ fn long_histories_whose_clients_move_on_have_the_same_reports() {
             mops_max: rng.random_range(1..6),
             defects: vec![defect],
             faults: rng.random_range(1..8),
-            info_rate: rng.random_range(0.01..0.1),
+            info_rate: rng.random_range(0.0..0.3f64).powi(2),
+            resubscribe_rate: rng.random_range(0.01..0.3),
             sub_via: SubVia::Assign,
             native: rng.random_bool(0.7),
             ..base(seed)
@@ -214,7 +215,9 @@ fn long() -> History {
     generate(&perjury_sim::Options {
         writes_per_key: 32,
         keys: 4,
-        processes: 4,
+        info_rate: 0.0,
+        lost_rate: 0.0,
+        processes: 2,
         ..perjury_sim::Options::sized(20_000, 1)
     })
     .0

@@ -82,17 +82,20 @@ def test_many_histories_have_one_report_in_memory_from_segments_and_on_spark(spa
         whole = simulated(seed, tmp_path)
         run = in_segments(whole, tmp_path / "store" / str(seed))
         expected[f"file:{run}"] = without_place(perjury.check(whole))
-        assert without_place(perjury.check(run, memory="64MiB")) == expected[f"file:{run}"], seed
+        assert without_place(perjury.check(run, shards=3)) == expected[f"file:{run}"], seed
     reports = perjury.spark.check_all(spark, str(tmp_path / "store"))
     assert {run: without_place(report) for run, report in reports.items()} == expected
 
 
-# Tasks of a barrier stage wait for each other for seconds.
-@pytest.mark.parametrize("seed", range(max(2, MANY // 100)))
-def test_a_history_has_the_same_report_in_shards(spark, tmp_path, seed):
-    whole = simulated(seed, tmp_path)
-    expected, run = without_place(perjury.check(whole)), in_segments(whole, tmp_path / "run")
-    assert without_place(perjury.spark.check(spark, str(run), shards=2)) == expected
+def test_more_shards_than_cores_give_the_same_reports(spark, tmp_path, monkeypatch):
+    # No history may fall back on one task.
+    monkeypatch.delattr(perjury._tasks, "judge")
+    expected = {}
+    for seed in range(max(2, MANY // 50)):
+        whole = simulated(seed, tmp_path)
+        expected[f"file:{in_segments(whole, tmp_path / 'store' / str(seed))}"] = without_place(perjury.check(whole))
+    reports = perjury.spark.check_all(spark, str(tmp_path / "store"), shards=3)
+    assert {run: without_place(report) for run, report in reports.items()} == expected
 
 
 def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spark, tmp_path):
@@ -109,23 +112,13 @@ def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spar
         perjury.spark.check(spark, "viewfs://lake/runs/run")
 
 
-def test_shards_say_more_than_fits_into_one_message(spark, monkeypatch):
-    monkeypatch.setattr(perjury._tasks, "_GATHERED", 2_000)
-    assert without_place(perjury.spark.check(spark, str(LOST), shards=2)) == without_place(perjury.check(LOST))
-
-
-def test_a_segment_that_is_damaged_or_missing_is_named_and_no_shard_waits(spark, tmp_path):
+def test_a_segment_that_is_damaged_or_missing_is_named(spark, tmp_path):
     run = in_segments(simulated(0, tmp_path), tmp_path / "run")
     segment = run / "segments/000001.parquet"
     for harm in [lambda: segment.write_bytes(b"PAR1"), segment.unlink]:
         harm()
         with pytest.raises(perjury.InputError, match="000001.parquet"):
             perjury.spark.check(spark, str(run), shards=2)
-
-
-def test_more_shards_than_cores_are_refused_at_once(spark):
-    with pytest.raises(perjury.InputError, match="3 shards must run at the same time"):
-        perjury.spark.check(spark, str(LOST), shards=3)
 
 
 def test_the_command_line_checks_on_spark():

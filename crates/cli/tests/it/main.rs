@@ -33,6 +33,7 @@ mod secured;
 mod segments;
 mod serve;
 mod settings;
+mod shards;
 mod shrink;
 mod support;
 mod tansu;

@@ -4,7 +4,7 @@ mod groups;
 mod logs;
 mod script;
 
-use crate::process::{Ended, cargo, command, run as step, target};
+use crate::process::Ended;
 use anyhow::{Context, Result, bail, ensure};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
@@ -64,18 +64,7 @@ pub(crate) fn run(wanted: &[String], program: Option<&Path>) -> Result<()> {
         bail!("there is no shape {unknown}; there are {}", names.join(", "));
     }
     all.retain(|(_, shape)| wanted.is_empty() || wanted.iter().any(|name| name == shape.0));
-    let program = match program {
-        Some(path) => {
-            path.canonicalize().with_context(|| format!("cannot find {}", path.display()))?
-        }
-        None => {
-            step(&mut command(
-                &cargo(),
-                &["build", "--release", "--quiet", "--package", "perjury"],
-            ))?;
-            target("release").join("perjury")
-        }
-    };
+    let program = crate::bench::program(program)?;
     println!("{:<28}{:>8}{:>10}{:>10}{:>7}", "shape", "size", "once", "ten times", "ratio");
     let mut steep = Vec::new();
     for (args, (name, write, size)) in all {

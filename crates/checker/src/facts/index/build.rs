@@ -16,7 +16,7 @@ fn own(history: &Recording<'_>) -> Vec<bool> {
 }
 
 pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
-    par::by_key(history, &own(history), threads, |mine| fill(history, mine))
+    par::by_key(&own(history), par::beside_others(history, threads), |mine| fill(history, mine))
 }
 
 pub(super) fn complete<'h>(

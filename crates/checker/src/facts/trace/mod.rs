@@ -71,7 +71,7 @@ pub(crate) fn traces(
     consumers.add_answers(&mut traces);
     traces.add_bounds();
     let finished = |(id, (name, mut trace)): (KeyId, (String, Trace))| {
-        drop_strangers(&mut trace.partitions[0]);
+        drop_absences(ctx, &mut trace.partitions[0]);
         note_older_records(ctx, &mut trace.partitions[0]);
         let is_kept = reading != Reading::Lenient
             || lenient::widen(ctx, (id, &name), &mut trace.partitions[0]);
@@ -116,17 +116,28 @@ fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
     Claim::ALL.iter().copied().filter(is_lacking).collect()
 }
 
-/// Leaves out the consumers that were only ever assigned other topic-partitions. A shard does not have them.
-fn drop_strangers(partition: &mut Partition) {
-    let is_elsewhere =
-        |one: &&Operation| matches!(one.request, Request::Place(_, Destination::Elsewhere));
-    let present: BTreeSet<u32> = partition
-        .operations
-        .iter()
-        .filter(|one| !is_elsewhere(one))
-        .map(|one| one.process)
-        .collect();
-    partition.operations.retain(|one| present.contains(&one.process));
+/// Leaves out the assigns of other topic-partitions to a consumer that has no business here before or after. A shard does not have them.
+fn drop_absences(ctx: &Context<'_>, partition: &mut Partition) {
+    let mut kept = vec![true; partition.operations.len()];
+    // For each process, whether it was here since its last assign, and else the assigns that matter if it comes.
+    let mut stints: BTreeMap<u32, (bool, Vec<usize>)> = BTreeMap::new();
+    for (at, one) in partition.operations.iter().enumerate() {
+        let (was_here, assigns) = stints.entry(one.process).or_default();
+        let is_elsewhere = matches!(one.request, Request::Place(_, Destination::Elsewhere));
+        kept[at] = *was_here || !is_elsewhere;
+        if one.completed.is_some_and(|row| ctx.history.begins_stint(row)) {
+            *was_here = false;
+            assigns.clear();
+        }
+        if is_elsewhere {
+            assigns.push(at);
+        } else if !one.completed.is_some_and(|row| ctx.history.is_last_crash(row)) {
+            *was_here = true;
+            assigns.drain(..).for_each(|at| kept[at] = true);
+        }
+    }
+    let mut kept = kept.into_iter();
+    partition.operations.retain(|_| kept.next() == Some(true));
 }
 
 /// A log that had an end before the first send, or begins with a record that nobody sent, was not empty, unless the recorder insists.

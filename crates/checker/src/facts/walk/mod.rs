@@ -153,7 +153,7 @@ impl Walk {
         let walk =
             |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
         let mut all = Walk::new(keep);
-        for part in par::by_key(index.history, &index.own, threads, walk) {
+        for part in par::by_key(&index.own, threads, walk) {
             let mut part = part.unwrap_or_else(|| Walk::new(keep));
             all.int_poll_skip.merge(part.int_poll_skip);
             all.int_poll_back.merge(part.int_poll_back);

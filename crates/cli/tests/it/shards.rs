@@ -1,0 +1,78 @@
+//! `perjury check` from disk, a few topic-partitions at a time.
+
+use crate::support::{binary, ended, stderr};
+use serde_json::Value;
+use std::path::Path;
+use std::process::Command;
+
+fn generate(path: &Path, more: &[&str]) {
+    let made =
+        ended(binary().args(["generate", "--defect=lose-acked", "--out"]).arg(path).args(more));
+    assert!(made.status.success(), "{}", stderr(&made));
+}
+
+/// The report, and what was said on the way.
+fn check(path: &Path, more: &[&str]) -> (Value, String) {
+    let output = ended(binary().args(["-v", "check", "--output=json"]).arg(path).args(more));
+    let mut report: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", stderr(&output)));
+    report["timings"] = output.status.code().into();
+    (report, stderr(&output))
+}
+
+#[test]
+fn a_file_of_several_pieces_and_a_run_in_segments_have_the_report_of_the_whole() {
+    let place = tempfile::tempdir().unwrap();
+    let long = "--operations=70000";
+    for (name, form) in [
+        ("a.parquet", [long, "--format=parquet"]),
+        ("b.jsonl", [long, "--format=jsonl"]),
+        ("run", ["--operations=3000", "--segments=700"]),
+    ] {
+        let path = place.path().join(name);
+        generate(&path, &form);
+        if name == "b.jsonl" {
+            let torn = std::fs::File::options().write(true).open(&path).unwrap();
+            torn.set_len(torn.metadata().unwrap().len() - 9).unwrap();
+        }
+        let (report, said) = check(&path, &["--shards=5", "--memory=1GiB"]);
+        assert!(said.contains("checking a round"), "{said}");
+        assert_eq!(report["verdict"], "invalid");
+        assert!(report == check(&path, &[]).0, "{name}");
+    }
+}
+
+#[test]
+fn what_cannot_be_divided_is_checked_whole_and_says_so() {
+    let place = tempfile::tempdir().unwrap();
+    let (run, edn) = (place.path().join("run"), place.path().join("history.edn"));
+    generate(&run, &["--segments=500"]);
+    generate(&edn, &["--format=jepsen-edn"]);
+    let segment = run.join("segments/000001.parquet");
+    for (path, why) in [(&segment, "not all the parts"), (&edn, "JSONL or Parquet")] {
+        let (report, said) = check(path, &["--shards=2"]);
+        assert!(said.contains(why), "{said}");
+        assert_eq!(report, check(path, &[]).0);
+    }
+    std::fs::remove_file(segment).unwrap();
+    let output = ended(binary().args(["check", "--shards=2"]).arg(run));
+    assert_eq!(output.status.code(), Some(254));
+    assert!(stderr(&output).contains("000001.parquet"), "{}", stderr(&output));
+}
+
+#[test]
+fn a_full_disk_is_named_and_leaves_no_files() {
+    let (place, scratch) =
+        (tempfile::tempdir().unwrap(), tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap());
+    let path = place.path().join("history.jsonl");
+    generate(&path, &[]);
+    let script = [
+        "-c",
+        "ulimit -f 10 && exec \"$0\" check --shards=2 \"$1\"",
+        env!("CARGO_BIN_EXE_perjury"),
+    ];
+    let output = ended(Command::new("sh").args(script).arg(path).env("TMPDIR", scratch.path()));
+    assert_eq!(output.status.code(), Some(255), "{}", stderr(&output));
+    assert!(stderr(&output).contains("no room on disk"), "{}", stderr(&output));
+    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
+}
