@@ -65,6 +65,8 @@ impl Stage {
         let plan = || read::<Plan>("plan")?.next().context("the task has no plan")?;
         match self {
             Stage::Outline => {
+                // The task may have begun again.
+                File::create("outlines")?;
                 let read = pieces?
                     .each(means.threads, Outline::of, |outline| append("outlines", &outline));
                 read.map_err(

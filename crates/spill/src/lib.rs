@@ -70,7 +70,8 @@ struct Space {
     claimed: Mutex<usize>,
     /// How many bytes may be held in memory.
     limit: usize,
-    gauge: Gauge,
+    /// The file that reports how many pages the process holds, and the page size.
+    statm: (File, usize),
 }
 
 static SPILL: OnceLock<Space> = OnceLock::new();
@@ -101,13 +102,16 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     // SAFETY: the system chooses the address, and nobody else has the file.
     let base = unsafe { mmap(None, length, rights, flags, &file, 0) }.map_err(refused)?;
     let base = base.as_ptr() as usize;
+    let statm = File::open("/proc/self/statm").map_err(SpillError::Unwatched)?;
+    // SAFETY: the call only reads a value.
+    let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
     let space = Space {
         file,
         base,
         next: AtomicUsize::new(base),
         claimed: Mutex::new(0),
         limit,
-        gauge: Gauge::open()?,
+        statm: (statm, usize::try_from(page).unwrap_or(1 << 12)),
     };
     if SPILL.set(space).is_err() {
         return Ok(());
@@ -133,29 +137,11 @@ pub fn file_in(folder: &Path) -> Result<File, SpillError> {
     Ok(file.into())
 }
 
-/// Calls [`start`] if the process ever comes near the limit. That is for work which is meant to fit, and costs it nothing.
-///
-/// # Errors
-/// As [`start`].
-pub fn stand_by(limit: usize, folder: &Path) -> Result<(), SpillError> {
-    let (_, gauge, folder) = (file_in(folder)?, Gauge::open()?, folder.to_owned());
-    std::thread::spawn(move || {
-        while SPILL.get().is_none() && gauge.read().is_some_and(|(own, _)| own < limit / 4 * 3) {
-            std::thread::sleep(std::time::Duration::from_millis(5));
-        }
-        start(limit, &folder)
-    });
-    Ok(())
-}
-
 fn watch() -> nix::Result<()> {
     extern "C" fn look(_: libc::c_int) {
         let errno = Errno::last_raw();
         // The other half is for the pages that are loaded before the next check.
-        let is_full = |space: &&Space| {
-            let room = |own: usize| space.limit.saturating_sub(own).max(space.limit / 4);
-            space.gauge.read().is_none_or(|(own, mapped)| mapped > room(own) / 2)
-        };
+        let is_full = |space: &&Space| space.resident().is_none_or(|bytes| bytes > space.limit / 2);
         SPILL.get().filter(is_full).into_iter().for_each(Space::let_go);
         Errno::set_raw(errno);
     }
@@ -199,29 +185,15 @@ fn take_over() -> Result<(), SpillError> {
     Ok(())
 }
 
-/// The file that reports how many pages the process holds, and the page size.
-struct Gauge(File, usize);
-
-impl Gauge {
-    fn open() -> Result<Self, SpillError> {
-        let statm = File::open("/proc/self/statm").map_err(SpillError::Unwatched)?;
-        // SAFETY: the call only reads a value.
-        let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-        Ok(Gauge(statm, usize::try_from(page).unwrap_or(1 << 12)))
-    }
-
-    /// How many bytes this process holds in memory: of its own, and of mapped files.
-    fn read(&self) -> Option<(usize, usize)> {
-        let mut text = [0; 128];
-        let length = self.0.read_at(&mut text, 0).ok()?;
-        let mut pages =
-            str::from_utf8(&text[..length]).ok()?.split(' ').skip(1).map(str::parse::<usize>);
-        let (all, mapped) = (pages.next()?.ok()?, pages.next()?.ok()?);
-        Some((all.saturating_sub(mapped) * self.1, mapped * self.1))
-    }
-}
-
 impl Space {
+    /// How many bytes this process holds in memory.
+    fn resident(&self) -> Option<usize> {
+        let mut text = [0; 128];
+        let length = self.statm.0.read_at(&mut text, 0).ok()?;
+        let pages: usize = str::from_utf8(&text[..length]).ok()?.split(' ').nth(1)?.parse().ok()?;
+        Some(pages * self.statm.1)
+    }
+
     /// Releases all mapped pages. A page is loaded again, unchanged, when it is touched.
     fn let_go(&self) {
         let next = self.next.load(Ordering::Relaxed);

@@ -62,6 +62,7 @@ mod zombie_write;
 
 pub(crate) use availability::stuck_limit;
 pub(crate) use jumps::COPY;
+pub(crate) use starved_partition::delivery_limit;
 
 use crate::catalogue::{
     Entry, availability as progress, durability, files, groups, log, order, transactions,

@@ -423,9 +423,15 @@ impl Walk<'_, '_> {
     }
 }
 
+/// For how many nanoseconds a reader may starve with this budget.
+pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
+    i64::try_from(budget_ms.unwrap_or(60_000))
+        .unwrap_or(i64::MAX / NS_PER_MS)
+        .saturating_mul(NS_PER_MS)
+}
+
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let ms = ctx.promises.budgets.delivery_ms.unwrap_or(60_000);
-    let limit = i64::try_from(ms).unwrap_or(i64::MAX / NS_PER_MS).saturating_mul(NS_PER_MS);
+    let limit = delivery_limit(ctx.promises.budgets.delivery_ms);
     if ctx.around.end.is_none_or(|end| end <= limit) {
         return Found::default();
     }

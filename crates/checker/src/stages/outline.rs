@@ -30,16 +30,13 @@ const LASTING_CLIENTS_MAX: usize = 4096;
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Conduct {
     pub(super) bearing: Bearing,
-    /// Whether an operation other than a plain send did not end well.
+    /// Whether an operation did not end well.
     pub(super) has_failed: bool,
 }
 
 impl Conduct {
     pub(super) fn of(traits: Traits, kind: Kind) -> Self {
-        Conduct {
-            bearing: traits.bearing,
-            has_failed: kind != Kind::Ok && traits.bearing > Bearing::Records,
-        }
+        Conduct { bearing: traits.bearing, has_failed: kind != Kind::Ok }
     }
 
     pub(super) fn and(self, other: Conduct) -> Self {
@@ -57,7 +54,7 @@ pub(super) struct Client {
     pub(super) conduct: Conduct,
     /// What it sends to, polls or assigns.
     pub(super) keys: BTreeSet<Scalar>,
-    /// The memory for its operations before its first and after its last assign, except plain sends.
+    /// The memory for its operations, except plain sends.
     pub(super) bytes: u64,
 }
 
@@ -93,7 +90,7 @@ pub struct Outline {
     pub(super) begun: Vec<(u32, String)>,
     pub(super) unended: Vec<(u32, String)>,
     pub(super) clients: Vec<Client>,
-    /// The memory for all other operations, except plain sends.
+    /// The memory for the operations of all clients, except plain sends.
     pub(super) bytes: u64,
 }
 
@@ -176,7 +173,7 @@ impl Outline {
         self.clients =
             listed.into_iter().map(|process| Client { process, ..Client::default() }).collect();
         let mut used = vec![BTreeSet::<KeyId>::new(); self.clients.len()];
-        let mut before_assigns: Vec<Option<u64>> = vec![None; self.clients.len()];
+
         let traits = ByExtra::traits(history);
         let each_extra =
             (history.extras_weight() / history.rows_with_extra().count().max(1)) as u64;
@@ -191,16 +188,11 @@ impl Outline {
                 each_key(history, row, |key| tallies[key.index()].bytes += each);
             }
             self.bearing = self.bearing.max(conduct.bearing);
-            let Some(&place) = places.get(&history.process(row)) else {
-                self.bytes += bytes;
-                continue;
-            };
+            self.bytes += bytes;
+            let Some(&place) = places.get(&history.process(row)) else { continue };
             let client = &mut self.clients[place];
             (client.conduct, client.bytes) = (client.conduct.and(conduct), client.bytes + bytes);
-            if history.begins_stint(row) {
-                let before = *before_assigns[place].get_or_insert(client.bytes);
-                self.bytes += std::mem::replace(&mut client.bytes, before) - before;
-            }
+
             for row in rows() {
                 each_key(history, row, |key| _ = used[place].insert(key));
                 if !has_data(history.f(row)) {

@@ -47,8 +47,9 @@ pub struct Plan {
     pub(super) pieces: BTreeMap<usize, Piece<String>>,
     notes: Vec<Event>,
     end: Option<i64>,
-    /// After how many milliseconds an operation is stuck, if the options say so.
+    /// The budgets of the options that decide which rows matter.
     pub(super) stuck_ms: Option<u64>,
+    pub(super) delivery_ms: Option<u64>,
     #[serde(skip)]
     tables: OnceLock<(FxHashMap<Scalar, u32>, FaultTimeline)>,
 }
@@ -102,8 +103,9 @@ impl Plan {
         // Any consumer may be a member of a group, and whatever it does keeps the group alive.
         let has_sends = self.bearing == Bearing::Others && conduct.bearing > Bearing::Records;
         // The specification takes such a consumer to be anywhere, in every topic-partition.
-        let is_adrift =
-            conduct.has_failed && refute::is_small(self.division.events, self.keys.len());
+        let is_adrift = conduct.has_failed
+            && conduct.bearing > Bearing::Records
+            && refute::is_small(self.division.events, self.keys.len());
         let is_everywhere = has_sends || is_adrift || conduct.bearing >= Bearing::Anything;
         Reach {
             shards: if is_everywhere { 0..self.shards() + 1 } else { self.owners(ids) },
@@ -153,7 +155,7 @@ pub struct Planner {
     partitions: Vec<(u64, u64)>,
     open_sends: u64,
     pieces: BTreeMap<usize, Piece<usize>>,
-    /// The ids of the keys of each piece, and the memory for its short-lived clients.
+    /// The ids of the keys of each piece, and the memory for its operations.
     passing: Vec<(Range<u32>, u64)>,
     seen: Processes,
     retired: Processes,
@@ -207,14 +209,14 @@ impl Planner {
         self.notes.append(&mut outline.notes);
         (self.details, self.bearing) =
             (self.details.and(outline.details), self.bearing.max(outline.bearing));
-        let bytes = self.follow(outline)?;
-        self.passing.push((ids, bytes));
+        self.passing.push((ids, outline.bytes));
+        self.follow(outline)?;
         require(self.events < u32::MAX as usize, "it has too many events")
     }
 
-    /// Follows the clients into a piece. Returns the memory for those that live only there.
-    fn follow(&mut self, outline: Outline) -> Result<u64, Undivided> {
-        let Outline { processes, begun, unended, clients, mut bytes, .. } = outline;
+    /// Follows the clients into a piece.
+    fn follow(&mut self, outline: Outline) -> Result<(), Undivided> {
+        let Outline { processes, begun, unended, clients, .. } = outline;
         for (process, f) in begun {
             require(self.unended.remove(&process) == Some(f), MALFORMED)?;
         }
@@ -228,7 +230,6 @@ impl Planner {
                 self.retired.add(process);
             }
             if !spans_pieces && (is_retired || client.is_none()) {
-                bytes += client.map_or(0, |client| client.bytes);
                 continue;
             }
             let is_unlisted =
@@ -248,7 +249,7 @@ impl Planner {
             }
         }
         self.unended.extend(unended);
-        Ok(bytes)
+        Ok(())
     }
 
     /// The header of the history, once a piece was added.
@@ -287,6 +288,7 @@ impl Planner {
             end: self.end,
             torn: self.torn,
             stuck_ms: options.budgets.stuck_ms,
+            delivery_ms: options.budgets.delivery_ms,
             tables: OnceLock::new(),
         };
         match shards {
@@ -350,15 +352,15 @@ impl Planner {
             before += bytes;
         }
         let consumer = Conduct { bearing: Bearing::Client, has_failed: false };
-        let passing = self.passing.iter().map(|(ids, bytes)| (plan.reach(consumer, ids), *bytes));
-        let known = self.clients.values().map(|known| (self.reach(plan, known), known.bytes));
-        for (Reach { shards, .. }, bytes) in passing.chain(known) {
-            loads
-                .iter_mut()
-                .take(shards.end as usize)
-                .skip(shards.start as usize)
-                .for_each(|load| *load += bytes);
+        let mut used = vec![0; loads.len()];
+        for (ids, bytes) in &self.passing {
+            let Range { start, end } = plan.reach(consumer, ids).shards;
+            used.iter_mut().take(end as usize).skip(start as usize).for_each(|used| *used += bytes);
         }
-        loads
+        let everywhere =
+            self.clients.values().filter(|known| known.conduct.bearing >= Bearing::Anything);
+        let everywhere: u64 = everywhere.map(|known| known.bytes).sum();
+        let all: u64 = self.passing.iter().map(|(_, bytes)| bytes).sum();
+        loads.into_iter().zip(used).map(|(own, used)| own + all.min(used + everywhere)).collect()
     }
 }

@@ -4,6 +4,8 @@
 //! - the successful sends to its topic-partitions;
 //! - all other operations of a client during each *stint*, from one assign to the next, in which it uses one of them. Its first and last stint
 //!   in a piece count as using all that it ever does;
+//! - but of a run of successful polls that return nothing of its own, only those that show for how long the client went without: the last,
+//!   and the first and the last within each period of the delivery budget;
 //! - everything that a client does if that [bears](Bearing) on any topic-partition, as membership of a group does;
 //! - the rows of the nemesis and the cluster, crashes, and the operations that are not whole within one piece;
 //! - *samples*: the first operation of each sort in the piece, so that what holds if any row says so holds in every shard.
@@ -15,35 +17,66 @@ use super::{Plan, StageError};
 use crate::facts::counts;
 use crate::facts::survey::Survey;
 use crate::observations::{
-    self, Bearing, ByExtra, Field, Message, Recording, each_key, has_data, hull, is_client,
+    self, Bearing, ByExtra, Field, Message, Op, Recording, each_key, has_data, hull, is_client,
 };
 use crate::options::Options;
-use crate::rules::stuck_limit;
+use crate::rules::{delivery_limit, stuck_limit};
 use perjury_history::{History, KeyId, Kind, MopRef, Payload, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::ops::Range;
 
-/// Where a row goes.
+/// Where an operation goes. It is kept at the operation's last row.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
     /// The position of its stint within the piece, and that of the stint that it ends.
     stints: [u32; 2],
+    /// The last row of its client's next operation.
+    next: u32,
     is_plain_send: bool,
+    /// Whether it is a plain poll between two others of the same period, with only plain sends in between.
+    is_inner_poll: bool,
     is_for_all: bool,
     is_for_join: bool,
+}
+
+/// What one client has done so far.
+#[derive(Default)]
+struct Client {
+    conduct: Conduct,
+    /// The ids of all its keys.
+    ids: Range<u32>,
+    /// The position of its last stint, and the last row of its last operation.
+    stint: usize,
+    row: Option<usize>,
+    /// The row and the period of its last plain poll, and whether another came before in that period. Only plain sends have followed.
+    poll: Option<(usize, i64, bool)>,
+}
+
+impl Client {
+    /// Links an operation to those before it. It has a period if it is a plain poll.
+    #[inline]
+    fn link(&mut self, routes: &mut [Route], row: usize, period: Option<i64>) {
+        if let Some(before) = self.row.replace(row) {
+            routes[before].next = u32::try_from(row).unwrap_or(u32::MAX);
+        }
+        if !routes[row].is_plain_send {
+            let before = self.poll.filter(|(_, own, _)| Some(*own) == period);
+            before.into_iter().for_each(|(poll, _, follows)| routes[poll].is_inner_poll = follows);
+            self.poll = period.map(|period| (row, period, before.is_some()));
+        }
+    }
 }
 
 /// What the clients of a piece do.
 #[derive(Default)]
 struct Clients {
-    /// For each process its conduct, the ids of all its keys, and the position of its last stint.
-    all: FxHashMap<Option<Process>, (Conduct, Range<u32>, usize)>,
+    all: FxHashMap<Option<Process>, Client>,
     /// The process of each stint, and the ids of its keys unless it is the first.
     stints: Vec<(Option<Process>, Option<Range<u32>>)>,
 }
 
 impl Clients {
-    /// Adds the operation with this last row, and returns its [stints](Route::stints).
+    /// Adds the operation with this last row, and returns its client and its [stints](Route::stints).
     #[inline]
     fn follow(
         &mut self,
@@ -51,12 +84,13 @@ impl Clients {
         row: usize,
         own: Conduct,
         ids: &Range<u32>,
-    ) -> [u32; 2] {
+    ) -> (&mut Client, [u32; 2]) {
         let process = history.process(row);
-        let (conduct, ever, stint) = self.all.entry(process).or_insert_with(|| {
+        let client = self.all.entry(process).or_insert_with(|| {
             self.stints.push((process, None));
-            (own, 0..0, self.stints.len() - 1)
+            Client { stint: self.stints.len() - 1, ..Client::default() }
         });
+        let Client { conduct, ids: ever, stint, .. } = client;
         let before = *stint;
         if history.begins_stint(row) {
             *stint = self.stints.len();
@@ -64,12 +98,13 @@ impl Clients {
         }
         (*conduct, *ever) = (conduct.and(own), hull(ever, ids));
         self.stints[*stint].1.iter_mut().for_each(|used| *used = hull(used, ids));
-        [*stint, before].map(|at| u32::try_from(at).unwrap_or(u32::MAX))
+        let stints = [*stint, before].map(|at| u32::try_from(at).unwrap_or(u32::MAX));
+        (client, stints)
     }
 
     fn reaches(self, plan: &Plan) -> Vec<Reach> {
         let reach = |(at, (process, ids)): (usize, (Option<Process>, Option<Range<u32>>))| {
-            let (conduct, ever, last) = &self.all[&process];
+            let Client { conduct, ids: ever, stint: last, .. } = &self.all[&process];
             let lasting = if let Some(Process::Client(process)) = process {
                 plan.lasting.get(&process)
             } else {
@@ -129,8 +164,13 @@ impl Plan {
             slice.text(if shard == self.shards() { &survey } else { &[] });
         }
         let (extras, mut shards) = (ByExtra::new(history, text_of), Vec::new());
-        for (row, route) in routes.into_iter().enumerate() {
-            self.shards_of(&from, row, (route, &reaches), &mut shards);
+        for row in 0..piece.len() {
+            self.shards_of(
+                &from,
+                piece.pair(row).map_or(row, |other| other.max(row)),
+                (&routes, &reaches),
+                &mut shards,
+            );
             let extra = extras.at(history, row).map_or(&[][..], Vec::as_slice);
             shards.drain(..).for_each(|shard| {
                 slices[shard as usize].row(&from, (row, first + row), extra, shard)
@@ -143,17 +183,27 @@ impl Plan {
         &self,
         from: &Source<'_>,
         row: usize,
-        (route, reaches): (Route, &[Reach]),
+        (routes, reaches): (&[Route], &[Reach]),
         shards: &mut Vec<u32>,
     ) {
+        let route = routes[row];
         if route.is_for_all {
             return shards.extend(0..=self.shards());
         }
         let reach = &reaches[route.stints[0] as usize];
-        if route.is_plain_send && !reach.has_sends {
+        let mut add_owners = |row: usize| {
             for row in operation(from.history, row) {
                 each_key(from.history, row, |key| shards.push(from.keys[key.index()].1));
             }
+        };
+        if route.is_plain_send && !reach.has_sends {
+            add_owners(row);
+        } else if route.is_inner_poll && !reach.shards.contains(&self.shards()) {
+            // Up to the next poll, it is the last one before each of these.
+            let next = |at: &usize| {
+                (*at == row || routes[*at].is_plain_send).then_some(routes[*at].next as usize)
+            };
+            std::iter::successors(Some(row), next).for_each(add_owners);
         } else {
             shards.extend(reach.shards.clone());
             if route.stints[0] != route.stints[1] {
@@ -163,7 +213,10 @@ impl Plan {
         shards.sort_unstable();
         shards.dedup();
         // Every operation is somewhere, since it may be part of a cycle.
-        if (route.is_for_join || shards.is_empty()) && shards.last() != Some(&self.shards()) {
+        if shards.is_empty() {
+            shards.push(u32::try_from(row).unwrap_or(0) % self.shards());
+        }
+        if route.is_for_join && shards.last() != Some(&self.shards()) {
             shards.push(self.shards());
         }
     }
@@ -179,6 +232,7 @@ impl Plan {
                 .fold(0..0, |ids, id| hull(&ids, &(*id..id + 1)))
         });
         let stuck = stuck_limit(self.stuck_ms.or(history.budgets().stuck_ms));
+        let period = delivery_limit(self.delivery_ms.or(history.budgets().delivery_ms)).max(1);
         let mut routes = vec![Route { is_for_all: true, ..Route::default() }; history.len()];
         let (mut clients, mut sorts) = (Clients::default(), FxHashSet::default());
         for row in history.last_rows(|_| true) {
@@ -192,7 +246,7 @@ impl Plan {
                 });
                 assigned.at(history, row).into_iter().for_each(|named| ids = hull(&ids, named));
             }
-            let stints = clients.follow(history, row, Conduct::of(own, kind), &ids);
+            let (client, stints) = clients.follow(history, row, Conduct::of(own, kind), &ids);
             let Some(invoked) = history.pair(row) else { continue };
             let has_records = history
                 .mops(row)
@@ -208,20 +262,36 @@ impl Plan {
                 .time(row)
                 .zip(history.time(invoked))
                 .map(|(to, from)| to.saturating_sub(from));
-            let route = Route {
+            routes[row] = Route {
+                next: 0,
+                is_inner_poll: false,
                 stints,
                 is_plain_send: kind == Kind::Ok && own.bearing == Bearing::Records,
                 is_for_all: history.is_last_crash(row)
                     || sorts.insert((sort, own.sort, process.filter(|_| has_hosts))),
                 is_for_join: own.ends_producer || took > Some(stuck),
             };
-            (routes[invoked], routes[row]) = (route, route);
+            client.link(
+                &mut routes,
+                row,
+                history
+                    .time(invoked)
+                    .filter(|_| is_plain_poll(history, row))
+                    .map(|time| time.div_euclid(period)),
+            );
         }
         extremes(history)
             .flat_map(|row| operation(history, row))
             .for_each(|row| routes[row].is_for_all = true);
         (routes, clients.reaches(self))
     }
+}
+
+/// Whether this row completes a successful poll that does nothing else.
+fn is_plain_poll(history: &Recording<'_>, row: usize) -> bool {
+    let is_answered = history.mops(row).len() > 0
+        && history.mops(row).all(|mop| matches!(mop, MopRef::Poll(Some(_))));
+    history.op(row) == Op::Poll && history.kind(row) == Kind::Ok && is_answered
 }
 
 /// The rows of the operation that has this row.

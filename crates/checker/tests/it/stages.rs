@@ -197,7 +197,7 @@ fn long_histories_whose_clients_move_on_have_the_same_reports() {
             gap_ms: ms(3),
             recovery_ms: ms(2),
             stuck_ms: ms(9),
-            delivery_ms: ms(20),
+            delivery_ms: ms(if seed % 2 == 0 { 30 } else { 600 }),
             ..Budgets::default()
         };
         let (options, name) = (Options { budgets, ..Options::default() }, format!("seed {seed}"));

@@ -236,11 +236,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let means =
         Means { memory: args.memory.bytes(), shards: args.shards, threads: reading.threads };
     let checked = if let Some(stage) = args.stage {
-        // The driver plans, and need not have a disk.
-        (stage != spark::Stage::Plan).then(|| args.memory.guard()).transpose()?;
         let pieces =
             (stage != spark::Stage::Join).then(|| Pieces::at(&given[0], &reading)).flatten();
-        let Some((report, header)) = stage.run(pieces, &check_config, means)? else {
+        let Some((report, header)) =
+            args.memory.within(|| stage.run(pieces, &check_config, means))?
+        else {
             return Ok(ExitCode::SUCCESS);
         };
         admit(&header, &reading)?;
@@ -308,24 +308,28 @@ fn in_shards(
         }
         return Ok(None);
     };
-    args.memory.guard()?;
-    let file = perjury_spill::file_in(&perjury_spill::folder())
-        .map_err(|error| usage(error.to_string()))?;
-    let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
+    if crate::memory::has_begun_again() {
         return Ok(None);
-    };
-    let (header, read) = (projected.header().clone(), Instant::now());
-    admit(&header, reading)?;
-    note_options(&header);
-    let report = projected.check(config, quiet)?;
-    Ok(Some(Checked {
-        report,
-        header,
-        given: args.paths[0].clone(),
-        path: pieces.path,
-        read,
-        checked: Instant::now(),
-    }))
+    }
+    args.memory.within(|| {
+        let file = perjury_spill::file_in(&perjury_spill::folder())
+            .map_err(|error| usage(error.to_string()))?;
+        let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
+            return args.memory.begin_again().map(|()| None);
+        };
+        let (header, read) = (projected.header().clone(), Instant::now());
+        admit(&header, reading)?;
+        note_options(&header);
+        let report = projected.check(config, quiet)?;
+        Ok(Some(Checked {
+            report,
+            header,
+            given: args.paths[0].clone(),
+            path: pieces.path,
+            read,
+            checked: Instant::now(),
+        }))
+    })
 }
 
 /// Reads all of the history, checks it, and does what else needs its events.

@@ -50,10 +50,13 @@ fn what_cannot_be_divided_is_checked_whole_and_says_so() {
     generate(&edn, &["--format=jepsen-edn"]);
     let segment = run.join("segments/000001.parquet");
     for (path, why) in [(&segment, "not all the parts"), (&edn, "JSONL or Parquet")] {
-        let (report, said) = check(path, &["--shards=2"]);
+        let (report, said) = check(path, &["--shards=2", "--memory=1GiB"]);
         assert!(said.contains(why), "{said}");
         assert_eq!(report, check(path, &[]).0);
     }
+    let (report, said) = check(&run, &["--shards=2", "--memory=8MiB"]);
+    assert!(said.contains("begins again"), "{said}");
+    assert_eq!(report, check(&run, &[]).0);
     std::fs::remove_file(segment).unwrap();
     let output = ended(binary().args(["check", "--shards=2"]).arg(run));
     assert_eq!(output.status.code(), Some(254));
