@@ -108,7 +108,7 @@ pub(crate) fn project(
     };
     let (shelf, mut places) = (Shelf { file, end: AtomicU64::new(0) }, Vec::new());
     let store =
-        |piece: &History| plan.project(piece)?.iter().map(|slice| shelf.put(slice)).collect();
+        |piece: &History| plan.project(piece, |_, slice| shelf.put(&slice))?.into_iter().collect();
     let stored =
         progress::during(&format!("dividing into {} shards", plan.shards()), quiet, || {
             pieces.each(means.workers(), store, |own: Result<Vec<Place>>| {

@@ -85,14 +85,16 @@ impl Stage {
             Stage::Project => {
                 let plan = plan()?;
                 let store = |piece: &History| {
-                    for (shard, slice) in
-                        plan.project(piece)?.iter().enumerate().filter(|_| !piece.is_empty())
-                    {
+                    let write = |shard: u32, slice: Vec<u8>| {
                         fs::create_dir_all(format!("slices/{shard}"))?;
                         fs::write(format!("slices/{shard}/{:010}", piece.first()), slice)
-                            .context("cannot write the task's slices")?;
-                    }
-                    anyhow::Ok(())
+                    };
+                    let written =
+                        if piece.is_empty() { Vec::new() } else { plan.project(piece, write)? };
+                    written
+                        .into_iter()
+                        .collect::<io::Result<()>>()
+                        .context("cannot write the task's slices")
                 };
                 pieces?.each(means.threads, store, |stored| stored)?;
             }

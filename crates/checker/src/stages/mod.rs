@@ -17,7 +17,7 @@
 //! let (options, mut planner) = (Options::default(), Planner::default());
 //! history.parts(500).try_for_each(|piece| planner.add(Outline::of(&piece)))?;
 //! let plan = planner.plan(&options, Shards::UpTo(3.try_into()?))?;
-//! let projected = history.parts(500).map(|piece| plan.project(&piece)).collect::<Result<Vec<_>, _>>()?;
+//! let projected = history.parts(500).map(|piece| plan.project(&piece, |_, slice| slice)).collect::<Result<Vec<_>, _>>()?;
 //! let slices = |shard: u32| projected.iter().map(move |piece| Ok(piece[shard as usize].clone()));
 //!
 //! let (mut tasks, mut summaries) = (Vec::from_iter((0..plan.shards()).map(Task::first)), Vec::new());

@@ -18,12 +18,16 @@ use crate::facts::counts;
 use crate::facts::survey::Survey;
 use crate::observations::{
     self, Bearing, ByExtra, Field, Message, Op, Recording, each_key, has_data, hull, is_client,
+    topic,
 };
 use crate::options::Options;
 use crate::rules::{delivery_limit, stuck_limit};
-use perjury_history::{History, KeyId, Kind, MopRef, Payload, Process};
+use perjury_history::{Extra, History, KeyId, Kind, MopRef, Payload, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::ops::Range;
+
+/// An assign of more topic-partitions is cut down for each shard.
+const SHORT_LIST_MAX: usize = 16;
 
 /// Where an operation goes. It is kept at the operation's last row.
 #[derive(Debug, Clone, Copy, Default)]
@@ -120,19 +124,25 @@ impl Clients {
 }
 
 impl Plan {
-    /// The slices of a piece: one for each shard, and a last one for the join.
+    /// Makes the slices of a piece, one for each shard and a last one for the join. Each goes to `keep` before the next is made.
     ///
     /// # Errors
     /// When the plan was not made of this piece.
-    pub fn project(&self, piece: &History) -> Result<Vec<Vec<u8>>, StageError> {
-        let mut slices: Vec<Writer> = (0..=self.shards()).map(|_| Writer::default()).collect();
-        if !piece.is_empty() {
-            self.deal(piece, &mut slices).ok_or(StageError::Changed)?;
+    pub fn project<T>(
+        &self,
+        piece: &History,
+        mut keep: impl FnMut(u32, Vec<u8>) -> T,
+    ) -> Result<Vec<T>, StageError> {
+        if piece.is_empty() {
+            return Ok((0..=self.shards()).map(|shard| keep(shard, Vec::new())).collect());
         }
-        Ok(slices.into_iter().map(|slice| slice.bytes).collect())
+        let mut kept = Vec::new();
+        self.deal(piece, &mut |shard, slice| kept.push(keep(shard, slice)))
+            .ok_or(StageError::Changed)?;
+        Ok(kept)
     }
 
-    fn deal(&self, piece: &History, slices: &mut [Writer]) -> Option<()> {
+    fn deal(&self, piece: &History, keep: &mut dyn FnMut(u32, Vec<u8>)) -> Option<()> {
         let first = usize::try_from(piece.first()).ok()?;
         let (all, by_key) =
             &self.pieces.get(&first).filter(|known| known.events == piece.len())?.open;
@@ -159,24 +169,48 @@ impl Plan {
             counts::points(self.division.events).filter_map(|number| number.checked_sub(first));
         points.filter(|row| *row < piece.len()).for_each(for_join);
         let survey = serde_json::to_vec(&survey).ok()?;
-        for (shard, slice) in (0..).zip(&mut *slices) {
-            [shard as usize, first, piece.len()].into_iter().for_each(|count| slice.count(count));
-            slice.text(if shard == self.shards() { &survey } else { &[] });
-        }
-        let (extras, mut shards) = (ByExtra::new(history, text_of), Vec::new());
-        for row in 0..piece.len() {
+        let (mut rows, mut shards) =
+            (vec![Vec::<u32>::new(); self.shards() as usize + 1], Vec::new());
+        for (row, small) in (0..piece.len()).zip(0..) {
             self.shards_of(
                 &from,
                 piece.pair(row).map_or(row, |other| other.max(row)),
                 (&routes, &reaches),
                 &mut shards,
             );
-            let extra = extras.at(history, row).map_or(&[][..], Vec::as_slice);
-            shards.drain(..).for_each(|shard| {
-                slices[shard as usize].row(&from, (row, first + row), extra, shard)
-            });
+            shards.drain(..).for_each(|shard| rows[shard as usize].push(small));
+        }
+        let extras = ByExtra::new(history, |extra| (text_of(extra), self.listed_owners(extra)));
+        for (shard, rows) in (0..).zip(rows) {
+            let mut slice = Writer::default();
+            [shard as usize, first, piece.len()].into_iter().for_each(|count| slice.count(count));
+            slice.text(if shard == self.shards() { &survey } else { &[] });
+            for row in rows.into_iter().map(|row| row as usize) {
+                let extra = match extras.at(history, row) {
+                    Some((_, Some(owners))) if history.op(row) == Op::Assign => {
+                        &own_list(piece, row, owners, shard)?
+                    }
+                    other => other.map_or(&[][..], |(text, _)| text),
+                };
+                slice.row(&from, (row, first + row), extra, shard);
+            }
+            keep(shard, slice.bytes);
         }
         Some(())
+    }
+
+    /// For each name in a long list, the only shard that needs it. Every shard needs what may name a whole topic.
+    fn listed_owners(&self, extra: &Extra) -> Option<Vec<Option<u32>>> {
+        let Payload::Keys(keys) = &extra.payload else { return None };
+        let owner = |key: &Scalar| {
+            let id = self
+                .tables()
+                .0
+                .get(key)
+                .filter(|_| !matches!(key, Scalar::Str(name) if topic(name) == &**name))?;
+            Some(self.division.owners[*id as usize])
+        };
+        (keys.len() > SHORT_LIST_MAX).then(|| keys.iter().map(owner).collect())
     }
 
     fn shards_of(
@@ -285,6 +319,15 @@ impl Plan {
             .for_each(|row| routes[row].is_for_all = true);
         (routes, clients.reaches(self))
     }
+}
+
+/// The extra of an assign, without the topic-partitions of other shards. The first stays, so that the list is not empty.
+fn own_list(piece: &History, row: usize, owners: &[Option<u32>], shard: u32) -> Option<Vec<u8>> {
+    let (Extra { error, ext, .. }, keys) = piece.extra(row).zip(piece.keys_of(row))?;
+    let own =
+        (0..keys.len()).filter(|at| *at == 0 || owners[*at].is_none_or(|owner| owner == shard));
+    let payload = Payload::Keys(own.map(|at| keys[at].clone()).collect());
+    Some(text_of(&Extra { payload, error: error.clone(), ext: ext.clone() }))
 }
 
 /// Whether this row completes a successful poll that does nothing else.

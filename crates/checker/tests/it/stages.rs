@@ -60,7 +60,8 @@ pub(crate) fn assert_alike(
     let (pieces, name) =
         (split(history, pieces), &format!("{name} in {pieces} pieces and {shards} shards"));
     let plan = planned(&pieces, options, up_to(shards)).ok()?;
-    let projected: Vec<_> = pieces.iter().map(|piece| plan.project(piece).expect(name)).collect();
+    let projected: Vec<_> =
+        pieces.iter().map(|piece| plan.project(piece, |_, slice| slice).expect(name)).collect();
     let slices = |shard: u32| projected.iter().map(move |piece| Ok(piece[shard as usize].clone()));
     let (mut tasks, mut summaries, mut rounds) =
         (Vec::from_iter((0..plan.shards()).map(Task::first)), Vec::new(), Vec::new());
@@ -253,7 +254,9 @@ fn a_slice_or_a_summary_that_is_missing_is_an_error_and_no_loss() {
         (split(&generate(&perjury_sim::Options::seeded(1)).0, 3), Options::default());
     let plan = planned(&pieces, &options, up_to(2)).unwrap();
     let of = |shard: usize| {
-        Vec::from_iter(pieces.iter().map(|piece| plan.project(piece).unwrap().remove(shard)))
+        Vec::from_iter(
+            pieces.iter().map(|piece| plan.project(piece, |_, slice| slice).unwrap().remove(shard)),
+        )
     };
     let examine = |slices: Vec<Vec<u8>>| {
         plan.examine(&Task::first(0), &mut slices.into_iter().map(Ok), &options)
