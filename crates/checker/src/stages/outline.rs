@@ -111,10 +111,15 @@ impl Outline {
         let is_other = Application::of(header).is_some()
             || Sides::of(header).is_some()
             || history.recorder == Recorder::Printed;
+        // Such a note could not be read back as an event.
+        let has_misnamed_note = piece.other_rows().any(|row| {
+            matches!(history.op(row), Op::Send | Op::Poll | Op::Txn | Op::Assign | Op::Subscribe)
+        });
         let obstacles = [
             (is_other, "it is no recording of Kafka's clients"),
             (header.shard.is_some() || history.is_shrunk(), super::plan::INCOMPLETE),
             (!piece.is_timed(), UNTIMED),
+            (has_misnamed_note, "a fault in it is named like an operation of clients"),
             (
                 history.has_op(|op| op == Op::DeleteTopics) || !around.recreated.is_empty(),
                 "topics are deleted in it",
