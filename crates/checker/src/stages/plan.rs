@@ -6,7 +6,7 @@ use crate::judgement::refute;
 use crate::observations::{self, Bearing, Details, Division, FaultTimeline, hull};
 use crate::options::{Model, Options};
 use indexmap::IndexSet;
-use perjury_history::{Event, Header, HistoryBuilder, Scalar};
+use perjury_history::{Event, Header, HistoryBuilder, Part, Scalar};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,7 +143,8 @@ impl Processes {
 #[derive(Debug, Default)]
 pub struct Planner {
     header: Option<Header>,
-    goes_on: bool,
+    /// Where the latest piece belongs. The pieces of one file have the same number.
+    part: Part,
     torn: Option<u64>,
     events: usize,
     end: Option<i64>,
@@ -182,15 +183,22 @@ impl Planner {
         let part = outline.header.part.take();
         let is_first = self.header.is_none();
         let header = self.header.get_or_insert_with(|| outline.header.clone());
-        let is_next =
-            part.map_or(is_first, |part| outline.events == 0 || part.first == self.events as u64);
+        let is_next = part.map_or(is_first, |part| {
+            let is_adjacent = part.first == self.events as u64;
+            match part.number.checked_sub(self.part.number) {
+                Some(0) => is_adjacent,
+                // A file without events has no first index to check.
+                Some(1) => !is_first && (is_adjacent || outline.events == 0),
+                _ => false,
+            }
+        });
         require(
             is_next
                 && (&header.started, header.seed) == (&outline.header.started, outline.header.seed),
             INCOMPLETE,
         )?;
         self.torn = outline.torn.or(self.torn);
-        self.goes_on = part.is_some_and(|part| part.goes_on);
+        self.part = part.unwrap_or_default();
         let Some((from, to)) = outline.times else { return Ok(()) };
         require(self.end.replace(to) <= Some(from), UNTIMED)?;
         let (mut ids, mut open) = (0..0, BTreeMap::new());
@@ -262,7 +270,7 @@ impl Planner {
     /// # Errors
     /// When the history has to be checked whole.
     pub fn plan(&self, options: &Options, shards: Shards) -> Result<Plan, Undivided> {
-        require(!self.goes_on, INCOMPLETE)?;
+        require(!self.part.goes_on, INCOMPLETE)?;
         let is_kafka = options.model.is_none_or(|model| model == Model::Kafka);
         require(is_kafka && !self.keys.is_empty(), "it is not checked as one of Kafka")?;
         let has_twin = |key: &Scalar| {

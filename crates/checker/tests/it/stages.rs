@@ -310,3 +310,15 @@ fn what_is_wrong_only_across_pieces_keeps_a_history_whole() {
         assert!(why(&pieces).contains("not all the parts"), "{missing}");
     }
 }
+
+#[test]
+fn an_empty_last_file_does_not_hide_that_the_segment_before_it_is_missing() {
+    let history = generate(&perjury_sim::Options::seeded(1)).0;
+    let (mut pieces, mut header) = (split(&history, 3), history.header.clone());
+    header.part = Some(perjury_history::Part { number: 3, ..Default::default() });
+    pieces.push(HistoryBuilder::new(header).finish());
+    assert!(planned(&pieces, &Options::default(), up_to(2)).is_ok());
+    pieces.remove(2);
+    let why = planned(&pieces, &Options::default(), up_to(2)).map(drop).unwrap_err();
+    assert!(why.to_string().contains("not all the parts"), "{why}");
+}
