@@ -9,7 +9,7 @@ use perjury_spec::moves::FORMER_LEADER;
 use perjury_spec::{Decision, Omission, Plant, decide, generate};
 use std::collections::BTreeMap;
 
-fn seeds() -> std::ops::Range<u64> {
+pub(crate) fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
 }
 

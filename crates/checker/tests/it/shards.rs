@@ -59,7 +59,7 @@ pub(crate) fn assert_same(report: &Report, expected: &str, name: &str) {
 }
 
 /// Each of this many shards gives the report of the whole history.
-fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
+pub(crate) fn assert_alike(history: &History, options: &Options, of: u32, name: &str) {
     let expected = support::bytes(&check(history, options));
     for report in together(&shards(history, of), |_| options.clone()) {
         let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
@@ -75,7 +75,12 @@ fn stored(history: &History) -> History {
 }
 
 /// Segments are read, split one by one, and merged in each shard.
-fn assert_alike_from_segments(history: &History, options: &Options, of: u32, name: &str) {
+pub(crate) fn assert_alike_from_segments(
+    history: &History,
+    options: &Options,
+    of: u32,
+    name: &str,
+) {
     let report = check(history, options);
     let expected = support::bytes(&report);
     let mut whole = Parts::default();
@@ -100,9 +105,8 @@ fn the_corpus_has_the_same_reports_from_segments_and_in_shards() {
         let history = support::read(&case.path);
         if history.header.part.is_none() {
             assert_alike_from_segments(&history, &case.options(), 2, &case.name);
-        } else {
-            assert_alike(&history, &case.options(), 3, &case.name);
         }
+        assert_alike(&history, &case.options(), 3, &case.name);
     }
 }
 

@@ -1,6 +1,7 @@
 //! A history has the same report whether it is checked whole or in stages. `PERJURY_HISTORIES` sets how many random ones are tried.
 
-use crate::shards::assert_same;
+use crate::generated::seeds;
+use crate::shards::{assert_alike_from_segments, assert_same};
 use crate::support;
 use perjury_checker::stages::{
     Joined, Outline, Plan, Planner, Shards, StageError, Task, Undivided,
@@ -14,10 +15,6 @@ use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
-
-fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
-}
 
 /// As it arrives on another machine.
 fn sent<T: Serialize + DeserializeOwned>(value: &T) -> T {
@@ -131,6 +128,7 @@ fn a_thousand_histories_with_every_defect_have_the_same_reports() {
             ..Options::default()
         };
         let (history, name) = (generate(&simulated).0, format!("seed {seed}"));
+        assert_alike_from_segments(&history, &options, rng.random_range(2..5), &name);
         let report = assert_alike(
             &history,
             &options,

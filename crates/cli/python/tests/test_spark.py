@@ -82,6 +82,7 @@ def test_many_histories_have_one_report_in_memory_from_segments_and_on_spark(spa
         whole = simulated(seed, tmp_path)
         run = in_segments(whole, tmp_path / "store" / str(seed))
         expected[f"file:{run}"] = without_place(perjury.check(whole))
+        assert without_place(perjury.check(run, memory="64MiB")) == expected[f"file:{run}"], seed
         assert without_place(perjury.check(run, shards=3)) == expected[f"file:{run}"], seed
     reports = perjury.spark.check_all(spark, str(tmp_path / "store"))
     assert {run: without_place(report) for run, report in reports.items()} == expected
