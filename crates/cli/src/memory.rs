@@ -38,7 +38,7 @@ impl MemoryArgs {
         self.memory.map(|size| size.as_u64())
     }
 
-    /// Does work that was divided to fit, and prints nothing. If it comes near the limit all the same, the command
+    /// Does work that was divided to fit, which must not write to stdout: if it comes near the limit all the same, the command
     /// [begins again](Self::begin_again).
     pub(crate) fn within<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let Some(size) = self.memory.filter(|size| *size >= LEAST && !has_begun_again()) else {

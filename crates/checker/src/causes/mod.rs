@@ -176,9 +176,7 @@ type Charges = (Vec<(String, Vec<Example>)>, Vec<String>, chain::Described);
 const PROOFS: Question<Charges, Vec<(String, Proof)>> =
     Question::new("proofs", |ctx, (cases, violations, described)| {
         chain::learn(ctx, described);
-        let is_own = |example: &Example| {
-            example.key.as_ref().is_some_and(|key| ctx.at_named(0, key).is_some())
-        };
+        let is_own = |example: &Example| diagram::own_key(ctx, example).is_some();
         let examples = cases.iter().flat_map(|(_, examples)| examples);
         let seen =
             Observations::collect(ctx, examples.filter(|e| is_own(e)).flat_map(|e| places(ctx, e)));

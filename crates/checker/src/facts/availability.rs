@@ -52,9 +52,8 @@ impl Sends {
     }
 
     /// The longest wait for an ok send between two successes that overlap `[from, to]`, when it began, and its position.
-    /// Time in which
-    /// nobody wanted to send does not count: a gap begins with the last success if a send was open then, else with the
-    /// next send.
+    /// Time in which nobody wanted to send does not count: a gap begins with the last success if a send was open then,
+    /// else with the next send.
     fn longest_gap(
         &self,
         history: &Recording<'_>,

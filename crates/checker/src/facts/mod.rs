@@ -70,7 +70,7 @@ pub(crate) struct Context<'a> {
     pub(crate) promises: &'a Promises,
     /// The options of the check.
     pub(crate) options: &'a Options,
-    /// How sends continued after the last fault. It is filled in likewise.
+    /// How sends continued after the last fault. It is filled in with `availability`.
     pub(crate) progress: availability::Progress,
     /// The clocks that timed the clients.
     pub(crate) clocks: Clocks,

@@ -166,7 +166,7 @@ impl Op {
     }
 
     /// Whether it sends, polls, assigns or subscribes, as nearly all rows do.
-    pub(super) fn is_ordinary(self) -> bool {
+    pub(crate) fn is_ordinary(self) -> bool {
         matches!(self, Op::Send | Op::Poll | Op::Txn | Op::Assign | Op::Subscribe)
     }
 }

@@ -23,7 +23,7 @@ fn note(text: String, key: Option<String>, ops: Vec<u64>, fault: Option<u64>, ms
     Example { sentence: text, key, offset: None, value: None, ops, fault, more }
 }
 
-fn ns(ms: u64) -> i64 {
+pub(super) fn ns(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX / NS_PER_MS).saturating_mul(NS_PER_MS)
 }
 

@@ -425,9 +425,7 @@ impl Walk<'_, '_> {
 
 /// For how many nanoseconds a reader may starve with this budget.
 pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
-    i64::try_from(budget_ms.unwrap_or(60_000))
-        .unwrap_or(i64::MAX / NS_PER_MS)
-        .saturating_mul(NS_PER_MS)
+    super::availability::ns(budget_ms.unwrap_or(60_000))
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {

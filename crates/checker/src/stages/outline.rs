@@ -1,5 +1,6 @@
 //! The first look at a piece of a history: all that the plan needs of it.
 
+use super::project::operation;
 use crate::facts::availability::Backlog;
 use crate::observations::{
     self, Bearing, ByExtra, Details, Op, Recorder, Recording, Traits, each_key, has_data,
@@ -112,9 +113,7 @@ impl Outline {
             || Sides::of(header).is_some()
             || history.recorder == Recorder::Printed;
         // Such a note could not be read back as an event.
-        let has_misnamed_note = piece.other_rows().any(|row| {
-            matches!(history.op(row), Op::Send | Op::Poll | Op::Txn | Op::Assign | Op::Subscribe)
-        });
+        let has_misnamed_note = piece.other_rows().any(|row| history.op(row).is_ordinary());
         let obstacles = [
             (is_other, "it is no recording of Kafka's clients"),
             (header.shard.is_some() || history.is_shrunk(), super::plan::INCOMPLETE),
@@ -184,7 +183,7 @@ impl Outline {
             (history.extras_weight() / history.rows_with_extra().count().max(1)) as u64;
         for row in history.last_rows(|_| true) {
             let conduct = Conduct::of(traits.of_operation(history, row), history.kind(row));
-            let rows = || [row].into_iter().chain(history.pair(row));
+            let rows = || operation(history, row);
             let mut bytes = OPERATION_BYTES
                 + each_extra * rows().filter_map(|row| history.extra_id(row)).count() as u64;
             if conduct.bearing == Bearing::Records {

@@ -86,7 +86,7 @@ fn is_failover(finding: &Finding) -> bool {
 }
 
 /// The example's topic-partition, if this shard has it.
-fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
+pub(super) fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
     example.key.as_deref().filter(|key| ctx.at_named(0, key).is_some())
 }
 

@@ -120,7 +120,11 @@ def _judge(spark: SparkSession, history: str, files: dict[str, int], arguments: 
     with _SENDING:
         _send_program(spark)
     note = ""
-    if int(own.shards) > 1 if own.shards else sum(files.values()) > _SHARD_BYTES and "--explain" not in arguments:
+    if own.shards:
+        is_divided = int(own.shards) > 1
+    else:
+        is_divided = sum(files.values()) > _SHARD_BYTES and "--explain" not in arguments
+    if is_divided:
         try:
             return _in_stages(spark, _in_order(files), arguments + [f"--shards={own.shards}"] * bool(own.shards))
         except _UndividedError as why:
