@@ -181,8 +181,20 @@ mod tests {
         let is_unused =
             |one: &&&Move| matches!(one.ground, Ground::Source(_)) && !used.contains(**one);
         let unused: Vec<&str> = moves::ALL.iter().filter(is_unused).map(|one| one.name).collect();
-        // The cluster has no offsets in transactions, and no time for offsets to expire.
-        assert_eq!(unused, ["pending-offsets", "offsets-expire"]);
+        // The tests of `Slice` have these.
+        assert_eq!(
+            unused,
+            [
+                "partial-send",
+                "producer-expiry",
+                "new-position",
+                "rewind",
+                "position-kept",
+                "unanswered-poll",
+                "pending-offsets",
+                "offsets-expire"
+            ]
+        );
     }
 
     #[test]

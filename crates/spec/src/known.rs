@@ -123,6 +123,8 @@ pub(crate) struct Known<'t> {
     uncut: Vec<(Row, Offset)>,
     /// The invocation of the operation that moved each consumer to the beginning, until it receives a record.
     rewound: FxHashMap<u32, Row>,
+    /// How far leaders alone have acknowledged records.
+    pub(crate) told: Rising,
     /// How far the log may extend, by the records that were sent.
     pub(crate) extent: Rising,
     /// From when a transaction may have a record at an offset that nobody saw.
@@ -169,6 +171,7 @@ impl<'t> Known<'t> {
         known.open_since.reverse();
         known.deleting = Rising::of(std::mem::take(&mut known.deleting.0));
         known.deleted = Rising::of(std::mem::take(&mut known.deleted.0));
+        known.told = Rising::of(std::mem::take(&mut known.told.0));
         known.uncut.sort_unstable();
         for at in (1..known.uncut.len()).rev() {
             known.uncut[at - 1].1 = known.uncut[at - 1].1.min(known.uncut[at].1);
@@ -225,6 +228,8 @@ impl<'t> Known<'t> {
             let sent = Sent { operation, producer: *producer, write, batch: batch.clone() };
             if let (Ack::At(offset), true) = (write.ack, sent.is_durable()) {
                 self.show(operation, offset, Shown { value: write.value, write: Some(id) });
+            } else if let Ack::At(offset) = write.ack {
+                self.told.0.extend(operation.completed.map(|row| (row, offset.saturating_add(1))));
             }
             if !sent.is_refused() {
                 self.by_value.entry(write.value).or_default().push(id);

@@ -6,6 +6,7 @@
 //!
 //! - [`decide`] finds such an execution, or shows that there is none.
 //! - [`refute`] finds the answer with which a trace becomes impossible.
+//! - A [`Slice`] asks about a few operations, and leaves all others open.
 //! - [`generate()`] runs a small cluster with random features and writes down its history, and can plant a violation in it.
 //!
 //! Deciding and generating share only the vocabulary, and a test holds each against the other. Neither knows the checker.
@@ -26,9 +27,11 @@ mod known;
 mod model;
 pub mod moves;
 mod search;
+mod slice;
 pub mod trace;
 
 pub use decide::{Decision, Refutation, decide, refute};
 pub use generate::{Features, Generated, Omission, Plant, generate};
 pub use moves::Move;
+pub use slice::Slice;
 pub use trace::Trace;

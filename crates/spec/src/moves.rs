@@ -4,17 +4,19 @@
 //! documentation and source code, and librdkafka's.
 
 pub use crate::model::consumer::{
-    ANOTHER_CONSUMER, REBALANCE, RESET, UNRECORDED_POLL, UNRECORDED_SEEK,
+    ANOTHER_CONSUMER, NEW_POSITION, POSITION_KEPT, REBALANCE, RESET, REWIND, SEEK, UNANSWERED_POLL,
+    UNCOMMITTED_READ, UNRECORDED_POLL, UNRECORDED_SEEK,
 };
 pub use crate::model::group::{
     AUTO_COMMIT, LATE_COMMIT, OFFSETS_EXPIRE, OLDER_COMMIT, PENDING_OFFSETS, UNRECORDED_COMMIT,
     UNRECORDED_MEMBER,
 };
 pub use crate::model::log::{
-    CONTROL_RECORD, LATE_WRITE, LEADER_LOST, OLDER_RECORD, RETRY, UNRECORDED_SEND,
+    CONTROL_RECORD, LATE_WRITE, LEADER_LOST, OLDER_RECORD, PARTIAL_SEND, PRODUCER_EXPIRY, RETRY,
+    UNRECORDED_SEND,
 };
 pub use crate::model::removal::{ABORT, COMPACTION, DELETION, RETENTION_BY_AGE, RETENTION_BY_SIZE};
-pub use crate::model::{FORMER_LEADER, LAST_STABLE_OFFSET, UNCLEAN_ELECTION};
+pub use crate::model::{FORMER_LEADER, HIGH_WATERMARK, LAST_STABLE_OFFSET, UNCLEAN_ELECTION};
 use perjury_history::Claim;
 
 /// Something that may happen although no operation shows it.
@@ -56,14 +58,18 @@ impl Move {
 }
 
 /// Every move.
-pub static ALL: [&Move; 26] = [
+pub static ALL: [&Move; 35] = [
     &LATE_WRITE,
+    &PARTIAL_SEND,
     &RETRY,
+    &PRODUCER_EXPIRY,
+    &HIGH_WATERMARK,
     &LEADER_LOST,
     &UNCLEAN_ELECTION,
     &FORMER_LEADER,
     &CONTROL_RECORD,
     &ABORT,
+    &UNCOMMITTED_READ,
     &LAST_STABLE_OFFSET,
     &COMPACTION,
     &RETENTION_BY_AGE,
@@ -71,6 +77,11 @@ pub static ALL: [&Move; 26] = [
     &DELETION,
     &RESET,
     &REBALANCE,
+    &SEEK,
+    &NEW_POSITION,
+    &REWIND,
+    &POSITION_KEPT,
+    &UNANSWERED_POLL,
     &AUTO_COMMIT,
     &LATE_COMMIT,
     &PENDING_OFFSETS,

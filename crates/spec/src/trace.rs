@@ -154,6 +154,20 @@ pub struct Producer {
     pub repeats: bool,
     /// Whether records that it has in flight together keep their order.
     pub ordered: bool,
+    /// Whether it repeats only because brokers may have forgotten it.
+    pub is_forgotten: bool,
+}
+
+impl Producer {
+    /// One with Kafka's defaults.
+    pub const IDEMPOTENT: Producer =
+        Producer { acks: Acks::All, repeats: false, ordered: true, is_forgotten: false };
+
+    /// The same one, if brokers may have forgotten its sequence numbers.
+    #[must_use]
+    pub fn forgotten(self) -> Self {
+        Producer { repeats: true, is_forgotten: self.is_forgotten || !self.repeats, ..self }
+    }
 }
 
 /// One record that was sent.
@@ -260,6 +274,8 @@ pub enum Destination {
     Offset(Offset),
     /// Back by any distance, or not at all.
     Earlier,
+    /// Forwards by any distance, or not at all: by a poll whose answer is not known.
+    Later,
     /// To a place that was not recorded.
     Anywhere,
 }

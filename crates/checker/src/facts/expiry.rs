@@ -1,4 +1,4 @@
-//! When a group's committed offsets may legally have expired, not be visible yet, or have moved back.
+//! When a group's committed offsets may have expired, or have been changed by a commit that is not recorded.
 //!
 //! They are kept for `offsets.retention.minutes`, seven days by default, after the last commit, and for as long as a member
 //! subscribes to the topic. Consumers with assigned partitions keep them only by committing (Kafka broker configuration,
@@ -9,10 +9,11 @@ use crate::observations::{
     Field, Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
 };
 use perjury_history::Claim;
+use std::ops::Range;
 
 use super::tally::Excuse;
 use crate::points::{Points, by_name, figure};
-use perjury_history::{F, IsolationLevel, Kind, Process, SubVia};
+use perjury_history::{F, Kind, Process, SubVia};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
@@ -22,44 +23,17 @@ const KEPT_MS: u64 = 7 * 24 * 3_600_000;
 /// No session of a member is shorter (Kafka broker configuration, `group.min.session.timeout.ms`).
 const SESSION_MS: u64 = 6_000;
 
-const EXPIRED: &str = "The offsets of a group without members are retained for offsets.retention.minutes, seven days by default (Kafka \
-                       broker configuration, offsets.retention.minutes; KIP-211).";
-
-const PENDING: &str = "A transaction's offsets become visible once its markers are written, which may be after its commit was \
-                       acknowledged; only read_committed consumers wait for them (KIP-98; KIP-447).";
-
 const UNKNOWN: &str = "The history lacks a generation of the group: an unrecorded member may have owned the partition and committed what \
                        it read (Kafka protocol guide, group membership).";
-
-const MOVED: &str = "With auto-commit a client commits its position, even after the application moved it back (Kafka consumer \
-                     configuration, enable.auto.commit).";
-
-/// Why the offsets that the operation of one row committed may not be visible yet to the client of another, if so.
-pub(crate) fn pending(ctx: &Context<'_>, row: usize, reader: usize) -> Option<Excuse> {
-    let is_pending = *ctx.history.f(row) == F::Txn
-        && ctx.promises.isolation(ctx.history, reader) != Some(IsolationLevel::ReadCommitted);
-    is_pending.then(|| Excuse::allowed(PENDING))
-}
-
-/// Why what a group had committed at one row may be forgotten at another, if it may be.
-pub(crate) fn forgotten(
-    ctx: &Context<'_>,
-    at: &(String, String),
-    from: usize,
-    until: usize,
-) -> Option<Excuse> {
-    expired(ctx, at, from, until).then(|| Excuse::allowed(EXPIRED))
-}
 
 /// Whether a client moves its consumer of this topic-partition on purpose.
 pub(crate) fn is_moved(ctx: &Context<'_>, key: &str, row: usize) -> bool {
     seeks(ctx.history, row) || sought(ctx.history, row, key).is_some()
 }
 
-/// Why clients may have automatically committed a lower offset between two rows, if so: one of them was moved.
-pub(crate) fn moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> Option<Excuse> {
-    let commits_by_itself = !ctx.promises.names_all_commits();
-    (commits_by_itself && ctx.seeks().any(key, from..until)).then(|| Excuse::allowed(MOVED))
+/// Whether a client that commits its position by itself may have been moved in these rows.
+pub(crate) fn may_commit_a_seek(ctx: &Context<'_>, key: &str, rows: Range<usize>) -> bool {
+    !ctx.promises.names_all_commits() && ctx.seeks().any(key, rows)
 }
 
 /// Why a member that is not in the history may have committed for a group between two rows: one of the generations in between is

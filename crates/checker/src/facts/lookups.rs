@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::expiry::Keeping;
+use super::position_commits::PositionCommits;
 use super::seeks::Seeks;
 use crate::facts::tally::Excuse;
 use crate::observations::Assignment;
@@ -24,6 +25,7 @@ pub(super) struct Lookups {
     pub(super) keeping: Keeping,
     ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
     seeks: OnceLock<Seeks>,
+    position_commits: OnceLock<PositionCommits>,
     /// The rows in which each process seeks or assigns.
     moving: OnceLock<BTreeMap<Option<Process>, Vec<usize>>>,
     given: OnceLock<BTreeMap<String, Given>>,
@@ -54,6 +56,10 @@ impl Context<'_> {
     pub(crate) fn unrecorded_sends(&self) -> Option<Excuse> {
         const RULE: &str = "A producer that is not in the history may have made the log longer.";
         self.history.lacks(Claim::AllProducers).then(|| Excuse::unless(Claim::AllProducers, RULE))
+    }
+
+    pub(super) fn position_commits(&self) -> &PositionCommits {
+        self.lookups.position_commits.get_or_init(|| PositionCommits::find(self))
     }
 
     /// The seeks of all clients.

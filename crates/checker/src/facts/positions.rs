@@ -4,6 +4,7 @@
 //! may not, so a jump between two of their polls need not be the cluster's fault.
 
 use super::index::Index;
+use super::suspicions::jumps::{self, Between};
 use super::tally::{Excuse, Tally};
 use super::walk::{Jump, Keep, Walk};
 use crate::observations::{Field, Observed, Op, Recorder, Recording, reads_count};
@@ -11,20 +12,7 @@ use crate::options::{Contract, Options};
 use perjury_history::Claim;
 use perjury_history::{F, Kind, MopRef, Process};
 use rustc_hash::FxHashSet;
-use std::collections::BTreeMap;
-
-const ANOTHER: &str = "The two polls name different consumers, and each consumer has its own position (Kafka consumer, offsets and \
-                       consumer position).";
-const ASKED: &str = "The client asked to read from this offset (Kafka protocol guide, Fetch).";
-const RESTARTED: &str = "Between these polls the client crashed or restarted, which may have moved or replaced its consumer.";
-const OPAQUE: &str = "Between these polls the client did something unknown that may have moved or replaced its consumer.";
-const REASSIGNED: &str = "The consumer was reassigned between these polls. It forgets its positions when it changes its group or \
-                          stops subscribing, and with librdkafka at every assign (Kafka consumer, assign; librdkafka, rd_kafka_assign).";
-const UNANSWERED: &str =
-    "A poll between these two has an unknown outcome, and may have returned the skipped records.";
-const NOT_REWOUND: &str = "The skipped records were returned to an operation that did not succeed. An abort does not move a consumer \
-                           back; its application must do that (KIP-98; Kafka consumer, seek).";
-const REWOUND: &str = "A transaction was aborted between these polls, and the consumer rewound to the committed offset (KIP-98).";
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a process did that may have moved its consumer.
 #[derive(Debug, Clone, Copy)]
@@ -115,27 +103,27 @@ impl Positions {
         jump: &Jump,
     ) -> Option<Excuse> {
         let (history, before, row) = (index.history, jump.before as usize, jump.row as usize);
-        if self.has_fields && history.are_of_two_consumers(before, row) {
-            return Some(Excuse::allowed(ANOTHER));
-        }
-        if self.has_fields && was_asked_for(index, jump) {
-            return Some(Excuse::allowed(ASKED));
-        }
-        let events = self.events.get(&history.process(row)?)?;
+        let events = history
+            .process(row)
+            .and_then(|process| self.events.get(&process))
+            .map_or(&[][..], Vec::as_slice);
         let until = &events[..events.partition_point(|(at, _)| *at < row)];
-        let between = until.iter().rev().take_while(|(at, _)| before < *at);
-        let is_opaque = |(_, event): &(usize, Event)| matches!(event, Event::Opaque);
-        let known = between.clone().find_map(|(at, event)| match event {
-            Event::Opaque => None,
-            Event::Restart => Some(Excuse::unspecified(RESTARTED)),
-            Event::Reassignment => Some(Excuse::allowed(REASSIGNED)),
-            Event::Failure if jump.delta > 1 => read_on(index, *at, jump),
+        let is_skip = jump.delta > 1;
+        let told = |(at, event): &(usize, Event)| match event {
+            Event::Opaque => Some(Between::Opaque),
+            Event::Restart => Some(Between::Restart),
+            Event::Reassignment => Some(Between::Reassignment),
+            Event::Failure if is_skip => read_on(index, *at, jump),
             Event::Failure => (*history.f(*at) == F::Txn && is_committed(index, observed, jump))
-                .then(|| Excuse::allowed(REWOUND)),
-        });
-        known.or_else(|| {
-            between.clone().any(is_opaque).then(|| Excuse::unless(Claim::AllSeeks, OPAQUE))
-        })
+                .then_some(Between::Abort),
+        };
+        let mut between: BTreeSet<Between> =
+            until.iter().rev().take_while(|(at, _)| before < *at).filter_map(told).collect();
+        if self.has_fields {
+            between.extend(history.are_of_two_consumers(before, row).then_some(Between::Restart));
+            between.extend(was_asked_for(index, jump).then_some(Between::Seek));
+        }
+        jumps::jump(is_skip, &between)
     }
 }
 
@@ -178,18 +166,17 @@ fn landing(index: &Index<'_>, jump: &Jump) -> Option<u32> {
     jump.to.1.map(|offset| key.index_from(offset)).or_else(first)
 }
 
-/// Why a skip is excused if the failed or indeterminate operation in this row advanced the consumer.
-fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Excuse> {
+/// How the failed or indeterminate operation in this row may have received what a jump skips.
+fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Between> {
     let (history, key) = (index.history, index.key(jump.key));
     let is_open = |mop| matches!(mop, MopRef::Poll(None));
     let is_untold = history.mops(row).next().is_none() || history.mops(row).any(is_open);
     if history.kind(row) == Kind::Info && is_untold {
-        return Some(Excuse::unspecified(UNANSWERED));
+        return Some(Between::UnansweredPoll);
     }
     let own = history.polled(row).filter(|group| group.key == jump.key);
     let last = own.filter_map(|group| group.highest()).max()?;
-    (landing(index, jump)? <= key.index_from(last.saturating_add(1)))
-        .then(|| Excuse::allowed(NOT_REWOUND))
+    (landing(index, jump)? <= key.index_from(last.saturating_add(1))).then_some(Between::FailedRead)
 }
 
 /// Whether a jump ends at an offset that a group had committed.

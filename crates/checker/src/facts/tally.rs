@@ -5,6 +5,7 @@ use crate::observations::{Message, Renumber};
 use crate::report::Judgement;
 use perjury_history::Claim;
 use perjury_history::KeyId;
+use perjury_spec::Move;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -20,6 +21,11 @@ pub(crate) struct Excuse {
 }
 
 impl Excuse {
+    /// What these moves of the specification explain.
+    pub(crate) fn by(moves: &[&Move]) -> Self {
+        Excuse::allowed(Vec::from_iter(moves.iter().map(|one| one.rule())).join(" "))
+    }
+
     /// What is documented to be legal.
     pub(crate) fn allowed(rule: impl Into<String>) -> Self {
         Excuse { judgement: Judgement::Allowed, rule: rule.into(), need: None }

@@ -101,9 +101,8 @@ fn opinion(ctx: &Context<'_>, trace: &Trace, unstated: Option<Need>) -> Opinion 
     let is_shown = |one: &&Move| {
         one.unless().is_none() || (**one == OLDER_RECORD && !ctx.history.lacks(Claim::StartedEmpty))
     };
-    let rules = moves.iter().map(|one| one.rule());
-    let first = "An execution of Kafka gives the same answers.".to_owned();
-    let rule = std::iter::once(first).chain(rules).collect::<Vec<_>>().join(" ");
+    let rule = format!("An execution of Kafka gives the same answers. {}", Excuse::by(&moves).rule);
+    let rule = rule.trim_end();
     let claim = claim.filter(|_| !moves.iter().all(is_shown));
     Opinion::Explained(match unstated.or(claim.map(Need::Claim)) {
         Some(need) => Excuse::unless(need, rule),

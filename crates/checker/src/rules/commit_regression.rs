@@ -9,15 +9,15 @@
 //! automatic ones, can only raise the offset. So a response below the previous one is also a case, unless a commit that may have
 //! taken effect since has an offset that low.
 //!
-//! Offsets expire, transactional offsets become visible late, and clients that were moved back commit lower offsets (see
-//! `facts::expiry`): such a case is not sound.
+//! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::expiry::{expired, forgotten, moved, pending, unknown_members};
+use crate::facts::expiry::{expired, may_commit_a_seek, unknown_members};
+use crate::facts::suspicions::commits::low_answer;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
-use crate::observations::{Committed, Op, reads_count};
+use crate::observations::{Committed, Op};
 use perjury_history::SubVia;
 use std::collections::BTreeMap;
 
@@ -32,23 +32,12 @@ fn told_before(ctx: &Context<'_>, before: &Committed, seen: &Committed) -> Optio
     } else {
         // Consumers with assigned partitions each commit their own position.
         ctx.promises.config.sub_via == [SubVia::Subscribe]
-            && moved(ctx, &seen.at.1, 0, seen.row).is_none()
+            && !may_commit_a_seek(ctx, &seen.at.1, 0..seen.row)
     };
     let is_undone = commits
         .zip(seen.offset)
         .is_some_and(|(c, told)| c.has_since(before.invoked, i64::MIN..=told, seen.row));
     (stays && !is_undone).then_some(offset)
-}
-
-/// Why what was committed by the row `proof` may be gone, or not visible yet.
-fn excuse(ctx: &Context<'_>, seen: &Committed, proof: usize) -> Option<Excuse> {
-    // What has expired is gone, and only a new commit puts anything in its place.
-    let has_polled = || (proof..seen.row).any(|row| reads_count(ctx.history.f(row)));
-    let may_be_gone =
-        || seen.offset.is_none() || (!ctx.has_all_commits(&seen.at.0) && has_polled());
-    pending(ctx, proof, seen.row)
-        .or_else(|| forgotten(ctx, &seen.at, proof, seen.invoked).filter(|_| may_be_gone()))
-        .or_else(|| moved(ctx, &seen.at.1, proof, seen.row))
 }
 
 /// Every answer, after the last one about the same offset that had ended when it was asked for.
@@ -77,7 +66,7 @@ pub(super) fn regression(
         _ => c.between(seen.invoked, seen.row),
     });
     if let Some(range) = range.filter(|range| seen.offset < Some(range.low)) {
-        return Some((range.low, range.proof, excuse(ctx, seen, range.proof)));
+        return Some((range.low, range.proof, low_answer(ctx, seen, range)));
     }
     let before = before?;
     // Nobody knows since when it had been kept.

@@ -19,12 +19,11 @@ use crate::facts::tally::{Excuse, Tally};
 use crate::observations::{Deletion, Fault, seeks, unsettles};
 use crate::words::capital;
 use perjury_history::{F, KeyId, Process};
+use perjury_spec::moves::FORMER_LEADER;
 use std::collections::{BTreeMap, BTreeSet};
 
 const UNDONE: &str = "Brokers checkpoint log start offsets once a minute: a deletion is undone if every replica stops before that (Kafka \
                       broker configuration, log.flush.start.offset.checkpoint.interval.ms).";
-
-const FORMER: &str = "An isolated former leader did not take part in the deletion, and keeps reporting stale offsets (KIP-107; KIP-320).";
 
 const FOLLOWER: &str = "With replica.selector.class consumers fetch from followers, and a deletion does not wait for one that is cut \
                         off (KIP-392; KIP-107).";
@@ -93,7 +92,7 @@ fn answers(ctx: &Context<'_>) -> Found {
         if beginning < below {
             let is_former = || ctx.around.may_have_moved(ctx.history, deletion, ends.row);
             let excuse = undone(ctx, deletion, ends.row)
-                .or_else(|| is_former().then(|| Excuse::unspecified(FORMER)));
+                .or_else(|| is_former().then(|| Excuse::by(&[&FORMER_LEADER])));
             tally.add(
                 Standing::of(excuse.as_ref()),
                 0,

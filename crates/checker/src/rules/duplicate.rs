@@ -4,7 +4,7 @@
 //! # How it is found
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One case for
 //! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
-//! not ask for two records. It is not sound if the producer retried for so long that brokers may have forgotten it.
+//! not ask for two records. The specification decides whether that send can have left both (see `facts::suspicions`).
 //! A value at more offsets than it was sent is a sound case too. Records that are older than the history do not count.
 //! Tombstones are a case only if there are more of them than were sent.
 
@@ -12,6 +12,7 @@ use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::suspicions::writes;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
 use crate::observations::{Recorder, is_renamed, writes_count};
@@ -23,25 +24,11 @@ use rustc_hash::FxHashMap;
 use serde_json::json;
 use std::cell::LazyCell;
 
-const FORGOTTEN: &str = "The producer was sending for longer than producer.id.expiration.ms: a broker may have forgotten it when it \
-                         retried, and then writes the record again (Kafka broker configuration, producer.id.expiration.ms).";
-
 const OLDER: &str =
     "The value was in the log before the history began, and the history wrote it at most once.";
 
 const UNLOGGED: &str = "Several producers sent the same values, and logs do not show invocations: one copy may come from a producer \
                         that stopped before it logged its acknowledgement.";
-
-/// Whether a broker may have forgotten the producer of this value while it was still sending it.
-fn is_forgotten(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> bool {
-    /// How far the clocks of producers and brokers may be apart.
-    const CLOCKS_MS: i64 = 1_000;
-    let Some(kept) = ctx.promises.forgets_producers() else { return false };
-    let sent = key.sent_at(slot).and_then(|row| ctx.history.time(row));
-    let ended = key.writer(slot).map_or(ctx.around.end, |row| ctx.history.time(row));
-    let tried = sent.zip(ended).map(|(sent, ended)| ended.saturating_sub(sent) / 1_000_000);
-    tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)
-}
 
 /// In the logs of Kafka's tools, the last place of a value that a second producer sent too, which the reader renames as in `7#2`.
 fn last_repeated(ctx: &Context<'_>, key: &KeyIndex) -> Option<u32> {
@@ -106,7 +93,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
-            let excuse = is_forgotten(ctx, key, slot).then(|| Excuse::allowed(FORGOTTEN));
+            let excuse = writes::copy(ctx, (key.sent_at(slot), key.writer(slot)));
             // What explains a sequence number in a dump explains the copies from there on.
             let excuse = excuse.or_else(|| {
                 let (name, last) = (ctx.key(id), key.offset_at(key.first_and_last(slot)?.1));

@@ -10,11 +10,10 @@ use crate::facts::Context;
 use crate::facts::tally::{Excuse, Standing, Tally};
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
+use perjury_spec::moves::PRODUCER_EXPIRY;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-const EXPIRED: &str = "A broker forgets a producer whose last record has a timestamp older than producer.id.expiration.ms, and then writes \
-                       its retry again (Kafka broker configuration, producer.id.expiration.ms).";
 const BEGAN_AGAIN: &str = "The producer began again at 0 with other records, as older clients do when its records were deleted and the broker \
                            no longer knows it (KIP-360).";
 
@@ -49,9 +48,9 @@ pub(super) fn repetitions<'a>(ctx: &Context<'a>) -> Repetitions<'a> {
             };
             if let Some(before) = before.filter(is_repeated) {
                 let excuse = if idle >= Some(kept) {
-                    Some(Excuse::allowed(EXPIRED))
+                    Some(Excuse::by(&[&PRODUCER_EXPIRY]))
                 } else if ctx.history.lacks(Claim::OneClock) {
-                    Some(Excuse::unless(Claim::OneClock, EXPIRED))
+                    Some(Excuse::unless(Claim::OneClock, PRODUCER_EXPIRY.rule()))
                 } else {
                     let is_new = first == 0 && batch.has_records_of(&before.1) == Some(false);
                     (is_new && !ctx.history.claims.has(Claim::AllFaults))

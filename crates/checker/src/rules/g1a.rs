@@ -3,32 +3,23 @@
 //!
 //! # How it is found
 //! Every record that an ok operation polled and that a failed operation had sent. One case for each such record of each
-//! operation. A case is sound if three conditions hold. First, the error proves that nothing was written (some errors leave
-//! that open, and a recorder that calls them failures is wrong). Second, a send outside a transaction did not get an offset
-//! for this record and none for others (a broker may reject some of the records that are sent together). Third, no other
-//! operation sent the value, or each of them is known to be at another offset, or the value is at more offsets than they can
-//! explain. A tombstone is a case only at the offset that a failed operation got for it.
+//! operation. The specification decides whether that consumer may receive a record of that send (see `facts::suspicions`).
+//!
+//! The record has to be the failed send's: no other operation sent the value, or each of them is known to be at another offset, or the value
+//! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::{Sign, Slot};
-use crate::facts::tally::Need;
+use crate::facts::suspicions::writes::{Writer, failed_read};
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
-use crate::observations::Field;
+use crate::facts::trace::outcome;
 use crate::report::Example;
-use perjury_history::Claim;
-use perjury_history::{IsolationLevel, KeyId, Kind, MopRef};
+use perjury_history::{KeyId, Kind, MopRef};
+use perjury_spec::trace::Outcome;
 use rustc_hash::FxHashMap;
 
-const OPEN: &str = "The error leaves open whether the record was written and committed: its outcome is unknown, not a failure \
-                    (Kafka protocol, error codes).";
-const ANSWERED: &str = "The operation failed, but this record of it was acknowledged: without a transaction each record is independent \
-                        (Kafka protocol guide, Produce).";
-pub(super) const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of aborted transactions (Kafka consumer configuration, \
-                           isolation.level).";
-pub(super) const UNSAID: &str = "The history does not say whether this consumer uses read_committed; read_uncommitted is the default of Java's client \
-                      (Kafka consumer configuration, isolation.level).";
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
 
@@ -82,8 +73,9 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
         let is_divided = is_failed && is_divided(ctx, row);
         ctx.index.for_each_write(row, |id, slot, offset| {
             let Some(sends) = all.get_mut(&(id, slot)) else { return };
-            let is_open =
-                is_failed && ctx.index.key(id).was_sent_again(slot) && leaves_open(ctx, row);
+            let is_open = is_failed
+                && ctx.index.key(id).was_sent_again(slot)
+                && outcome(ctx, row) == Outcome::Unknown;
             sends.anywhere += usize::from(is_open && offset.is_none());
             sends.may_be_copied |=
                 (!is_failed || is_open) && !ctx.promises.writes_once(ctx.history, row);
@@ -101,17 +93,6 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     all
 }
 
-/// Whether the error of an operation that failed says nothing of whether it took effect.
-fn leaves_open(ctx: &Context<'_>, row: usize) -> bool {
-    // A recorder whose failures are definite says when a commit was invoked.
-    let is_known = ctx.history.claims.has(Claim::DefiniteFailures);
-    let may_commit = ctx.promises.atomic(ctx.history.f(row))
-        && (!is_known || ctx.history.says_at(row, Field::CommitAt));
-    ctx.history.error(row).is_some_and(|error| {
-        ctx.promises.leaves_open(error) || (may_commit && error.leaves_commit_open())
-    })
-}
-
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     of_sends(ctx).merge(super::hidden_reads::of_aborted(ctx), ctx.options.examples_max)
 }
@@ -122,6 +103,8 @@ fn of_sends(ctx: &Context<'_>) -> Found {
     if sends.is_empty() {
         return Found::default();
     }
+    // A read_uncommitted consumer has a case for every aborted record, and they are all alike.
+    let mut decided = FxHashMap::default();
     for i in ctx.index.data_completions().filter(|i| ctx.is_ok(*i)) {
         let level = ctx.promises.isolation(ctx.history, i);
         ctx.index.for_each_read(i, |id, slot, offset| {
@@ -141,20 +124,23 @@ fn of_sends(ctx: &Context<'_>) -> Found {
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };
-            let is_aborted =
-                failed.is_some_and(|writer| ctx.promises.atomic(ctx.history.f(writer)));
-            let excuse = if failed.is_some_and(|writer| leaves_open(ctx, writer)) {
-                Some(Excuse::unspecified(OPEN))
-            } else if is_aborted && level == Some(IsolationLevel::ReadUncommitted) {
-                Some(Excuse::allowed(UNCOMMITTED))
-            } else if offset.is_some_and(|offset| key.is_older(offset)) {
-                Some(Excuse::allowed(OLDER))
-            } else if of.is_answered {
-                Some(Excuse::allowed(ANSWERED))
-            } else if key.was_sent_again(slot) && is_others() {
-                Some(Excuse::unspecified(AGAIN))
-            } else {
-                (is_aborted && level.is_none()).then(|| Excuse::unless(Need::Isolation, UNSAID))
+            let writer = Writer {
+                outcome: failed.map_or(Outcome::Fail, |row| outcome(ctx, row)),
+                is_transaction: !of.is_answered
+                    && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.f(row))),
+                is_answered: of.is_answered,
+            };
+            let excuse = match decided
+                .entry((writer, level))
+                .or_insert_with(|| failed_read(writer, level))
+                .clone()
+            {
+                Some(legal) if legal.need.is_none() => Some(legal),
+                _ if offset.is_some_and(|offset| key.is_older(offset)) => {
+                    Some(Excuse::allowed(OLDER))
+                }
+                _ if key.was_sent_again(slot) && is_others() => Some(Excuse::unspecified(AGAIN)),
+                open => open,
             };
             tally.add_at(
                 Standing::of(excuse.as_ref()),

@@ -6,10 +6,10 @@
 //! printed. An aborted record is legal for a reader with `read_uncommitted`.
 
 use super::Found;
-use super::g1a::{UNCOMMITTED, UNSAID};
 use crate::facts::Context;
+use crate::facts::suspicions::writes::{Writer, failed_read};
 use crate::facts::tally::{Excuse, Need, Standing, Tally};
-use perjury_history::IsolationLevel;
+use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::printed::{HiddenRead, Remark};
 
 const OPEN: &str = "The transaction may have been committed after the dump was made.";
@@ -18,13 +18,12 @@ pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::AbortedRead(read) = remark else { continue };
-        let of_all =
-            ctx.promises.isolation(ctx.history, *row).map(|is| is == IsolationLevel::ReadCommitted);
-        let excuse = match read.read_committed.or(of_all) {
-            Some(true) => read.marker.is_none().then(|| Excuse::unless(Need::LaterDump, OPEN)),
-            _ if read.marker.is_none() => continue,
-            Some(false) => Some(Excuse::allowed(UNCOMMITTED)),
-            None => Some(Excuse::unless(Need::Isolation, UNSAID)),
+        let own = read.read_committed.map(|is| if is { ReadCommitted } else { ReadUncommitted });
+        let level = own.or(ctx.promises.isolation(ctx.history, *row));
+        let excuse = match read.marker {
+            Some(_) => failed_read(Writer::ABORTED, level),
+            None if level == Some(ReadCommitted) => Some(Excuse::unless(Need::LaterDump, OPEN)),
+            None => continue,
         };
         let place = (ctx.at_named(*row, &read.key), Some(read.offset));
         tally.add_at(Standing::of(excuse.as_ref()), 0, place, ((*row, read), excuse));

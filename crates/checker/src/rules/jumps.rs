@@ -12,7 +12,10 @@ use crate::observations::{Field, moves};
 use crate::report::Example;
 use crate::words;
 use perjury_history::Claim;
-use perjury_history::Kind;
+use perjury_history::{Acks, Kind};
+use perjury_spec::moves::{
+    COMPACTION, DELETION, LATE_WRITE, LEADER_LOST, REBALANCE, RESET, UNCLEAN_ELECTION,
+};
 use serde_json::json;
 use std::ops::Range;
 
@@ -26,7 +29,7 @@ pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
 fn moved(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     if is_over_a_rebalance(ctx, jump) {
         let is_shared = ctx.history.says_at(jump.row as usize, Field::Share);
-        return Some(Excuse::allowed(if is_shared { SHARED } else { REBALANCED }));
+        return Some(if is_shared { Excuse::allowed(SHARED) } else { Excuse::by(&[&REBALANCE]) });
     }
     let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
     let otherwise = || ctx.positions.excuse(&ctx.index, ctx.observed(), jump);
@@ -38,26 +41,24 @@ const SHARED: &str = "A member of a share group has no position: each poll retur
 const SILENT: &str = "Consumers subscribe, and the history does not say when their groups were rebalanced: after a rebalance reading resumes \
      at the committed offset (Kafka consumer, group management).";
 
-const REBALANCED: &str = "A rebalance happened between these polls: the new owner of a partition resumes at the committed offset (Kafka \
-                          consumer, group management).";
-
 /// Turns skips of polls into findings. They are also excused where all that was skipped may be gone by then, or may have been lost
 /// legally.
 pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
     if !ctx.is_removing && !ctx.may_lose {
         return polls(ctx, tally);
     }
+    let loss = if ctx.promises.durable(Some(Acks::All)) { &LEADER_LOST } else { &UNCLEAN_ELECTION };
     let absent = |jump: &Jump| {
         let is_gone = ctx.is_removing && is_gone(ctx, jump);
         let excuse = || {
             if ctx.may_be_compacted {
                 Excuse::unless(Need::CleanupPolicy, KEYED)
             } else {
-                Excuse::allowed(removal(ctx, jump))
+                removal(ctx, jump)
             }
         };
         let gone = is_gone.then(excuse);
-        let lost = || (ctx.may_lose && may_be_lost(ctx, jump)).then(|| Excuse::allowed(LOST));
+        let lost = || (ctx.may_lose && may_be_lost(ctx, jump)).then(|| Excuse::by(&[loss]));
         match gone {
             Some(gone) if gone.need.is_none() => Some(gone),
             open => lost().or(open),
@@ -71,9 +72,6 @@ pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
 
 pub(super) const KEYED: &str = "Later records have the same keys as the skipped ones, and the history does not say whether the topics are compacted \
                      (Kafka topic configuration, cleanup.policy).";
-
-const LOST: &str = "The skipped records were never read, and their acknowledgements did not promise durability (Kafka producer \
-                    configuration, acks).";
 
 /// The places between the two records of a jump.
 fn passed(ctx: &Context<'_>, jump: &Jump) -> Range<u32> {
@@ -94,19 +92,16 @@ fn may_be_lost(ctx: &Context<'_>, jump: &Jump) -> bool {
 }
 
 /// Why records may be gone from these logs.
-fn removal(ctx: &Context<'_>, jump: &Jump) -> String {
-    const BEHIND: &str =
-        "A consumer that falls behind continues at the new start of the log (auto.offset.reset)";
+fn removal(ctx: &Context<'_>, jump: &Jump) -> Excuse {
     if ctx.promises.is_compacted(&ctx.key(jump.key)) {
-        return "The topics are compacted: superseded records may be removed at any time, and reading continues after them (Kafka design, \
-                log compaction)."
-            .into();
+        return Excuse::by(&[&COMPACTION]);
     }
     if !ctx.observed().deletions.is_empty() {
-        return format!("Records were deleted on request (KIP-107). {BEHIND}.");
+        return Excuse::by(&[&DELETION, &RESET]);
     }
+    // Unlike its move, this names the value of the setting.
     let retention = retention(ctx, jump.key, jump.from.0, Some(jump.row as usize));
-    format!("{} {BEHIND}.", retention.rule())
+    Excuse::allowed(format!("{} {}", retention.rule(), RESET.rule()))
 }
 
 /// Whether the removal of records explains the skip: the record at the consumer's position may have been gone, so that it was reset, or
@@ -153,7 +148,7 @@ fn overtaken(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     } else if is_in_flight && jump.before != jump.row && !ctx.history.claims.has(Claim::SendOrder) {
         Some(Excuse::unspecified(CONCURRENT))
     } else if !key.was_sent(jump.from.0, Kind::Ok) {
-        Some(Excuse::allowed(GIVEN_UP))
+        Some(Excuse::by(&[&LATE_WRITE]))
     } else {
         copied(ctx, jump)
     }
@@ -168,9 +163,6 @@ fn copied(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
 
 const CONCURRENT: &str = "The two sends were concurrent. If different threads made them, either may have reached their shared producer \
                           first.";
-
-const GIVEN_UP: &str = "The earlier record was not acknowledged: a request that its producer abandoned may be written at any later time \
-                        (Kafka design, message delivery semantics).";
 
 /// Why a jump is no violation of its own.
 pub(crate) const COPY: &str = "One of the two is at several offsets, and only a copy is out of order: that is judged as a duplicate (Kafka producer \

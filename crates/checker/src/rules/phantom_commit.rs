@@ -19,13 +19,13 @@ use super::Found;
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
 use crate::facts::Context;
-use crate::facts::expiry::{deletion, expired, pending, unknown_members};
+use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
 use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, asked_offsets};
 use crate::report::Example;
-use perjury_history::{Claim, IsolationLevel, Kind};
+use perjury_history::{Claim, F, IsolationLevel, Kind};
 
 /// Why no commit explains an offset.
 #[derive(Debug, Clone, Copy)]
@@ -49,14 +49,17 @@ fn replaced(
     let may_be_stored = |offset: i64, since: usize, until: usize| {
         commits.highest(since, until, offset).is_some_and(|commit| commit.offset == offset)
     };
-    let last =
-        commits.last_before(seen.invoked).filter(|(_, row)| pending(ctx, *row, seen.row).is_none());
+    // Only such a client waits for the offsets of transactions.
+    let waits = |row: usize| {
+        ctx.promises.isolation(ctx.history, row) == Some(IsolationLevel::ReadCommitted)
+    };
+    let last = commits
+        .last_before(seen.invoked)
+        .filter(|(_, row)| *ctx.history.f(*row) != F::Txn || waits(seen.row));
     // An answer that no commit explains proves nothing, nor does one that may have missed a transaction's offsets.
     let shows_another = |before: &&Committed| {
         let since = commits.last_before(before.invoked).map_or(0, |(invoked, _)| invoked);
-        let is_stable = !ctx.observed().transactional.contains(&seen.at.0)
-            || ctx.promises.isolation(ctx.history, before.row)
-                == Some(IsolationLevel::ReadCommitted);
+        let is_stable = !ctx.observed().transactional.contains(&seen.at.0) || waits(before.row);
         is_stable
             && before
                 .offset

@@ -9,13 +9,12 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::suspicions::writes::own_read;
 use crate::facts::tally::Standing;
 use crate::facts::tally::{Excuse, Tally};
 use crate::observations::{Row, least};
 use perjury_history::{F, IsolationLevel, KeyId, MopRef};
 
-const UNCOMMITTED: &str = "This consumer uses read_uncommitted, so it sees records of open transactions (Kafka consumer configuration, \
-                           isolation.level).";
 const ANOTHER: &str = "The transaction sent a value that was already in the log, so it may have polled the older record.";
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -56,11 +55,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let cases = ctx.history.pooled_for("own reads", cases, |(row, _)| ctx.history.shards_at(row.0));
     for (Row(i), (is_another, key, slot, offset)) in least(cases) {
         let level = ctx.promises.isolation(ctx.history, i);
-        let excuse = if level == Some(IsolationLevel::ReadUncommitted) {
-            Some(Excuse::allowed(UNCOMMITTED))
-        } else {
-            is_another.then(|| Excuse::unspecified(ANOTHER))
-        };
+        let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
+            .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER)));
         tally.add(
             Standing::of(excuse.as_ref()),
             0,

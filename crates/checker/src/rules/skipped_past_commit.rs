@@ -19,12 +19,12 @@
 //! A case is not sound if the group may have had members who are not in the history.
 
 use super::Found;
-use super::redelivery_outside_window::out_of_range;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
 use crate::facts::lookups::rows_in;
+use crate::facts::suspicions::commits::had_reached;
 use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::Start;
@@ -92,7 +92,7 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start, shown: &Shows<'_>) -> Op
     let nearest = |since: usize| commits?.highest(since, start.row, start.offset);
     if let Some(range) = commits.and_then(|c| c.between(start.assigned, start.row)) {
         // At an offset beyond the end of the log the member is reset.
-        let is_exact = has_all && out_of_range(ctx, start, range.high).is_none();
+        let is_exact = has_all && had_reached(ctx, start, range.high);
         let since = commits?.last_before(start.assigned).filter(|_| is_exact);
         let nearest = since.and_then(|(since, _)| nearest(since));
         let offset = nearest.map_or(range.high, |commit| commit.offset);

@@ -6,15 +6,15 @@
 //! - From the gaps in one poll response (see `facts::passed_over`). A poll that has not reached the record yet is not a case:
 //!   consumers may lag.
 //! - From responses to `list-offsets`: the high watermark (or else the end) is at or below an offset that was acknowledged or read
-//!   before the query. One case for each response. It is sound if every in-sync replica had the record, which holds for every record
-//!   that was read, and no other leader can have responded: one that was cut off or paused may report outdated offsets.
+//!   before the query. One case for each response, which the specification decides (see `facts::suspicions`).
 
 use super::Found;
 use super::gaps;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
+use crate::facts::suspicions::ends::short_log;
 use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use crate::words::capital;
 use perjury_history::KeyId;
@@ -23,12 +23,6 @@ use std::collections::BTreeMap;
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     gaps::found(ctx, Class::Stale, sentence).and(ends(ctx), ctx.options.examples_max)
 }
-
-const UNREPLICATED: &str = "The end of a log is what every in-sync replica has, and this acknowledgement did not wait for them \
-                            (Kafka producer configuration, acks).";
-const UNSTABLE: &str = "A read_committed client gets the last stable offset as the end, which is before any open transaction (KIP-98; \
-                        Kafka protocol, ListOffsets).";
-const FORMER: &str = "An isolated former leader keeps reporting stale offsets to clients that do not know the new leader (KIP-320).";
 
 /// An offset known to hold a record, whether the record had been read, and the row that shows it.
 type Known = (i64, bool, usize);
@@ -53,25 +47,6 @@ fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
         }
     }
     all
-}
-
-/// Why the reported end of a log may be below what was known of it.
-fn lags(
-    ctx: &Context<'_>,
-    ends: &Ends,
-    (_, is_read, row): Known,
-    newest: Option<i64>,
-) -> Option<Excuse> {
-    if !is_read && !ctx.promises.durable(ctx.acks(row)) {
-        return Some(Excuse::allowed(UNREPLICATED));
-    }
-    // A read_committed client gets the last stable offset.
-    if ends.figures[HIGH_WATERMARK].is_none() && ctx.promises.hides_uncommitted {
-        return Some(Excuse::allowed(UNSTABLE));
-    }
-    let is_former = ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest);
-    (is_former || ctx.around.may_have_moved(ctx.history, row, ends.row))
-        .then(|| Excuse::unspecified(FORMER))
 }
 
 fn ends(ctx: &Context<'_>) -> Found {
@@ -100,7 +75,7 @@ fn ends(ctx: &Context<'_>) -> Found {
         let end = ends.figures[HIGH_WATERMARK].or(ends.figures[0]);
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
-            let excuse = lags(ctx, ends, known, epochs[ends.key.as_str()]);
+            let excuse = short_log(ctx, (known.2, known.1), ends, epochs[ends.key.as_str()]);
             tally.add(
                 Standing::of(excuse.as_ref()),
                 0,

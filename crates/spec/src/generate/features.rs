@@ -51,7 +51,7 @@ impl Features {
         let reset = if below(3) == 0 { Reset::Latest } else { Reset::Earliest };
         let auto_commit = below(3) == 0;
         let producers = (0..=below(3)).map(|_| {
-            let idempotent = Producer { acks: Acks::All, repeats: false, ordered: true };
+            let idempotent = Producer::IDEMPOTENT;
             let plain = Producer { repeats: true, ordered: false, ..idempotent };
             match below(10) {
                 0..3 => (idempotent, false),

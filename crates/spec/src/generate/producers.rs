@@ -218,8 +218,7 @@ impl World {
 
     /// An idempotent producer writes a last record to each partition.
     pub(super) fn last_sends(&mut self) {
-        let (process, producer) =
-            (self.process(), Producer { acks: Acks::All, repeats: false, ordered: true });
+        let (process, producer) = (self.process(), Producer::IDEMPOTENT);
         for partition in 0..self.partitions.len() {
             let invoked = self.next_row();
             let mut writes = self.writes(invoked, 1);

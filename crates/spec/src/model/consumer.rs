@@ -16,6 +16,8 @@ pub(super) struct Reader {
     pub(super) restart: Option<Restart>,
     /// Whether its application may have moved it back since its last record.
     may_go_back: bool,
+    /// Whether it may have received more since then.
+    may_go_on: bool,
     hold: Hold,
     /// Whether it uses `read_committed`, once that has been chosen for one that [may](Consumer::may_hide).
     hides: Option<bool>,
@@ -72,15 +74,57 @@ impl Restart {
 /// For a consumer that has no position and no committed offset, or one that is outside the log.
 pub static RESET: Move = Move {
     name: "reset",
-    what: "A consumer without a valid position starts where auto.offset.reset says",
+    what: "A consumer without a position, or with one outside the log, starts where auto.offset.reset says",
     ground: Ground::Source("Kafka consumer configuration, auto.offset.reset"),
 };
 
 /// Once after each assignment; at any time for a member that does not record its assignments.
 pub static REBALANCE: Move = Move {
     name: "rebalance",
-    what: "A consumer that is given a partition starts at its group's committed offset",
+    what: "A consumer that is given a partition, by a rebalance or an assign, starts at its group's committed offset",
     ground: Ground::Source("Kafka consumer, offsets and consumer position; consumer groups"),
+};
+
+/// To the offset that an operation names.
+pub static SEEK: Move = Move {
+    name: "seek",
+    what: "A consumer continues at the offset that its application asks for",
+    ground: Ground::Source("Kafka consumer, seek"),
+};
+
+/// After [`Destination::Anywhere`].
+pub static NEW_POSITION: Move = Move {
+    name: "new-position",
+    what: "Each consumer has its own position, so a client that restarts, replaces or moves its consumer may continue anywhere",
+    ground: Ground::Source("Kafka consumer, offsets and consumer position"),
+};
+
+/// After [`Destination::Earlier`].
+pub static REWIND: Move = Move {
+    name: "rewind",
+    what: "After an operation that did not succeed, an application may move its consumer back to read the records again",
+    ground: Ground::Source("librdkafka, examples/transactions.c; Kafka consumer, seek"),
+};
+
+/// For the records of a poll whose operation is not ok.
+pub static POSITION_KEPT: Move = Move {
+    name: "position-kept",
+    what: "A consumer advances past the records that it returns, and an abort or a failure afterwards does not move it back",
+    ground: Ground::Source("Kafka consumer, offsets and consumer position"),
+};
+
+/// After [`Destination::Later`].
+pub static UNANSWERED_POLL: Move = Move {
+    name: "unanswered-poll",
+    what: "A poll whose outcome is unknown may have returned records, and advanced its consumer past them",
+    ground: Ground::Source("Kafka consumer, offsets and consumer position"),
+};
+
+/// For a transaction that was aborted, or that the poll is part of.
+pub static UNCOMMITTED_READ: Move = Move {
+    name: "uncommitted-read",
+    what: "A read_uncommitted consumer receives the records of open and of aborted transactions",
+    ground: Ground::Source("Kafka consumer configuration, isolation.level"),
 };
 
 /// Forwards, between polls.
@@ -129,6 +173,7 @@ impl<'a> Model<'a> {
             at: None,
             restart: Some(Restart::by_application(0)),
             may_go_back: false,
+            may_go_on: false,
             hold: Hold::New,
             hides: None,
             assigned: (0, 0),
@@ -148,7 +193,8 @@ impl<'a> Model<'a> {
             Outcome::Unknown => Destination::Anywhere,
             Outcome::Fail => return,
         };
-        if reader.at.is_none() && reader.hold != Hold::Adrift {
+        let was = reader.at;
+        if was.is_none() && reader.hold != Hold::Adrift {
             reader.deleted = known.deleted.before(since);
         }
         match to {
@@ -160,6 +206,7 @@ impl<'a> Model<'a> {
             }
             Destination::Elsewhere => (reader.at, reader.hold) = (None, Hold::Excluded),
             Destination::Earlier => reader.may_go_back = true,
+            Destination::Later => reader.may_go_on = true,
             Destination::Anywhere => (reader.hold, reader.hides) = (Hold::Adrift, None),
             Destination::Beginning | Destination::Offset(_) => {
                 let offset = if let Destination::Offset(offset) = to { offset } else { 0 };
@@ -170,11 +217,15 @@ impl<'a> Model<'a> {
                 }
                 (reader.at, reader.end) = (Some(offset), visible);
                 reader.hold = if reader.hold == Hold::Owned { Hold::Owned } else { Hold::Open };
+                if was.is_some_and(|was| was != offset) {
+                    self.make(&SEEK);
+                }
             }
         }
         match to {
             Destination::Elsewhere | Destination::Earlier => {}
             Destination::Anywhere => self.hold(by.process, consumer, 0, Offset::MAX),
+            Destination::Later => self.hold(by.process, consumer, was.unwrap_or(0), Offset::MAX),
             Destination::Beginning => self.hold(by.process, consumer, 0, 0),
             Destination::Offset(offset) => self.hold(by.process, consumer, offset, offset),
             Destination::Group if !consumer.is_silent => {}
@@ -227,6 +278,9 @@ impl<'a> Model<'a> {
             reader.assigned.1 = assigned.1;
         }
         self.admit(poll, records)?;
+        if poll.outcome != Outcome::Ok && !records.is_empty() {
+            self.make(&POSITION_KEPT);
+        }
         for (place, record) in records.iter().enumerate() {
             self.receive(poll, consumer, record, place == 0 || is_shaken)?;
             let reader = self.reader(poll.process);
@@ -270,24 +324,27 @@ impl<'a> Model<'a> {
         let entry = there.filter(|entry| entry.value == record.value);
         let wrong = |why| Impossible::at(record.offset, why);
         let entry = entry.ok_or(wrong("the log holds another record"))?;
+        let uncommitted = self.transaction_of(&entry).and_then(|writer| {
+            let aborted = (self.outcome(writer) == Outcome::Fail)
+                .then_some("the record's transaction was aborted");
+            aborted.or((writer.transaction == poll.transaction)
+                .then_some("the record's transaction was still open"))
+        });
         if by.isolation == IsolationLevel::ReadCommitted {
-            if let Some(writer) = self.transaction_of(&entry) {
-                if self.outcome(writer) == Outcome::Fail {
-                    return Err(wrong("the record's transaction was aborted"));
-                }
-                if writer.transaction == poll.transaction {
-                    return Err(wrong("the record's transaction was still open"));
-                }
+            if let Some(why) = uncommitted {
+                return Err(wrong(why));
             }
             entry.write.map_or(Ok(()), |id| self.end_transaction(id))?;
             self.log.settle(self.now, next);
+        } else if uncommitted.is_some() {
+            self.make(&UNCOMMITTED_READ);
         }
         if record.offset < self.reader(poll.process).deleted {
             return Err(wrong("the record was deleted before the consumer got the partition"));
         }
         self.arrive(poll, by, record.offset, begins)?;
         let reader = self.reader(poll.process);
-        (reader.at, reader.may_go_back) = (Some(next), false);
+        (reader.at, reader.may_go_back, reader.may_go_on) = (Some(next), false, false);
         reader.hold = if reader.hold == Hold::Adrift { Hold::Open } else { reader.hold };
         self.advance(poll.process, by, next);
         Ok(())
@@ -310,12 +367,22 @@ impl<'a> Model<'a> {
         } else {
             2
         }];
-        let is_adrift = reader.hold == Hold::Adrift
-            || (reader.may_go_back && reader.at.is_none_or(|at| to < at));
+        let drifts = [
+            (&NEW_POSITION, reader.hold == Hold::Adrift),
+            (&REWIND, reader.may_go_back && reader.at.is_none_or(|at| to < at)),
+            (&UNANSWERED_POLL, reader.may_go_on && is_ahead),
+        ];
+        let drift = drifts.into_iter().find_map(|(by, applies)| applies.then_some(by));
         let free = self.starts(&reader, consumer, to, sure).into_iter().find(Start::is_free);
         let start = match free {
             Some(start) => start,
-            None if is_adrift || self.make_any(unrecorded).is_some() => Start::Own(to),
+            None if self
+                .make_any(drift.as_slice())
+                .or_else(|| self.make_any(unrecorded))
+                .is_some() =>
+            {
+                Start::Own(to)
+            }
             None => {
                 let all = self.starts(&reader, consumer, to, any);
                 let astray = Impossible::at(to, "nothing can have moved the consumer there");

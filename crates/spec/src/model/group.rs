@@ -73,7 +73,7 @@ impl Source<'_> {
 /// Any position since its last commit, also before the poll that reaches it has returned, until a later owner of the partition has started or committed.
 pub static AUTO_COMMIT: Move = Move {
     name: "auto-commit",
-    what: "A consumer commits its position in the background, also one to which it was reset or moved",
+    what: "A consumer commits its position, in the background or in a commit that names no offsets, even after it was reset or moved back",
     ground: Ground::Source(
         "Kafka consumer configuration, enable.auto.commit; SubscriptionState.allConsumed",
     ),
@@ -82,7 +82,7 @@ pub static AUTO_COMMIT: Move = Move {
 /// From its invocation on, and again if its client retries it.
 pub static LATE_COMMIT: Move = Move {
     name: "late-commit",
-    what: "A commit without an answer may have been stored, or may be stored later",
+    what: "A commit whose effect is not known may have been stored, or may be stored later",
     ground: Ground::Source("Kafka design, message delivery semantics"),
 };
 

@@ -115,7 +115,7 @@ impl Log {
 /// A write may be appended from its invocation on, unless it was refused.
 pub static LATE_WRITE: Move = Move {
     name: "late-write",
-    what: "A send without an answer may have been written, or may be written later",
+    what: "A send without an answer, or with an error that leaves its outcome unknown, may have been written, or may be written later",
     ground: Ground::Source("Kafka design, message delivery semantics"),
 };
 
@@ -126,6 +126,20 @@ pub static RETRY: Move = Move {
     ground: Ground::Source(
         "Kafka design, message delivery semantics; producer configuration, retries",
     ),
+};
+
+/// For the records that were acknowledged.
+pub static PARTIAL_SEND: Move = Move {
+    name: "partial-send",
+    what: "Outside a transaction, some of the records that are sent together may be written although others are refused",
+    ground: Ground::Source("Kafka protocol, ProduceResponse"),
+};
+
+/// For a producer that may be [forgotten](crate::trace::Producer::forgotten).
+pub static PRODUCER_EXPIRY: Move = Move {
+    name: "producer-expiry",
+    what: "A broker forgets a producer whose last record is older than producer.id.expiration.ms, and then writes its retry again",
+    ground: Ground::Source("Kafka broker configuration, producer.id.expiration.ms"),
 };
 
 /// An acknowledgement that is not durable does not bind the committed log.
@@ -305,9 +319,12 @@ impl Model<'_> {
             Origin::Sent(id) => {
                 let sent = &self.known.writes[id];
                 let is_elsewhere = matches!(sent.write.ack, Ack::At(told) if told != offset);
+                let has_failed = sent.operation.outcome == Outcome::Fail;
                 if self.log.copies[id] > 0 || is_elsewhere {
-                    self.make(&RETRY);
-                } else if sent.write.ack == Ack::None {
+                    self.make(if sent.producer.is_forgotten { &PRODUCER_EXPIRY } else { &RETRY });
+                } else if has_failed && sent.operation.transaction.is_none() {
+                    self.make(&PARTIAL_SEND);
+                } else if !has_failed && sent.write.ack == Ack::None {
                     self.make(&LATE_WRITE);
                 }
                 if self.log.copies[id] == 0 {

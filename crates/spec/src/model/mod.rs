@@ -82,6 +82,13 @@ pub static FORMER_LEADER: Move = Move {
     ground: Ground::Source("Kafka design, replication"),
 };
 
+/// For records that a leader alone has acknowledged.
+pub static HIGH_WATERMARK: Move = Move {
+    name: "high-watermark",
+    what: "The end of a log is what every in-sync replica has, and an acknowledgement that is not durable does not promise that",
+    ground: Ground::Source("Kafka consumer, endOffsets; producer configuration, acks"),
+};
+
 /// Markers follow a transaction's end at any later time.
 pub static LAST_STABLE_OFFSET: Move = Move {
     name: "last-stable-offset",
@@ -167,6 +174,8 @@ impl Model<'_> {
             self.make(&FORMER_LEADER);
         } else if end < self.least_end(query.invoked, ReadUncommitted) {
             self.make(&LAST_STABLE_OFFSET);
+        } else if end < self.known.told.before(query.invoked) {
+            self.make(&HIGH_WATERMARK);
         }
         // The last stable offset is never below the log's start, even if an open transaction began there.
         if isolation == ReadCommitted && self.cut_beyond(end.saturating_sub(1)).is_none() {

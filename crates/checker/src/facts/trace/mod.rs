@@ -8,8 +8,9 @@ mod producers;
 
 use self::consumers::Consumers;
 use self::producers::Producers;
+pub(crate) use self::producers::may_be_forgotten;
 use super::Context;
-use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
+use crate::observations::{Field, HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::{Claim, KeyId, Kind, Process};
 use perjury_spec::trace::Destination;
@@ -162,6 +163,24 @@ fn note_older_records(ctx: &Context<'_>, partition: &mut Partition) {
     }
 }
 
+/// How the operation whose last row this is ended. Some errors say nothing of whether it took effect, although a recorder calls them failures.
+pub(crate) fn outcome(ctx: &Context<'_>, row: usize) -> Outcome {
+    let (history, promises) = (ctx.history, ctx.promises);
+    // A recorder whose failures are definite says when a commit was invoked.
+    let may_commit = || {
+        promises.atomic(history.f(row))
+            && (!history.claims.has(Claim::DefiniteFailures)
+                || history.says_at(row, Field::CommitAt))
+    };
+    let leaves_open =
+        |error| promises.leaves_open(error) || (may_commit() && error.leaves_commit_open());
+    match history.kind(row) {
+        Kind::Ok => Outcome::Ok,
+        Kind::Fail if !history.error(row).is_some_and(leaves_open) => Outcome::Fail,
+        _ => Outcome::Unknown,
+    }
+}
+
 impl Traces<'_> {
     /// The operation whose last row this is, with a request. One without an invocation may have begun at any time.
     fn operation(&self, row: usize, request: Request) -> Operation {
@@ -169,10 +188,6 @@ impl Traces<'_> {
         let is_open = history.kind(row) == Kind::Invoke;
         let is_atomic = matches!(history.op(row), Op::Send | Op::Poll | Op::Txn)
             && promises.atomic(history.f(row));
-        let leaves_open =
-            |error| promises.leaves_open(error) || (is_atomic && error.leaves_commit_open());
-        let is_definite = history.claims.has(Claim::DefiniteFailures)
-            || !history.error(row).is_some_and(leaves_open);
         Operation {
             process: if let Some(Process::Client(process)) = history.process(row) {
                 process
@@ -181,11 +196,7 @@ impl Traces<'_> {
             },
             invoked: if is_open { row } else { history.pair(row).unwrap_or_default() },
             completed: (!is_open).then_some(row),
-            outcome: match history.kind(row) {
-                Kind::Ok => Outcome::Ok,
-                Kind::Fail if is_definite => Outcome::Fail,
-                _ => Outcome::Unknown,
-            },
+            outcome: outcome(self.ctx, row),
             transaction: is_atomic.then_some(row),
             request,
         }
