@@ -217,7 +217,10 @@ pub(crate) fn note_options(header: &Header) {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
     let budgets = args.budget.iter().map(|pair| format!("--budget={pair}"));
-    let (mut check_config, known) = (args.check_config.check_config(budgets)?, args.known.read()?);
+    let mut check_config = args.check_config.check_config(budgets)?;
+    // With --memory the command may begin again, and would then find a pipe empty.
+    let is_read_last = args.memory.bytes().is_some() && args.known.is_pipe();
+    let known = (!is_read_last).then(|| args.known.read()).transpose()?;
     if args.spark.is_some() {
         return Err(spark::submit(&args.paths));
     }
@@ -267,6 +270,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         &next(args, &given, &check_config),
         timings,
     )?;
+    let known = known.map_or_else(|| args.known.read(), Ok)?;
     let verdict = known.of_report(&report, header.cluster["driver"].as_str());
     Ok(args.fail_on.code(verdict, &report))
 }

@@ -79,3 +79,17 @@ fn a_full_disk_is_named_and_leaves_no_files() {
     assert!(stderr(&output).contains("no room on disk"), "{}", stderr(&output));
     assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
+
+#[test]
+fn known_findings_from_a_pipe_outlast_a_check_that_begins_again() {
+    let place = tempfile::tempdir().unwrap();
+    let run = place.path().join("run");
+    generate(&run, &["--segments=500"]);
+    let script =
+        "echo 'kafka duplicate' | \"$0\" check --shards=2 --memory=8MiB --known=/dev/stdin \"$1\"";
+    let said = stderr(&ended(
+        Command::new("sh").args(["-c", script, env!("CARGO_BIN_EXE_perjury")]).arg(run),
+    ));
+    // Findings are called new only beside a list.
+    assert!(said.contains("begins again") && said.contains("new     "), "{said}");
+}
