@@ -163,7 +163,7 @@ fn read_committed(partition: &Partition, lacks: &BTreeSet<Claim>) -> Fates {
 mod tests {
     use super::*;
     use crate::moves::{self, Ground};
-    use crate::{Plant, generate};
+    use crate::{Plant, Rare, generate, generate_with};
 
     const BUDGET: u64 = 2_000_000;
 
@@ -172,7 +172,8 @@ mod tests {
         let mut used = BTreeSet::new();
         let mut wrong = Vec::new();
         for seed in 0..2_500 {
-            match decide(&generate(seed).trace, BUDGET) {
+            let rare = Rare { lost_answers: seed % 7 == 0, ..generate(seed).features.rare };
+            match decide(&generate_with(seed, rare).trace, BUDGET) {
                 Decision::Legal(moves) => used.extend(moves),
                 other => wrong.push(format!("seed {seed}: {other:?}")),
             }
@@ -181,20 +182,8 @@ mod tests {
         let is_unused =
             |one: &&&Move| matches!(one.ground, Ground::Source(_)) && !used.contains(**one);
         let unused: Vec<&str> = moves::ALL.iter().filter(is_unused).map(|one| one.name).collect();
-        // The tests of `Slice` have these.
-        assert_eq!(
-            unused,
-            [
-                "partial-send",
-                "producer-expiry",
-                "new-position",
-                "rewind",
-                "position-kept",
-                "unanswered-poll",
-                "pending-offsets",
-                "offsets-expire"
-            ]
-        );
+        // The cluster has no time for offsets to expire. The tests of `Slice` have that.
+        assert_eq!(unused, ["offsets-expire"]);
     }
 
     #[test]

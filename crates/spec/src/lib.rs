@@ -31,7 +31,7 @@ mod slice;
 pub mod trace;
 
 pub use decide::{Decision, Refutation, decide, refute};
-pub use generate::{Features, Generated, Omission, Plant, generate};
+pub use generate::{Features, Generated, Omission, Plant, Rare, generate, generate_with};
 pub use moves::Move;
 pub use slice::Slice;
 pub use trace::Trace;

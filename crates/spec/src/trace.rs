@@ -166,7 +166,12 @@ impl Producer {
     /// The same one, if brokers may have forgotten its sequence numbers.
     #[must_use]
     pub fn forgotten(self) -> Self {
-        Producer { repeats: true, is_forgotten: self.is_forgotten || !self.repeats, ..self }
+        Producer {
+            repeats: true,
+            ordered: false,
+            is_forgotten: self.is_forgotten || !self.repeats,
+            ..self
+        }
     }
 }
 

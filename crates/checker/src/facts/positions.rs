@@ -166,12 +166,18 @@ fn landing(index: &Index<'_>, jump: &Jump) -> Option<u32> {
     jump.to.1.map(|offset| key.index_from(offset)).or_else(first)
 }
 
+/// Whether the operation that ended in this row may have polled records that it does not list.
+pub(super) fn is_unanswered(history: &Recording<'_>, row: usize) -> bool {
+    let is_open = |mop| matches!(mop, MopRef::Poll(None));
+    history.kind(row) == Kind::Info
+        && reads_count(history.f(row))
+        && (history.mops(row).next().is_none() || history.mops(row).any(is_open))
+}
+
 /// How the failed or indeterminate operation in this row may have received what a jump skips.
 fn read_on(index: &Index<'_>, row: usize, jump: &Jump) -> Option<Between> {
     let (history, key) = (index.history, index.key(jump.key));
-    let is_open = |mop| matches!(mop, MopRef::Poll(None));
-    let is_untold = history.mops(row).next().is_none() || history.mops(row).any(is_open);
-    if history.kind(row) == Kind::Info && is_untold {
+    if is_unanswered(history, row) {
         return Some(Between::UnansweredPoll);
     }
     let own = history.polled(row).filter(|group| group.key == jump.key);

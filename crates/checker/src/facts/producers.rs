@@ -72,13 +72,31 @@ impl Promises {
 
     /// Whether each send of this operation leaves at most one record.
     pub(crate) fn writes_once(&self, history: &Recording<'_>, row: usize) -> bool {
+        self.is_set_to_write_once(history, row) && !self.may_be_forgotten(history, row)
+    }
+
+    /// Whether a broker may have forgotten the producer of an operation while that was still sending.
+    pub(crate) fn may_be_forgotten(&self, history: &Recording<'_>, row: usize) -> bool {
+        /// How far the clocks of producers and brokers may be apart.
+        const CLOCKS_MS: u64 = 1_000;
+        let Some(kept) = self.forgets_producers() else { return false };
+        let times = history.time(row).zip(history.pair(row).and_then(|other| history.time(other)));
+        times.is_none_or(|(one, other)| {
+            one.abs_diff(other) / 1_000_000 + CLOCKS_MS >= kept.unsigned_abs()
+        })
+    }
+
+    /// Whether the producer of an operation is idempotent, or does not retry.
+    pub(super) fn is_set_to_write_once(&self, history: &Recording<'_>, row: usize) -> bool {
         self.is_idempotent_at(history, row)
             || (!self.producers.resend && history.settings(row).or(&self.config).retries == Some(0))
     }
 
     /// Whether the send of some operation may leave several records.
     pub(crate) fn may_copy(&self) -> bool {
-        self.producers.differ || !(self.producers.is_idempotent_by_default || self.sends_once())
+        self.producers.differ
+            || self.forgets_producers().is_some()
+            || !(self.producers.is_idempotent_by_default || self.sends_once())
     }
 
     /// Adopts the weakest settings of the producers of these operations.

@@ -28,6 +28,7 @@ use perjury_history::Claim;
 use perjury_history::{
     Acks, Configuration, F, IsolationLevel, KeyId, OpError, Process, Scalar, SubVia,
 };
+use perjury_spec::moves::PRODUCER_EXPIRY;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -78,8 +79,7 @@ pub(crate) struct Promises {
 /// The source to cite for the presence of transactions, if the configuration does not say that every operation is one.
 const IDS: &str = "transactional ids in the history";
 
-/// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
-pub(crate) const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
+const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
                                     configuration, max.in.flight.requests.per.connection).";
 
 /// The data that faults may have destroyed in the nodes' storage.
@@ -333,7 +333,9 @@ impl Promises {
 
     /// Whether records that one producer has in flight together are written in the order in which they were sent.
     pub(crate) fn keeps_order(&self) -> bool {
-        self.is_idempotent() || self.config.max_in_flight == Some(1) || self.sends_once()
+        (self.is_idempotent() && self.forgets_producers().is_none())
+            || self.config.max_in_flight == Some(1)
+            || self.sends_once()
     }
 
     /// After how many milliseconds brokers forget a producer, if it may still be sending a record then.
@@ -341,6 +343,11 @@ impl Promises {
         // Kafka's default is two minutes.
         let tried = self.config.delivery_timeout_ms.unwrap_or(120_000);
         Some(self.keeps_producers()).filter(|kept| kept.unsigned_abs() < tried)
+    }
+
+    /// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
+    pub(crate) fn overtaking(&self) -> String {
+        if self.is_idempotent() { PRODUCER_EXPIRY.rule() } else { OVERTAKES.into() }
     }
 
     /// For how many milliseconds brokers remember an idle producer: a day by default.

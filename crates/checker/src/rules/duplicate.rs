@@ -80,7 +80,6 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
     let is_new = |read: usize| sends.first().is_some_and(|sent| *sent < read);
     (1..copies(key, slot)).contains(&sends.len())
         && !key.was_sent_unplaced(slot)
-        && ctx.promises.forgets_producers().is_none()
         && (key.has_older(slot) || key.first_read(slot).is_none_or(is_new))
         && sends.iter().all(is_promised)
 }
@@ -93,7 +92,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot)).unwrap_or_default();
-            let excuse = writes::copy(ctx, (key.sent_at(slot), key.writer(slot)));
+            let excuse = sender.and_then(|row| writes::copy(ctx, row));
             // What explains a sequence number in a dump explains the copies from there on.
             let excuse = excuse.or_else(|| {
                 let (name, last) = (ctx.key(id), key.offset_at(key.first_and_last(slot)?.1));

@@ -3,7 +3,6 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::promises::OVERTAKES;
 use crate::facts::retention::retention;
 use crate::facts::tally::Need;
 use crate::facts::tally::{Excuse, Tally};
@@ -143,8 +142,9 @@ pub(super) fn sends(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
 fn overtaken(ctx: &Context<'_>, jump: &Jump) -> Option<Excuse> {
     let (key, before) = (ctx.index.key(jump.key), jump.before as usize);
     let is_in_flight = ctx.invoked(jump.row as usize).is_some_and(|invoked| invoked < before);
-    if is_in_flight && !ctx.promises.of_case(ctx.history, None, &[before]).keeps_order() {
-        Some(Excuse::allowed(OVERTAKES))
+    let promises = ctx.promises.of_case(ctx.history, None, &[before]);
+    if is_in_flight && !promises.keeps_order() {
+        Some(Excuse::allowed(promises.overtaking()))
     } else if is_in_flight && jump.before != jump.row && !ctx.history.claims.has(Claim::SendOrder) {
         Some(Excuse::unspecified(CONCURRENT))
     } else if !key.was_sent(jump.from.0, Kind::Ok) {

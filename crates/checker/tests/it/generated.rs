@@ -6,7 +6,7 @@
 use perjury_checker::{Options, Report, Verdict, check};
 use perjury_history::{ReadOptions, jsonl};
 use perjury_spec::moves::FORMER_LEADER;
-use perjury_spec::{Decision, Omission, Plant, decide, generate};
+use perjury_spec::{Decision, Generated, Omission, Plant, Rare, decide, generate, generate_with};
 use std::collections::BTreeMap;
 
 pub(crate) fn seeds() -> std::ops::Range<u64> {
@@ -15,10 +15,15 @@ pub(crate) fn seeds() -> std::ops::Range<u64> {
 
 /// Seeds beyond those of CI whose histories have a copy that compaction removed, a value that an earlier part sent too, a transaction that
 /// an earlier part aborted, or an automatic commit that only a slow look-up or one after a reset shows.
-const RARE: [u64; 13] = [
+const KEPT: [u64; 13] = [
     1_107, 4_647, 4_833, 7_947, 17_325, 18_909, 28_836, 30_722, 57_111, 68_701, 79_613, 89_036,
     90_072,
 ];
+
+fn legal_histories() -> impl Iterator<Item = (u64, Generated)> {
+    let kept = KEPT.map(|seed| (seed, generate_with(seed, Rare::default())));
+    seeds().map(|seed| (seed, generate(seed))).chain(kept)
+}
 
 fn judge(text: &str) -> Report {
     let history = jsonl::read(text.as_bytes(), "generated", &ReadOptions::default());
@@ -57,8 +62,7 @@ impl Wrong {
 #[test]
 fn a_complete_legal_history_is_valid() {
     let mut wrong = Wrong::default();
-    for seed in seeds().chain(RARE) {
-        let legal = generate(seed);
+    for (seed, legal) in legal_histories() {
         let text = if seed % 2 == 0 { legal.jsonl_with_claims() } else { legal.jsonl() };
         let report = judge(&text);
         if report.verdict != Verdict::Valid {
@@ -71,12 +75,26 @@ fn a_complete_legal_history_is_valid() {
 #[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();
-    for seed in seeds().chain(RARE) {
+    for (seed, legal) in legal_histories() {
         let omission = Omission::ALL[usize::try_from(seed).unwrap() % Omission::ALL.len()];
-        let text = generate(seed).jsonl_without(omission, seed);
+        let text = legal.jsonl_without(omission, seed);
         let report = judge(&text);
         if report.verdict == Verdict::Invalid {
             wrong.add(&format!("{omission:?}"), seed, &text, &report);
+        }
+    }
+    assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
+}
+
+#[test]
+fn a_process_that_polls_on_after_a_lost_answer_is_not_accused() {
+    let mut wrong = Wrong::default();
+    let rare = Rare { lost_answers: true, ..Rare::default() };
+    for seed in seeds().step_by(5) {
+        let text = generate_with(seed, rare).jsonl();
+        let report = judge(&text);
+        if report.verdict == Verdict::Invalid {
+            wrong.add("unanswered", seed, &text, &report);
         }
     }
     assert_eq!(wrong.count(), 0, "\n{}", wrong.list());

@@ -5,6 +5,7 @@ use super::{Call, World};
 use crate::trace::{
     Change, Consumer, Destination, Leader, Operation, Outcome, Request, Reset, Row,
 };
+use perjury_history::IsolationLevel::ReadCommitted;
 use serde_json::{Map, Value, json};
 
 /// The one group.
@@ -16,28 +17,36 @@ pub(super) struct Coordinator {
     committed: Vec<Option<usize>>,
     /// A commit whose client gave up: its generation, partition and offset.
     late: Option<(u32, usize, usize)>,
+    /// The partitions and offsets of committed transactions whose markers are outstanding.
+    pending: Vec<(usize, usize)>,
 }
 
 impl Coordinator {
     pub(super) fn new(partitions: usize) -> Self {
         let (owners, committed) = (vec![None; partitions], vec![None; partitions]);
-        Coordinator { generation: 0, owners, committed, late: None }
+        Coordinator { generation: 0, owners, committed, late: None, pending: Vec::new() }
+    }
+
+    fn write_markers(&mut self) {
+        for (at, offset) in self.pending.drain(..) {
+            self.committed[at] = Some(offset);
+        }
     }
 }
 
 /// What an operation did: its outcome, and its requests by partition.
-type Done = (Outcome, Call, Vec<(usize, Request)>);
+pub(super) type Done = (Outcome, Call, Vec<(usize, Request)>);
 
 #[derive(Debug, Clone)]
 pub(super) struct Client {
-    process: u32,
-    consumer: Consumer,
-    subscribes: bool,
+    pub(super) process: u32,
+    pub(super) consumer: Consumer,
+    pub(super) subscribes: bool,
     has_begun: bool,
     /// The generation that it believes to be the current one.
     generation: u32,
     /// For each partition that it has, its position if it has one.
-    positions: Vec<Option<Option<usize>>>,
+    pub(super) positions: Vec<Option<Option<usize>>>,
     /// The invocation of its operation in progress, and the answer once there is one.
     pending: Option<(Row, Option<Done>)>,
 }
@@ -90,21 +99,39 @@ impl World {
             call.fields.insert("isolation_level".into(), json!(client.consumer.isolation));
         }
         call.fields.extend(client.subscribes.then(|| ("group".to_owned(), json!("g"))));
-        self.record((client.process, invoked), (outcome, None), call, shares);
-        if outcome == Outcome::Unknown {
-            let role = (client.consumer, client.subscribes);
-            self.clients[who] = Client::new(self.process(), role, self.partitions.len());
-            // Its successor is a new member.
-            self.coordinator
-                .owners
-                .iter_mut()
-                .filter(|owner| **owner == Some(who))
-                .for_each(|owner| *owner = None);
+        let is_commit = matches!(shares[..], [(_, Request::Commit(..))]);
+        let transaction = (call.f == "txn").then_some(invoked);
+        self.record((client.process, invoked), (outcome, transaction), call, shares);
+        if is_commit && outcome == Outcome::Unknown {
+            let process = self.process();
+            self.replace(who, process);
         }
+    }
+
+    /// A client gives way to one with a new consumer.
+    pub(super) fn replace(&mut self, who: usize, process: u32) {
+        let client = &self.clients[who];
+        let role = (client.consumer, client.subscribes);
+        self.clients[who] = Client::new(process, role, self.partitions.len());
+        // Its successor is a new member.
+        self.coordinator
+            .owners
+            .iter_mut()
+            .filter(|owner| **owner == Some(who))
+            .for_each(|owner| *owner = None);
     }
 
     fn perform(&mut self, who: usize) -> Done {
         let client = self.clients[who].clone();
+        if client.has_begun
+            && let Some(done) = self.mishap(who)
+        {
+            return done;
+        }
+        // Only such a client waits for the offsets of transactions.
+        if client.consumer.isolation == ReadCommitted {
+            self.coordinator.write_markers();
+        }
         let at = self.below(self.partitions.len());
         let position = client.positions[at];
         match self.below(16) {
@@ -170,7 +197,7 @@ impl World {
         (Outcome::Ok, Call::new("assign", fields), shares)
     }
 
-    fn poll(&mut self, who: usize) -> Done {
+    pub(super) fn poll(&mut self, who: usize) -> Done {
         let mut call = Call::new("poll", json!({}));
         let mut changes = vec![Vec::new(); self.partitions.len()];
         let is_behind = self.clients[who].generation != self.coordinator.generation;
@@ -225,11 +252,19 @@ impl World {
         let client = self.clients[who].clone();
         let position = client.positions[at].flatten().unwrap_or_default();
         let mut call = Call::new("commit", json!({"generation": client.generation}));
-        let outcome = if self.one_in(5) {
+        let is_transaction = self.features.rare.transactional_offsets;
+        if is_transaction {
+            call.f = "txn";
+            call.fields.insert("offsets".into(), json!({format!("t-{at}"): position}));
+        }
+        let outcome = if !is_transaction && self.one_in(5) {
             self.coordinator.late = Some((client.generation, at, position));
             Outcome::Unknown
         } else if client.generation == self.coordinator.generation {
-            self.coordinator.committed[at] = Some(position);
+            self.coordinator.pending.push((at, position));
+            if !is_transaction {
+                self.coordinator.write_markers();
+            }
             Outcome::Ok
         } else {
             call.answer.insert("error".into(), json!({"code": "ILLEGAL_GENERATION"}));
@@ -238,9 +273,10 @@ impl World {
         (outcome, call, vec![(at, Request::Commit(client.consumer.group, offset(position)))])
     }
 
-    /// One step of the coordinator: a late commit arrives, members commit by themselves, or a generation begins.
+    /// One step of the coordinator: markers or a late commit arrive, members commit by themselves, or a generation begins.
     pub(super) fn coordinate(&mut self) {
         let group = &mut self.coordinator;
+        group.write_markers();
         if let Some((_, at, offset)) = group.late.take().filter(|late| late.0 == group.generation) {
             group.committed[at] = Some(offset);
         }

@@ -41,10 +41,43 @@ pub struct Features {
     pub seeks: bool,
     /// Whether replicas that are out of sync may become leader.
     pub unclean: bool,
+    /// What few histories have.
+    pub rare: Rare,
+}
+
+/// The features that few histories have. The default is none of them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Rare {
+    /// Whether brokers refuse some of the records that are sent together.
+    pub partial_sends: bool,
+    /// Whether brokers forget producers at once. That needs a history without transactional producers.
+    pub forgetful: bool,
+    /// Whether a process may restart, and go on with a new consumer.
+    pub restarts: bool,
+    /// Whether a process may go on after a poll without an answer. The format forbids that, so no seed has it by itself.
+    pub lost_answers: bool,
+    /// Whether consumers poll in transactions that abort.
+    pub aborted_reads: bool,
+    /// Whether members that do not commit automatically commit in transactions.
+    pub transactional_offsets: bool,
+}
+
+impl Rare {
+    pub(super) fn random(random: &mut ChaCha8Rng) -> Self {
+        let mut one_in = |times: u32| random.random_ratio(1, times);
+        Rare {
+            partial_sends: one_in(6),
+            forgetful: one_in(6),
+            restarts: one_in(6),
+            lost_answers: false,
+            aborted_reads: one_in(6),
+            transactional_offsets: one_in(3),
+        }
+    }
 }
 
 impl Features {
-    pub(super) fn random(random: &mut ChaCha8Rng) -> Self {
+    pub(super) fn random(random: &mut ChaCha8Rng, mut rare: Rare) -> Self {
         let mut below = |bound: usize| random.random_range(0..bound);
         let levels = [IsolationLevel::ReadCommitted, IsolationLevel::ReadUncommitted];
         let isolation = levels[usize::from(below(4) == 0)];
@@ -61,7 +94,9 @@ impl Features {
                 _ => (Producer { acks: [Acks::None, Acks::Leader][below(2)], ..plain }, false),
             }
         });
-        let producers = producers.collect();
+        let producers: Vec<(Producer, bool)> = producers.collect();
+        rare.forgetful &= producers.iter().all(|(_, is_transactional)| !is_transactional);
+        rare.transactional_offsets &= !auto_commit;
         let has_group = below(2) == 0;
         let consumers = (0..=below(3)).map(|_| {
             let subscribes = has_group && below(4) > 0;
@@ -84,7 +119,13 @@ impl Features {
             deletions: below(6) == 0,
             seeks: below(3) == 0,
             unclean: below(10) == 0,
+            rare,
         }
+    }
+
+    /// A producer as these brokers treat it.
+    pub(super) fn treated(&self, producer: Producer) -> Producer {
+        if self.rare.forgetful { producer.forgotten() } else { producer }
     }
 
     pub(super) fn topic(&self) -> Topic {

@@ -6,19 +6,20 @@
 mod brokers;
 mod consumers;
 mod features;
+mod mishaps;
 mod omit;
 mod plant;
 mod producers;
 mod render;
 
-pub use features::Features;
+pub use features::{Features, Rare};
 pub use omit::Omission;
 pub use plant::Plant;
 
 use self::brokers::{Replicas, Transactions};
 use self::consumers::{Client, Coordinator};
 use self::producers::Flight;
-use crate::trace::{Operation, Outcome, Partition, Request, Row, Trace, Transaction};
+use crate::trace::{Destination, Operation, Outcome, Partition, Request, Row, Trace, Transaction};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
@@ -54,8 +55,13 @@ impl Call {
 
 /// A legal history that ends with a final read. The seed determines its features and all its steps.
 pub fn generate(seed: u64) -> Generated {
+    generate_with(seed, Rare::random(&mut ChaCha8Rng::seed_from_u64(!seed)))
+}
+
+/// The same with these rare features. A test that keeps a seed names them, so that a new one does not change its history.
+pub fn generate_with(seed: u64, rare: Rare) -> Generated {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let features = Features::random(&mut random);
+    let features = Features::random(&mut random, rare);
     let mut world = World::new(features, random);
     for _ in 0..world.random.random_range(20..160) {
         match world.random.random_range(0..10) {
@@ -151,6 +157,10 @@ impl World {
         let ((process, invoked), (outcome, transaction)) = (of, end);
         let completed = Some(self.next_row());
         for (partition, request) in shares {
+            // These follow from the failure of their operation.
+            let is_certain =
+                matches!(request, Request::Place(_, Destination::Earlier | Destination::Later));
+            let outcome = if is_certain { Outcome::Ok } else { outcome };
             let operation =
                 Operation { process, invoked, completed, outcome, transaction, request };
             self.out.trace.partitions[partition].operations.push(operation);

@@ -41,6 +41,7 @@ impl World {
 
     fn invoke_send(&mut self, who: usize) {
         let (producer, is_transaction) = self.features.producers[who];
+        let producer = self.features.treated(producer);
         // A producer's next transaction waits for the markers of its last.
         for at in (0..self.partitions.len()).filter(|_| is_transaction) {
             self.write_markers(at);
@@ -146,6 +147,9 @@ impl World {
         };
         let delivered = match outcome {
             Outcome::Ok => count,
+            Outcome::Fail if self.features.rare.partial_sends && !flight.is_transaction => {
+                count - 1
+            }
             _ if !flight.is_transaction => 0,
             _ => self.below(count * 3).min(count),
         };
@@ -161,7 +165,7 @@ impl World {
             call.fields.insert("transactional_id".into(), json!(format!("x{}", flight.process)));
             self.transactions
                 .extend((outcome != Outcome::Unknown).then_some((flight.invoked, outcome)));
-        } else if flight.producer.repeats {
+        } else if flight.producer.repeats && !flight.producer.is_forgotten {
             call.fields.insert("acks".into(), json!(flight.producer.acks.to_string()));
             call.fields.insert("idempotence".into(), json!(false));
         }
@@ -218,7 +222,7 @@ impl World {
 
     /// An idempotent producer writes a last record to each partition.
     pub(super) fn last_sends(&mut self) {
-        let (process, producer) = (self.process(), Producer::IDEMPOTENT);
+        let (process, producer) = (self.process(), self.features.treated(Producer::IDEMPOTENT));
         for partition in 0..self.partitions.len() {
             let invoked = self.next_row();
             let mut writes = self.writes(invoked, 1);

@@ -35,7 +35,7 @@ impl Generated {
 
     pub(super) fn header(&self) -> Value {
         let features = &self.features;
-        json!({"perjury": "history", "format": "1.0", "config": {
+        let mut header = json!({"perjury": "history", "format": "1.0", "config": {
             "acks": "all",
             "enable.idempotence": true,
             "isolation.level": features.isolation,
@@ -47,7 +47,11 @@ impl Generated {
             "cleanup.policy": if features.compacted { "compact,delete" } else { "delete" },
             "retention.ms": features.retention.map_or(json!(-1), |rows| json!(rows * ROW_MS)),
             "retention.bytes": if features.tiny { 1 } else { -1 },
-        }})
+        }});
+        if features.rare.forgetful {
+            header["config"]["producer.id.expiration.ms"] = json!(1);
+        }
+        header
     }
 
     pub(super) fn rows(&self) -> Vec<Value> {
@@ -126,6 +130,8 @@ fn question(shares: &Shares<'_>) -> Value {
     match &first.request {
         Request::Send(..) => sends(shares, |_| Ack::None),
         Request::Poll(..) => json!([["poll"]]),
+        Request::Place(_, Destination::Anywhere) => Value::Null,
+        Request::Commit(..) if first.transaction.is_some() => json!([]),
         Request::Place(_, Destination::Offset(offset)) | Request::Commit(_, offset) => {
             json!({key: offset})
         }
@@ -147,6 +153,7 @@ fn answer(shares: &Shares<'_>) -> Value {
             |name: &str, offset: i64| all.entry(key).or_insert(json!({}))[name] = json!(offset);
         match &share.request {
             Request::Send(..) => return sends(shares, |write| write.ack),
+            Request::Place(_, Destination::Earlier) => {}
             Request::Poll(_, _, records) if records.is_empty() => {}
             Request::Poll(_, _, records) => {
                 let records =

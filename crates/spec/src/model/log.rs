@@ -138,8 +138,10 @@ pub static PARTIAL_SEND: Move = Move {
 /// For a producer that may be [forgotten](crate::trace::Producer::forgotten).
 pub static PRODUCER_EXPIRY: Move = Move {
     name: "producer-expiry",
-    what: "A broker forgets a producer whose last record is older than producer.id.expiration.ms, and then writes its retry again",
-    ground: Ground::Source("Kafka broker configuration, producer.id.expiration.ms"),
+    what: "A broker forgets a producer whose last record is older than producer.id.expiration.ms, and then writes a retry again or out of order",
+    ground: Ground::Source(
+        "Kafka broker configuration, producer.id.expiration.ms; ProducerAppendInfo.checkSequence",
+    ),
 };
 
 /// An acknowledgement that is not durable does not bind the committed log.

@@ -3,7 +3,6 @@
 use super::explained;
 use crate::facts::Context;
 use crate::facts::tally::{Excuse, Need};
-use crate::facts::trace::may_be_forgotten;
 use perjury_history::IsolationLevel::{self, ReadCommitted, ReadUncommitted};
 use perjury_spec::Slice;
 use perjury_spec::trace::{Ack, Consumer, Destination, Outcome, Producer, Request, Reset};
@@ -54,11 +53,15 @@ pub(crate) fn own_read(level: IsolationLevel) -> Option<Excuse> {
     explained(slice)
 }
 
-/// The send with this invocation and this completion left two copies. Whether its producer is idempotent at all is the contract's matter.
-pub(crate) fn copy(ctx: &Context<'_>, rows: (Option<usize>, Option<usize>)) -> Option<Excuse> {
+/// The send of this row left two copies. Whether its producer is idempotent at all is the contract's matter.
+pub(crate) fn copy(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
     let (mut slice, producer) = (Slice::default(), Producer::IDEMPOTENT);
     slice.sends(
-        if may_be_forgotten(ctx, rows) { producer.forgotten() } else { producer },
+        if ctx.promises.may_be_forgotten(ctx.history, row) {
+            producer.forgotten()
+        } else {
+            producer
+        },
         0,
         Ack::At(1),
     );

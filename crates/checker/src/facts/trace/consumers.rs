@@ -3,6 +3,7 @@
 use super::{Reading, Traces};
 use crate::facts::Context;
 use crate::facts::expiry::unknown_members;
+use crate::facts::positions::is_unanswered;
 use crate::observations::{
     Field, Op, Recorder, asked_offsets, has_failed, is_confirmed, moves, seeks, sought, unsettles,
 };
@@ -102,6 +103,8 @@ impl Consumers {
         let before = self.met.insert(process, row);
         if (before.is_none() && history.first() > 0) || process.is_none() {
             place(traces, &|_, _| Some(Destination::Anywhere));
+        } else if before.is_some_and(|before| is_unanswered(history, before)) {
+            place(traces, &|_, _| Some(Destination::Later));
         }
         let is_lenient = traces.reading == Reading::Lenient;
         if is_lenient {
@@ -327,7 +330,7 @@ fn place(
     let all = traces.all.iter().filter_map(|(id, (name, _))| Some((*id, to(*id, name)?)));
     for (id, to) in Vec::from_iter(all) {
         let mut operation = traces.operation(row, Request::Place(consumer, to));
-        if matches!(to, Destination::Anywhere | Destination::Earlier) {
+        if matches!(to, Destination::Anywhere | Destination::Earlier | Destination::Later) {
             operation.outcome = Outcome::Ok;
         }
         traces.push(id, operation);

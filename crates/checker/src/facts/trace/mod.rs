@@ -8,7 +8,6 @@ mod producers;
 
 use self::consumers::Consumers;
 use self::producers::Producers;
-pub(crate) use self::producers::may_be_forgotten;
 use super::Context;
 use crate::observations::{Field, HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};

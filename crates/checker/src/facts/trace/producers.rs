@@ -1,7 +1,6 @@
 //! Sends and transactions in the terms of the specification.
 
 use super::Traces;
-use crate::facts::Context;
 use crate::observations::{RecordKey, writes_count};
 use perjury_history::{Acks, KeyId, MopRef, ValueId};
 use perjury_spec::trace::{Ack, Datum, Outcome, Producer, Request, Write};
@@ -101,32 +100,16 @@ impl Producers {
 
 fn producer(traces: &Traces<'_>, row: usize, is_transactional: bool) -> Producer {
     let (history, promises) = (traces.ctx.history, traces.ctx.promises);
-    let repeats = !is_transactional && !promises.writes_once(history, row);
+    let repeats = !is_transactional && !promises.is_set_to_write_once(history, row);
     let producer = Producer {
         acks: promises.acks(history, row).or(promises.config.acks).unwrap_or(Acks::All),
         repeats,
         ordered: !repeats || promises.config.max_in_flight == Some(1),
         is_forgotten: false,
     };
-    let ended = Some(row).filter(|row| history.kind(*row).is_completion());
-    let began = if ended.is_some() { history.pair(row) } else { Some(row) };
-    if !is_transactional && may_be_forgotten(traces.ctx, (began, ended)) {
+    if !is_transactional && promises.may_be_forgotten(history, row) {
         producer.forgotten()
     } else {
         producer
     }
-}
-
-/// Whether a broker may have forgotten a producer between the invocation of its send and the completion, as far as there are such rows.
-pub(crate) fn may_be_forgotten(
-    ctx: &Context<'_>,
-    (began, ended): (Option<usize>, Option<usize>),
-) -> bool {
-    /// How far the clocks of producers and brokers may be apart.
-    const CLOCKS_MS: i64 = 1_000;
-    let Some(kept) = ctx.promises.forgets_producers() else { return false };
-    let began = began.and_then(|row| ctx.history.time(row));
-    let ended = ended.map_or(ctx.around.end, |row| ctx.history.time(row));
-    let tried = began.zip(ended).map(|(began, ended)| ended.saturating_sub(began) / 1_000_000);
-    tried.is_none_or(|ms| ms.saturating_add(CLOCKS_MS) >= kept)
 }

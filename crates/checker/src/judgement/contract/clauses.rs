@@ -2,7 +2,7 @@
 
 use super::Rule;
 use crate::catalogue::{Budget, Clause};
-use crate::facts::promises::{OVERTAKES, Promises};
+use crate::facts::promises::Promises;
 use crate::facts::tally::Need;
 use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
@@ -399,7 +399,7 @@ fn send_order_between(p: &Promises) -> Rule {
 
 fn send_order_within(p: &Promises) -> Rule {
     if !p.keeps_order() {
-        return ruling(Allowed, OVERTAKES);
+        return ruling(Allowed, p.overtaking());
     }
     // With acks=1 records may be lost, and those that stay keep their order.
     let weaker = if p.config.acks == Some(Acks::Leader) { cut(p) } else { weakness(p) };
