@@ -151,6 +151,22 @@ mod tests {
     }
 
     #[test]
+    fn only_a_deletion_after_a_seek_to_the_beginning_resets_a_consumer() {
+        let by = Consumer::new(0, ReadCommitted, Reset::Latest);
+        let (seek, delete) = (Request::Place(by, Destination::Beginning), Request::Delete(Some(1)));
+        let at_the_end = |first: &Request, second: &Request| {
+            moves(|slice| {
+                (0..2).for_each(|offset| slice.holds(offset));
+                slice.then(first.clone());
+                slice.then(second.clone());
+                slice.then(Request::Position(by, 2));
+            })
+        };
+        assert_eq!(at_the_end(&seek, &delete), "reset");
+        assert_eq!(at_the_end(&delete, &seek), "illegal");
+    }
+
+    #[test]
     fn a_failed_operation_leaves_its_consumer_where_it_read_to() {
         let next = |offset| {
             moves(|slice| {

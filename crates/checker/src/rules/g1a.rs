@@ -38,7 +38,7 @@ struct Sends {
     anywhere: usize,
     /// Whether one of the others may have left copies, for lack of idempotence.
     may_be_copied: bool,
-    /// Whether an operation that failed as a whole got an offset for this record.
+    /// Whether an operation that failed as a whole had this record acknowledged.
     is_answered: bool,
 }
 
@@ -70,7 +70,15 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     }
     for row in ctx.index.data_completions() {
         let is_failed = ctx.history.kind(row) == Kind::Fail;
-        let is_divided = is_failed && is_divided(ctx, row);
+        if is_failed && is_divided(ctx, row) {
+            for mop in ctx.history.mops(row) {
+                let MopRef::Send { key, value, done: true, .. } = mop else { continue };
+                let slot = ctx.index.key(key).slot_of(value);
+                if let Some(sends) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
+                    sends.is_answered = true;
+                }
+            }
+        }
         ctx.index.for_each_write(row, |id, slot, offset| {
             let Some(sends) = all.get_mut(&(id, slot)) else { return };
             let is_open = is_failed
@@ -83,7 +91,6 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
                 _ if is_failed => {
                     sends.failed.get_or_insert(row);
                     sends.failed_at.extend(offset.map(|offset| (offset, row)));
-                    sends.is_answered |= offset.is_some() && is_divided;
                 }
                 Some(offset) => sends.others.push(offset),
                 None => sends.anywhere += 1,

@@ -209,7 +209,11 @@ impl<'a> Model<'a> {
             Destination::Later => reader.may_go_on = true,
             Destination::Anywhere => (reader.hold, reader.hides) = (Hold::Adrift, None),
             Destination::Beginning | Destination::Offset(_) => {
-                let offset = if let Destination::Offset(offset) = to { offset } else { 0 };
+                let offset = if let Destination::Offset(offset) = to {
+                    offset
+                } else {
+                    known.deleted.before(since).min(end)
+                };
                 let beyond = Restart { since, asks_group: false, may_reset: true };
                 reader.restart = (offset > end).then_some(beyond);
                 if consumer.is_silent {
