@@ -65,8 +65,8 @@ impl Keys {
     }
 }
 
-/// How many threads should each pass over all rows while other work goes on. Where rows are light, that gets half of the cores.
-pub(crate) fn beside_others(history: &History, threads: usize) -> usize {
+/// How many threads should each pass over all rows. Where rows are light, the pass is most of the work, so it gets half of the cores.
+pub(crate) fn over_all_rows(history: &History, threads: usize) -> usize {
     let is_heavy = history.mops_len() >= history.len() * MOPS_PER_HEAVY_ROW;
     if is_heavy { threads } else { threads.div_ceil(2) }
 }

@@ -11,8 +11,8 @@ use crate::observations::{Field, Observed, Op, Recorder, Recording, reads_count}
 use crate::options::{Contract, Options};
 use perjury_history::Claim;
 use perjury_history::{F, Kind, MopRef, Process};
-use rustc_hash::FxHashSet;
-use std::collections::{BTreeMap, BTreeSet};
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
 
 /// What a process did that may have moved its consumer.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +28,7 @@ enum Event {
 /// These events by process, in row order.
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
-    events: BTreeMap<Process, Vec<(usize, Event)>>,
+    events: FxHashMap<Process, Vec<(usize, Event)>>,
     /// Whether any row names its group, its consumer or the offset that it asks for.
     has_fields: bool,
 }
@@ -52,7 +52,7 @@ impl Positions {
         all.extend(opaque.map(|row| (row, Event::Opaque)));
         all.extend(failures.map(|row| (row, Event::Failure)));
         all.sort_unstable_by_key(|(row, _)| *row);
-        let mut events: BTreeMap<Process, Vec<(usize, Event)>> = BTreeMap::new();
+        let mut events: FxHashMap<Process, Vec<(usize, Event)>> = FxHashMap::default();
         for (row, event) in all {
             if let Some(process) = history.process(row) {
                 events.entry(process).or_default().push((row, event));
@@ -144,7 +144,10 @@ fn was_asked_for(index: &Index<'_>, jump: &Jump) -> bool {
 /// The assignments and subscriptions that reset a consumer's positions.
 fn reassignments(history: &Recording<'_>) -> Vec<(usize, Event)> {
     let always = history.uses_librdkafka();
-    let mut last: BTreeMap<Option<Process>, (&F, Option<String>)> = BTreeMap::new();
+    if !(always || history.says(Field::Group) || history.has(|f| *f == F::Subscribe)) {
+        return Vec::new();
+    }
+    let mut last: FxHashMap<Option<Process>, (&F, Option<String>)> = FxHashMap::default();
     let mut all = Vec::new();
     for row in history.client_rows(|f| matches!(f, F::Assign | F::Subscribe), Kind::is_completion) {
         let (f, group) = (history.f(row), history.group(row));

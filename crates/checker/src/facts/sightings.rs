@@ -1,6 +1,7 @@
 //! The last looks at each log: what the final read returned, and when records that share an offset or a value were last polled.
 
 use super::Context;
+use super::index::kept;
 use super::index::{KeyIndex, Sign, Slot};
 use crate::observations::{reads_count, seeks};
 use perjury_history::{F, Kind, Process, RecordsRef};
@@ -41,6 +42,7 @@ impl Sightings {
         let begin = ctx.around.final_read.as_ref().map(|read| read.begin);
         let has_ambiguous = all.iter().any(|one| !one.ambiguous.is_empty());
         let Some(from) = has_ambiguous.then_some(0).or(begin) else { return all };
+        let mut known = vec![0; ctx.history.stretches_len()];
         let is_meant = |f: &F| reads_count(f) || *f == F::Assign;
         for row in ctx.history.client_rows(is_meant, Kind::is_completion).filter(|row| *row >= from)
         {
@@ -55,7 +57,11 @@ impl Sightings {
             for group in ctx.history.polled(row) {
                 let (own, key) = (&mut all[group.key.index()], ctx.index.key(group.key));
                 if is_final {
-                    own.note_final(key, group, ctx.history.process(row));
+                    own.note_final(
+                        key,
+                        (group, kept(&mut known, group, true)),
+                        ctx.history.process(row),
+                    );
                 }
                 own.note_ambiguous(key, group, Sighting { invoked, row });
             }
@@ -63,18 +69,27 @@ impl Sightings {
         all
     }
 
-    fn note_final(&mut self, key: &KeyIndex, group: RecordsRef<'_>, client: Option<Process>) {
+    /// Other clients of the final read have received the first `noted` records.
+    fn note_final(
+        &mut self,
+        key: &KeyIndex,
+        (group, noted): (RecordsRef<'_>, usize),
+        client: Option<Process>,
+    ) {
         self.returned.resize(key.slots().len(), false);
-        let (mut low, mut high) = self.spans.get(&client).copied().unwrap_or((i64::MAX, i64::MIN));
-        for (offset, value) in group.iter() {
+
+        for (offset, value) in group.iter().skip(noted) {
             if let Some(slot) = key.slot_of_record(offset, value) {
                 self.returned[slot.at()] = true;
             }
-            if let Some(offset) = offset {
-                (low, high) = (low.min(offset), high.max(offset));
-            }
         }
-        self.spans.insert(client, (low, high));
+        let (low, high) = self.spans.entry(client).or_insert((i64::MAX, i64::MIN));
+        let lowest = group
+            .consecutive_from()
+            .or_else(|| group.iter().filter_map(|(offset, _)| offset).min());
+        if let Some((lowest, highest)) = lowest.zip(group.highest()) {
+            (*low, *high) = (lowest.min(*low), highest.max(*high));
+        }
     }
 
     fn note_ambiguous(&mut self, key: &KeyIndex, group: RecordsRef<'_>, now: Sighting) {

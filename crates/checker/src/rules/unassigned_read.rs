@@ -27,7 +27,7 @@ const UNRECORDED: &str =
 #[derive(Debug)]
 enum Holding {
     /// What the assign in this row lists.
-    Listed(usize, Newest),
+    Listed(usize),
     /// What its group gave it.
     Member {
         /// By topic-partition the row of its last move, and whether the member has had it since.
@@ -37,30 +37,6 @@ enum Holding {
     },
     /// Anything.
     Unknown,
-}
-
-/// Those of a list of topic-partitions whose ids are near the highest, as bits. Every poll asks, and a search of the list costs more than all
-/// else in this rule.
-#[derive(Debug, Clone, Copy)]
-struct Newest {
-    highest: u32,
-    bits: u128,
-}
-
-impl Newest {
-    fn of(ascending: &[KeyId]) -> Self {
-        let mut all = Newest { highest: ascending.last().map_or(0, |id| id.0), bits: 0 };
-        ascending.iter().for_each(|id| all.bits |= all.bit(*id));
-        all
-    }
-
-    fn bit(self, id: KeyId) -> u128 {
-        1u128.checked_shl(self.highest.wrapping_sub(id.0)).unwrap_or(0)
-    }
-
-    fn has(self, id: KeyId) -> bool {
-        self.bits & self.bit(id) != 0
-    }
 }
 
 #[derive(Debug)]
@@ -84,8 +60,7 @@ impl Holding {
     /// The row that shows that the consumer lacks the topic-partition, and what it says of it.
     fn lacks(&self, ctx: &Context<'_>, id: KeyId) -> Option<(usize, &'static str)> {
         match self {
-            Holding::Listed(_, newest) if newest.has(id) => None,
-            Holding::Listed(row, _) => {
+            Holding::Listed(row) => {
                 leaves_out(ctx, *row, id).then_some((*row, "assigned partitions without"))
             }
             Holding::Member { moved, assigned } => {
@@ -149,9 +124,7 @@ impl Client {
         let (op, kind) = (ctx.history.op(row), ctx.history.kind(row));
         let is_member = matches!(self.holding, Holding::Member { .. });
         match (op, kind) {
-            (Op::Assign, Kind::Ok) => {
-                self.holding = Holding::Listed(row, Newest::of(ctx.index.named(row)))
-            }
+            (Op::Assign, Kind::Ok) => self.holding = Holding::Listed(row),
             (Op::Subscribe, Kind::Invoke | Kind::Ok) if is_member => {}
             (Op::Assign | Op::Subscribe | Op::Crash | Op::Restart | Op::Close, _) => {
                 self.holding = Holding::Unknown;
@@ -177,6 +150,10 @@ impl Client {
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let history = ctx.history;
     let has_logs = history.says(Field::RebalanceLog);
+    if !(has_logs || ctx.walk.has_strays || history.rows_of_ops(Op::is_rebalance).next().is_some())
+    {
+        return Found::default();
+    }
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut clients: FxHashMap<Process, Client> = FxHashMap::default();
     let mut seen = FxHashSet::default();

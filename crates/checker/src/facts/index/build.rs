@@ -16,7 +16,7 @@ fn own(history: &Recording<'_>) -> Vec<bool> {
 }
 
 pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
-    par::by_key(&own(history), par::beside_others(history, threads), |mine| fill(history, mine))
+    par::by_key(&own(history), par::over_all_rows(history, threads), |mine| fill(history, mine))
 }
 
 pub(super) fn complete<'h>(
@@ -93,7 +93,7 @@ fn named(history: &Recording<'_>) -> Vec<Option<Box<[KeyId]>>> {
 }
 
 /// How many of these records ok operations had already read, without a gap from the start of the known log.
-fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
+pub(crate) fn kept(known: &mut [usize], group: RecordsRef<'_>, is_ok: bool) -> usize {
     let Some(place) = group.place() else { return 0 };
     let (known, at) = (&mut known[place.stretch as usize], place.at as usize);
     let skip = known.saturating_sub(at).min(group.len());

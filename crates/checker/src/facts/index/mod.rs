@@ -46,6 +46,7 @@ mod tombstones;
 mod unplaced;
 
 pub(crate) use build::is_partly_answered;
+pub(crate) use build::kept;
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
 pub(crate) use tombstones::mark_tombstones;

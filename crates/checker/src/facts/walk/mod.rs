@@ -125,6 +125,8 @@ pub(crate) struct Walk {
     /// By key and place, whether a consumer reached it directly from the previous place, or from the beginning of the log, across
     /// offsets at which it saw nothing. Empty if no consumer did.
     pub(crate) bridges: Vec<Vec<bool>>,
+    /// Whether a process polled a key that its last ok assign does not name.
+    pub(crate) has_strays: bool,
     /// The longest lag.
     pub(crate) lag: Option<Lag>,
 }
@@ -144,6 +146,7 @@ impl Walk {
             passages: Vec::new(),
             starts: Vec::new(),
             bridges: Vec::new(),
+            has_strays: false,
             lag: None,
         }
     }
@@ -153,7 +156,7 @@ impl Walk {
         let walk =
             |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
         let mut all = Walk::new(keep);
-        for part in par::by_key(&index.own, threads, walk) {
+        for part in par::by_key(&index.own, par::over_all_rows(index.history, threads), walk) {
             let mut part = part.unwrap_or_else(|| Walk::new(keep));
             all.int_poll_skip.merge(part.int_poll_skip);
             all.int_poll_back.merge(part.int_poll_back);
@@ -166,6 +169,7 @@ impl Walk {
             all.passages.push(part.passages.pop().unwrap_or_default());
             all.starts.push(part.starts.pop().unwrap_or_default());
             all.bridges.push(part.bridges.pop().unwrap_or_default());
+            all.has_strays |= part.has_strays;
             all.lag = Lag::longer(all.lag, part.lag);
         }
         all

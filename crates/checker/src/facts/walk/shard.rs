@@ -32,6 +32,8 @@ struct Client {
     alone: bool,
     /// The completion of its last assign, unless it has been moved since.
     assigned: Option<usize>,
+    /// The completion of its last ok assign.
+    listed: Option<usize>,
     /// Whether it records its own rebalances, whether or not other clients do.
     tells: bool,
     /// The keys in which it was moved to the beginning and has read nothing since.
@@ -49,6 +51,7 @@ struct Shard<'a, 'h> {
     /// The tables of clients that have ended, for reuse by new ones: a long run has millions of clients, but few at a time.
     spare: Vec<Client>,
     lag: Longest,
+    has_strays: bool,
     /// Whether any operation has a rebalance log.
     has_rebalance_logs: bool,
     /// Whether a poll that ended with an error moved its consumer, by the id of its extra: rows share their errors.
@@ -69,6 +72,7 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
         clients: FxHashMap::default(),
         spare: Vec::new(),
         lag: Longest::default(),
+        has_strays: false,
         has_rebalance_logs: index.history.says(Field::RebalanceLog),
         unsettling: FxHashMap::default(),
         polled: Vec::new(),
@@ -207,6 +211,9 @@ impl Shard<'_, '_> {
                     state.continue_polls(table, stand, (moved, is_silent));
                 }
                 if moved != Moved::Not || stand.is_none_or(|stand| stand.moved) {
+                    self.has_strays |= client
+                        .listed
+                        .is_some_and(|row| self.index.named(row).binary_search(&state.id).is_err());
                     // Meanwhile the log may have been truncated past it.
                     let sought = !client.sought.is_empty()
                         && client.sought.remove(local)
@@ -302,7 +309,7 @@ impl Shard<'_, '_> {
         }
         client.assigned = (is_ok && is_assign && !is_sought).then_some(i);
         if is_ok {
-            client.alone = is_assign;
+            (client.alone, client.listed) = (is_assign, is_assign.then_some(i));
         }
         let (keys, lag, polls) = (&self.keys, &mut self.lag, client.polls);
         client.keys.retain(|local, past| {
@@ -341,7 +348,10 @@ impl Shard<'_, '_> {
 
     fn finish(self) -> Vec<Walk> {
         let mut lag = self.lag.0;
-        self.keys.into_iter().map(|state| state.finish(lag.take())).collect()
+        self.keys
+            .into_iter()
+            .map(|state| Walk { has_strays: self.has_strays, ..state.finish(lag.take()) })
+            .collect()
     }
 }
 
