@@ -182,8 +182,15 @@ mod tests {
         let is_unused =
             |one: &&&Move| matches!(one.ground, Ground::Source(_)) && !used.contains(**one);
         let unused: Vec<&str> = moves::ALL.iter().filter(is_unused).map(|one| one.name).collect();
-        // The cluster has no time for offsets to expire. The tests of `Slice` have that.
-        assert_eq!(unused, ["offsets-expire"]);
+        // The cluster has no time for offsets to expire. The tests of `Slice` have that. The others are outside the model.
+        let outside = [
+            "deletion-undone",
+            "follower-behind",
+            "transactional-id-expiry",
+            "acquisition",
+            "lock-expiry",
+        ];
+        assert_eq!(unused, [&["offsets-expire"][..], &outside].concat());
     }
 
     #[test]

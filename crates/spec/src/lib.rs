@@ -26,6 +26,7 @@ mod generate;
 mod known;
 mod model;
 pub mod moves;
+mod outside;
 mod search;
 mod slice;
 pub mod trace;

@@ -12,11 +12,14 @@ pub use crate::model::group::{
     UNRECORDED_MEMBER,
 };
 pub use crate::model::log::{
-    CONTROL_RECORD, LATE_WRITE, LEADER_LOST, OLDER_RECORD, PARTIAL_SEND, PRODUCER_EXPIRY, RETRY,
-    UNRECORDED_SEND,
+    CONTROL_RECORD, LATE_WRITE, LEADER_LOST, OLDER_RECORD, OVERTAKING, PARTIAL_SEND,
+    PRODUCER_EXPIRY, RETRY, UNRECORDED_SEND,
 };
 pub use crate::model::removal::{ABORT, COMPACTION, DELETION, RETENTION_BY_AGE, RETENTION_BY_SIZE};
 pub use crate::model::{FORMER_LEADER, HIGH_WATERMARK, LAST_STABLE_OFFSET, UNCLEAN_ELECTION};
+pub use crate::outside::{
+    ACQUISITION, DELETION_UNDONE, FOLLOWER_BEHIND, LOCK_EXPIRY, TRANSACTIONAL_ID_EXPIRY,
+};
 use perjury_history::Claim;
 
 /// Something that may happen although no operation shows it.
@@ -58,10 +61,11 @@ impl Move {
 }
 
 /// Every move.
-pub static ALL: [&Move; 35] = [
+pub static ALL: [&Move; 41] = [
     &LATE_WRITE,
     &PARTIAL_SEND,
     &RETRY,
+    &OVERTAKING,
     &PRODUCER_EXPIRY,
     &HIGH_WATERMARK,
     &LEADER_LOST,
@@ -94,4 +98,9 @@ pub static ALL: [&Move; 35] = [
     &UNRECORDED_SEEK,
     &ANOTHER_CONSUMER,
     &UNRECORDED_COMMIT,
+    &DELETION_UNDONE,
+    &FOLLOWER_BEHIND,
+    &TRANSACTIONAL_ID_EXPIRY,
+    &ACQUISITION,
+    &LOCK_EXPIRY,
 ];

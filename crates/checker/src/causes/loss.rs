@@ -263,7 +263,8 @@ fn kept(
         s.time > record.time && matches!(s.step, ReplicaStep::BeginningMoved { to } if to > offset)
     });
     if let Some(moved) = moved {
-        let is_legal = ctx.beginnings().explain(ctx, record.key, record.slot, Some(moved.row));
+        let is_legal =
+            ctx.beginnings().explain(ctx, record.key, record.slot, Some(moved.row)).is_some();
         let (cause, remark) = if is_legal {
             (cause::RETENTION, "as its settings allow")
         } else {

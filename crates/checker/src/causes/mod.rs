@@ -122,7 +122,8 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     let has_duplicate =
         |group: &&mut Group<'_>| group.anomalies.iter().any(|(name, _)| *name == names::DUPLICATE);
     if let Some(group) = groups.iter_mut().find(has_duplicate) {
-        group.anomalies.extend(legal.into_iter().filter(|(_, a)| a.rule == crate::rules::COPY));
+        let of_copies = crate::facts::excuse::Lookalike::Copy.sentence();
+        group.anomalies.extend(legal.into_iter().filter(|(_, a)| a.rule == of_copies));
     }
     groups.iter_mut().for_each(Group::sort);
     groups.sort_by_key(Group::rank);

@@ -11,7 +11,7 @@ use crate::observations::{
 use perjury_history::Claim;
 use std::ops::Range;
 
-use super::tally::Excuse;
+use super::excuse::Excuse;
 use crate::points::{Points, by_name, figure};
 use perjury_history::{F, Kind, Process, SubVia};
 use std::collections::{BTreeMap, BTreeSet};

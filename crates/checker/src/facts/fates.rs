@@ -113,8 +113,10 @@ fn proved_lost(ctx: &Context<'_>) -> FxHashSet<(KeyId, Slot)> {
         let is_durable = |writer: usize| ctx.promises.durable(ctx.acks(writer));
         key.first_read(slot).is_some() || key.writer(slot).is_some_and(is_durable)
     };
-    let tails =
-        ctx.lost_tails().iter().filter(|(id, slot, _, sound)| *sound || !is_hidden(*id, *slot));
+    let tails = ctx
+        .lost_tails()
+        .iter()
+        .filter(|(id, slot, _, excuse)| excuse.is_none() || !is_hidden(*id, *slot));
     let truncated = ctx.passed().iter().filter(|passed| passed.class == Class::Truncated);
     let passed = passed.iter().map(|lost| (lost.key, lost.slot));
     let tails = tails.map(|(id, slot, ..)| (*id, *slot));
@@ -321,7 +323,7 @@ impl Log<'_> {
             return (self.is_topic_deleted || is_deleted(None)).then_some(Fate::Removed);
         };
         let by = Some(start.row);
-        Some(if is_deleted(by) || ctx.beginnings().explain(ctx, id, slot, by) {
+        Some(if is_deleted(by) || ctx.beginnings().explain(ctx, id, slot, by).is_some() {
             Fate::Removed
         } else if start.shown == Shown::Reported {
             Fate::Lost
@@ -366,7 +368,7 @@ impl Log<'_> {
     fn may_be_overtaken(&self, record: Record, read: &FinalRead) -> bool {
         let ctx = self.ctx;
         let may_have_expired =
-            || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end));
+            || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end)).is_some();
         let Some(&start) = read.beginnings.get(&self.name) else { return may_have_expired() };
         match record.offset {
             _ if start == 0 => false,

@@ -4,7 +4,7 @@ use super::Context;
 use super::expiry::Keeping;
 use super::position_commits::PositionCommits;
 use super::seeks::Seeks;
-use crate::facts::tally::Excuse;
+use crate::facts::excuse::Excuse;
 use crate::observations::Assignment;
 use crate::observations::seeks;
 use crate::points::{Points, by_name, figure};

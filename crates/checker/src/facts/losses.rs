@@ -2,8 +2,11 @@
 //! missing from the end.
 
 use super::Context;
+use super::excuse::Excuse;
 use super::index::{KeyIndex, NONE, Sign, Slot};
 use super::passed_over::cover;
+use super::suspicions::ends::behind_a_transaction;
+use perjury_spec::moves::PARTIAL_SEND;
 
 use super::walk::{Gap, Start};
 use crate::observations::{Ends, Field, FinalRead, HIGH_WATERMARK, Recorder};
@@ -22,8 +25,14 @@ pub(crate) struct Lost {
     pub(crate) slot: Slot,
     /// The completion that sent it.
     pub(crate) writer: usize,
-    /// Whether no legal behaviour explains it.
-    pub(crate) sound: bool,
+}
+
+/// Why a record of the operation that ended in this row may be lost.
+pub(crate) fn excuse(ctx: &Context<'_>, writer: usize) -> Option<Excuse> {
+    let is_whole = ctx.is_ok(writer) || ctx.promises.atomic(ctx.history.f(writer));
+    ctx.promises
+        .loss(ctx.acks(writer))
+        .or_else(|| (!is_whole).then(|| Excuse::by(&[&PARTIAL_SEND])))
 }
 
 /// The highest index that ok reads of a key reached, and the value there.
@@ -229,19 +238,14 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
                         && is_missing(slot, one.row, place.zip(place))
                 });
                 let missing = missing.map(|one| (ctx.promises.durable(ctx.acks(one.row)), one.row));
-                return missing.max().map(|(sound, writer)| Lost { key: id, slot, writer, sound });
+                return missing.max().map(|(_, writer)| Lost { key: id, slot, writer });
             }
             let together = |writer| ctx.promises.may_be_atomic(ctx.history.f(writer));
             let writer = key.writer(slot).filter(|w| wrote(ctx, *w, together(*w)))?;
-            let is_whole =
-                || !key.was_sent_again(slot) && ctx.promises.atomic(ctx.history.f(writer));
-            let sound = ctx.promises.durable(ctx.acks(writer))
-                && (ctx.history.kind(writer) == Kind::Ok || is_whole());
             is_missing(slot, writer, key.first_and_last(slot)).then_some(Lost {
                 key: id,
                 slot,
                 writer,
-                sound,
             })
         });
         lost.collect()
@@ -313,8 +317,8 @@ struct End<'a> {
 }
 
 impl End<'_> {
-    /// Whether the value is missing from the end of the log, and if so whether the case is sound.
-    fn lacks(&self, slot: Slot) -> Option<bool> {
+    /// Whether the value is missing from the end of the log, and if so why it may be.
+    fn lacks(&self, slot: Slot) -> Option<Option<Excuse>> {
         let (ctx, key) = (self.ctx, self.key);
         let writer = key.writer(slot).filter(|w| *w < self.read.begin && ctx.is_ok(*w))?;
         let offset = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
@@ -335,8 +339,10 @@ impl End<'_> {
             return None;
         }
         // A record that was read is on every in-sync replica.
-        let lasts = key.first_read(slot).is_some() || ctx.promises.durable(ctx.acks(writer));
-        Some(lasts && (sees_all(ctx) || !self.is_hidden(offset)))
+        let loss = ctx.promises.loss(ctx.acks(writer)).filter(|_| key.first_read(slot).is_none());
+        Some(loss.or_else(|| {
+            behind_a_transaction().filter(|_| !sees_all(ctx) && self.is_hidden(offset))
+        }))
     }
 
     /// Whether it may have been removed from the beginning of the log or from within. The end stays where it is then.
@@ -407,8 +413,8 @@ fn was_read_whole(key: &KeyIndex, end: i64) -> bool {
         })
 }
 
-/// A value that is missing from the end of its log, with the offset reached and whether the case is sound.
-pub(crate) type LostTail = (KeyId, Slot, i64, bool);
+/// A value that is missing from the end of its log, with the offset reached and why it may be.
+pub(crate) type LostTail = (KeyId, Slot, i64, Option<Excuse>);
 
 /// All of them, by key and slot.
 pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
@@ -474,7 +480,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
         let unplaced =
             key.slots().filter(|s| key.first_and_last(*s).is_none() && !key.was_polled(*s));
         let missing = unplaced.filter(|slot| key.writer(*slot).is_some_and(is_below_end));
-        all.extend(missing.map(|slot| (id, slot, end, true)));
+        all.extend(missing.map(|slot| (id, slot, end, None)));
     }
     all.retain(|(id, slot, ..)| {
         ctx.lost().binary_search_by_key(&(*id, *slot), |l| (l.key, l.slot)).is_err()

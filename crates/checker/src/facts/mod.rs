@@ -1,9 +1,11 @@
 //! The facts: what a history shows, before any judgement. Rules receive them as a [`Context`].
 
+mod absence;
 pub(crate) mod availability;
 pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
+pub(crate) mod excuse;
 pub(crate) mod expiry;
 pub(crate) mod fates;
 pub(crate) mod in_force;
@@ -62,8 +64,6 @@ pub(crate) struct Context<'a> {
     pub(crate) misnamed: Vec<Misnamed>,
     /// The jumps of the walk.
     pub(crate) walk: Walk,
-    /// What else may have moved consumers.
-    pub(crate) positions: Positions,
     /// Faults, leaders, final read.
     pub(crate) around: &'a FaultTimeline,
     /// How the faults affected clients. It is measured beside the other facts, and filled in afterwards.
@@ -163,22 +163,21 @@ impl<'a> Context<'a> {
                 && history.first() == 0
                 && history.recorder != Recorder::Printed,
             is_idempotent: promises.is_idempotent(),
-            is_durable: promises.durable(None),
+            loss: promises.loss(None),
             silent_groups: promises.subscribes() && !promises.records_rebalances,
             has_all_members: history.recorder == Recorder::Printed,
             is_removing,
             may_be_moved: is_removing && promises.config.from_beginning != Some(true),
             as_reference: options.contract == Contract::Jepsen,
         };
-        let positions = Positions::find(history, options);
-        let walk = positions.walk((&index, &observed), options.threads, keep);
+        let walk =
+            Positions::find(history, options).walk((&index, &observed), options.threads, keep);
 
         Context {
             history,
             index,
             misnamed,
             walk,
-            positions,
             around,
             availability: Availability::default(),
             promises,
@@ -368,46 +367,6 @@ impl<'a> Context<'a> {
         };
         let read = key.first_read(slot).filter(|_| !key.was_sent_again(slot));
         (sent && !hides) || read.is_some_and(|read| read < by && (!hides || is_stable(read)))
-    }
-
-    /// Whether the record may have been gone by the row `by`, or ever, without being lost: compaction, a deletion or retention
-    /// may have removed it.
-    pub(crate) fn may_be_gone(&self, id: KeyId, slot: Slot, by: Option<usize>) -> bool {
-        self.removals().is_superseded(id, slot)
-            || self.removals().is_deleted(self, id, slot, by)
-            || self.beginnings().explain(self, id, slot, by)
-    }
-
-    /// Whether this offset may legally have been empty by the row `by`.
-    pub(crate) fn may_be_empty(&self, id: KeyId, place: u32, by: usize) -> bool {
-        let key = self.index.key(id);
-        let slot = key.picked_at(place);
-        // A copy of a record supersedes it.
-        let has_copy = || key.first_and_last(slot).is_some_and(|(_, last)| last > place);
-        let is_compacted = self.promises.config.compacted == Some(true);
-        (is_compacted && has_copy() && self.promises.is_compacted(&self.key(id)))
-            || self.may_be_gone(id, slot, Some(by))
-    }
-
-    /// Whether the log may have been cut by then past a consumer's position at this offset, so that it was reset to somewhere other
-    /// than the next remaining record: to the end, by default (`auto.offset.reset`).
-    pub(crate) fn may_reset(&self, id: KeyId, place: u32, by: usize) -> bool {
-        let key = self.index.key(id);
-        let is_cut = |place: u32| {
-            let slot = key.picked_at(place);
-            self.removals().is_deleted(self, id, slot, Some(by))
-                || self.beginnings().explain(self, id, slot, Some(by))
-        };
-        // If there are unseen offsets before this one, the consumer's position may have been there.
-        let before = place
-            .checked_sub(1)
-            .filter(|before| key.offset_at(place).saturating_sub(key.offset_at(*before)) > 1);
-        self.may_be_moved() && (is_cut(place) || before.is_some_and(is_cut))
-    }
-
-    /// Whether logs may be cut beyond consumers that continue elsewhere than at the new beginning then.
-    pub(crate) fn may_be_moved(&self) -> bool {
-        self.is_removing && self.promises.config.from_beginning != Some(true)
     }
 
     /// Calls `each` for every polled record of which more than offset and value is known.

@@ -3,16 +3,16 @@
 //! Perjury's recorders have one consumer per process, record every seek, and rewind after an operation that is not ok. Other applications
 //! may not, so a jump between two of their polls need not be the cluster's fault.
 
+use super::excuse::Excuse;
 use super::index::Index;
 use super::suspicions::jumps::{self, Between};
-use super::tally::{Excuse, Tally};
+use super::tally::Tally;
 use super::walk::{Jump, Keep, Walk};
 use crate::observations::{Field, Observed, Op, Recorder, Recording, reads_count};
 use crate::options::{Contract, Options};
 use perjury_history::Claim;
 use perjury_history::{F, Kind, MopRef, Process};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::BTreeSet;
 
 /// What a process did that may have moved its consumer.
 #[derive(Debug, Clone, Copy)]
@@ -82,11 +82,12 @@ impl Positions {
             passages
                 .retain(|gap| gap.first == 0 || !legal.contains(&(key, gap.row, Some(gap.end))));
         }
-        let cut = |tally: Tally<Jump>| tally.without(keep.examples, |_| None);
+        let cut = |tally: Tally<Jump>| tally.rejudged(keep.examples, |_, own| own);
+        let judge = |jump: &Jump, own: Option<Excuse>| Excuse::either(excuse(jump), || own);
         Walk {
-            poll_skip: walk.poll_skip.without(keep.skips, excuse),
-            poll_back: walk.poll_back.without(keep.examples, excuse),
-            int_poll_skip: walk.int_poll_skip.without(keep.skips, |_| None),
+            poll_skip: walk.poll_skip.rejudged(keep.skips, judge),
+            poll_back: walk.poll_back.rejudged(keep.examples, judge),
+            int_poll_skip: walk.int_poll_skip.rejudged(keep.skips, |_, own| own),
             int_poll_back: cut(walk.int_poll_back),
             int_send_skip: cut(walk.int_send_skip),
             int_send_back: cut(walk.int_send_back),
@@ -96,12 +97,7 @@ impl Positions {
     }
 
     /// Why the second poll of a jump need not continue after the first.
-    pub(crate) fn excuse(
-        &self,
-        index: &Index<'_>,
-        observed: &Observed,
-        jump: &Jump,
-    ) -> Option<Excuse> {
+    fn excuse(&self, index: &Index<'_>, observed: &Observed, jump: &Jump) -> Option<Excuse> {
         let (history, before, row) = (index.history, jump.before as usize, jump.row as usize);
         let events = history
             .process(row)
@@ -117,13 +113,13 @@ impl Positions {
             Event::Failure => (*history.f(*at) == F::Txn && is_committed(index, observed, jump))
                 .then_some(Between::Abort),
         };
-        let mut between: BTreeSet<Between> =
-            until.iter().rev().take_while(|(at, _)| before < *at).filter_map(told).collect();
+        let mut between = jump.meanwhile;
+        between.extend(until.iter().rev().take_while(|(at, _)| before < *at).filter_map(told));
         if self.has_fields {
             between.extend(history.are_of_two_consumers(before, row).then_some(Between::Restart));
             between.extend(was_asked_for(index, jump).then_some(Between::Seek));
         }
-        jumps::jump(is_skip, &between)
+        jumps::jump(is_skip, between)
     }
 }
 

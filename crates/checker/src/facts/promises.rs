@@ -14,9 +14,11 @@
 //! if all replicas were hit at once (Kafka design, replication). Each fault kind declares whether it destroys data
 //! ([`perjury_history::FaultKind::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
 
+use super::excuse::Excuse;
 use super::in_force::InForce;
 use super::producers::Producers;
 use super::retention::Retention;
+use super::suspicions::writes;
 use crate::observations::leaves_open;
 use crate::observations::topic;
 use crate::observations::{
@@ -28,7 +30,6 @@ use perjury_history::Claim;
 use perjury_history::{
     Acks, Configuration, F, IsolationLevel, KeyId, OpError, Process, Scalar, SubVia,
 };
-use perjury_spec::moves::PRODUCER_EXPIRY;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -79,8 +80,8 @@ pub(crate) struct Promises {
 /// The source to cite for the presence of transactions, if the configuration does not say that every operation is one.
 const IDS: &str = "transactional ids in the history";
 
-const OVERTAKES: &str = "With enable.idempotence=false and several requests in flight a retry may overtake (Kafka producer \
-                                    configuration, max.in.flight.requests.per.connection).";
+const STORAGE: &str = "A fault can destroy unsynced data, and no remaining replica is guaranteed to have the record: min.insync.replicas \
+                       does not promise a second copy, or all replicas were hit at once (KIP-966; Kafka design, replication).";
 
 /// The data that faults may have destroyed in the nodes' storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -293,8 +294,19 @@ impl Promises {
     /// Whether acknowledgements of this strength promise that the record stays. `acks` is that of one operation, where
     /// the history says it; otherwise the configuration's.
     pub(crate) fn durable(&self, acks: Option<Acks>) -> bool {
+        self.loss(acks).is_none()
+    }
+
+    /// Why a record with such an acknowledgement may be lost.
+    #[inline]
+    pub(crate) fn loss(&self, acks: Option<Acks>) -> Option<Excuse> {
         let acks = acks.or(self.config.acks).unwrap_or(Acks::All);
-        acks == Acks::All && !self.unclean() && !self.storage_at_risk()
+        writes::overwritten(acks, self.unclean()).or_else(|| self.lost_storage())
+    }
+
+    /// That nothing is promised of any log, if its [storage is at risk](Promises::storage_at_risk).
+    pub(crate) fn lost_storage(&self) -> Option<Excuse> {
+        self.storage_at_risk().then_some(Excuse::unspecified(STORAGE))
     }
 
     /// The `isolation.level` of this row's consumer, if known.
@@ -343,11 +355,6 @@ impl Promises {
         // Kafka's default is two minutes.
         let tried = self.config.delivery_timeout_ms.unwrap_or(120_000);
         Some(self.keeps_producers()).filter(|kept| kept.unsigned_abs() < tried)
-    }
-
-    /// Why records in flight may change places where [`Promises::keeps_order`] does not hold.
-    pub(crate) fn overtaking(&self) -> String {
-        if self.is_idempotent() { PRODUCER_EXPIRY.rule() } else { OVERTAKES.into() }
     }
 
     /// For how many milliseconds brokers remember an idle producer: a day by default.

@@ -15,9 +15,11 @@
 //! (`message.timestamp.type=LogAppendTime`). Clock faults can make records look older.
 
 use super::Context;
+use super::excuse::Excuse;
 use super::index::{KeyIndex, Slot};
 use crate::observations::{Effect, Fault, Field, HIGH_WATERMARK, Op, seeks, sought};
 use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
+use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -112,23 +114,14 @@ impl Retention {
         Some(low)
     }
 
-    /// What is allowed, as a sentence with its source.
-    pub(crate) fn rule(self) -> String {
-        const SOURCE: &str =
-            "(Kafka topic configuration, retention.ms, retention.bytes and cleanup.policy)";
+    /// The settings, as a sentence.
+    pub(super) fn settings(self) -> String {
+        if !self.is_known {
+            return "The log starts at a later offset, and the history does not say what retention its topics have.".into();
+        }
         let age = self.age.map(|ns| format!("retention.ms={}", ns / NS_PER_MS));
         let size = self.size.map(|size| format!("retention.bytes={size}"));
-        let by: Vec<String> = age.into_iter().chain(size).collect();
-        match (self.is_known, by.is_empty()) {
-            (false, _) => format!(
-                "The log starts at a later offset, and the history does not say what retention its topics have: retention deletes old or \
-                 excess records from the start of a log {SOURCE}."
-            ),
-            (true, true) => format!("These topics keep every record {SOURCE}."),
-            (true, false) => {
-                format!("{} deletes records from the start of a log {SOURCE}.", by.join(" and "))
-            }
-        }
+        format!("The topic has {}.", Vec::from_iter(age.into_iter().chain(size)).join(" and "))
     }
 
     /// Whether anything may have been deleted within a history of this length, in nanoseconds. One that does not say its
@@ -330,7 +323,7 @@ impl Beginnings {
         all
     }
 
-    /// Whether the record may have been gone by the row `by`, or ever, since the log was cut at its beginning.
+    /// How retention may have cut the log beyond the record by the row `by`, or ever.
     ///
     /// Beginnings only rise: a log that begins at or below the record at some later time was not cut beyond it before. But a
     /// new leader may not know yet how far the one before had cut it.
@@ -340,7 +333,7 @@ impl Beginnings {
         id: KeyId,
         slot: Slot,
         by: Option<usize>,
-    ) -> bool {
+    ) -> Option<Excuse> {
         let key = ctx.index.key(id);
         let retention = retention(ctx, id, slot, by);
         let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
@@ -351,10 +344,18 @@ impl Beginnings {
         let now = by.and_then(|row| ctx.history.time(row)).or(ctx.around.end);
         let are_moved = self.clocks_moved.is_some_and(|row| by.is_none_or(|by| row < by));
         let apart = if are_moved { MOVED_CLOCKS_NS } else { CLOCKS_NS };
-        let may_be_cut = is_reported
-            || retention.may_shorten(self.records_after(ctx, id, place))
-            || place.is_some_and(|offset| self.old.contains(&(id, offset)))
-            || retention.may_delete(sent(ctx, key, slot), now, apart);
+        let is_old = || {
+            place.is_some_and(|offset| self.old.contains(&(id, offset)))
+                || retention.may_delete(sent(ctx, key, slot), now, apart)
+        };
+        let excuse = match () {
+            () if is_reported => Excuse::by(&[&RETENTION_BY_AGE, &RETENTION_BY_SIZE]),
+            () if is_old() => Excuse::by(&[&RETENTION_BY_AGE]),
+            () if retention.may_shorten(self.records_after(ctx, id, place)) => {
+                Excuse::by(&[&RETENTION_BY_SIZE])
+            }
+            () => return None,
+        };
         let was_there = |by: usize| {
             let all = self.later(ctx).get(&id).map(Vec::as_slice).unwrap_or_default();
             // One poll result may combine several broker responses, and the log may have been cut between them.
@@ -369,7 +370,7 @@ impl Beginnings {
                         || !ctx.around.may_have_moved(ctx.history, by, seen.row))
             })
         };
-        may_be_cut && !by.is_some_and(was_there)
+        (!by.is_some_and(was_there)).then(|| excuse.under(retention))
     }
 
     /// How many records a log may have after this offset: up to its highest known end, one for each value that may be at an offset
@@ -434,7 +435,7 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
 }
 
 /// What retention may have deleted of a log from the time at which this record was sent to the row `by`.
-pub(crate) fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usize>) -> Retention {
+fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usize>) -> Retention {
     let sent = || sent_from(ctx.index.key(id), slot).unwrap_or_default();
     ctx.promises.retention_of(|| (ctx.key(id), (sent(), by.unwrap_or(usize::MAX))))
 }

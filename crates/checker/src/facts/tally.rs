@@ -1,73 +1,11 @@
 //! Exact counts with a bounded list of the most informative cases.
 
+use super::excuse::{Excuse, Need};
 use crate::ledger::{OffsetRanges, Spans};
 use crate::observations::{Message, Renumber};
-use crate::report::Judgement;
-use perjury_history::Claim;
 use perjury_history::KeyId;
-use perjury_spec::Move;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Excuse {
-    /// Allowed or unspecified.
-    pub(crate) judgement: Judgement,
-    /// The rule with its source, as a sentence.
-    pub(crate) rule: String,
-    /// What the history would have to say for the case to be decided; nothing if it is legal whatever else happened.
-    pub(crate) need: Option<Need>,
-}
-
-impl Excuse {
-    /// What these moves of the specification explain.
-    pub(crate) fn by(moves: &[&Move]) -> Self {
-        Excuse::allowed(Vec::from_iter(moves.iter().map(|one| one.rule())).join(" "))
-    }
-
-    /// What is documented to be legal.
-    pub(crate) fn allowed(rule: impl Into<String>) -> Self {
-        Excuse { judgement: Judgement::Allowed, rule: rule.into(), need: None }
-    }
-
-    /// What nobody promises. The verdict stays valid.
-    pub(crate) fn unspecified(rule: impl Into<String>) -> Self {
-        Excuse { judgement: Judgement::Unspecified, rule: rule.into(), need: None }
-    }
-
-    /// What is legal only if the history lacks something. The verdict is unknown.
-    pub(crate) fn unless(need: impl Into<Need>, rule: impl Into<String>) -> Self {
-        Excuse { need: Some(need.into()), ..Excuse::unspecified(rule) }
-    }
-}
-
-/// What a history does not say, and a case depends on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Need {
-    /// A guarantee of its recorder.
-    Claim(Claim),
-    /// The `isolation.level` of consumers.
-    Isolation,
-    /// Whether topics are compacted.
-    CleanupPolicy,
-    /// Where a consumer started.
-    Start,
-    /// Whether producers use transactions.
-    Transactions,
-    /// How long a transaction may stay open.
-    TransactionTimeout,
-    /// Who wrote printed files, and how.
-    Roles,
-    /// How a transaction ended that is open in a dump.
-    LaterDump,
-}
-
-impl From<Claim> for Need {
-    fn from(claim: Claim) -> Self {
-        Need::Claim(claim)
-    }
-}
 
 /// Whether anything explains a case. The most informative cases come first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -82,15 +20,9 @@ pub(crate) enum Standing {
 }
 
 impl Standing {
-    /// That of a case with this excuse, or with none.
-    pub(crate) fn of(excuse: Option<&Excuse>) -> Self {
-        excuse.map_or(Standing::Sound, |excuse| excuse.need.map_or(Standing::Legal, Standing::Open))
-    }
-}
-
-impl From<bool> for Standing {
-    fn from(is_sound: bool) -> Self {
-        if is_sound { Standing::Sound } else { Standing::Legal }
+    /// That of a case with an excuse, which may need something.
+    pub(crate) fn excused(need: Option<Need>) -> Self {
+        need.map_or(Standing::Legal, Standing::Open)
     }
 }
 
@@ -176,7 +108,7 @@ pub(crate) struct Tally<T> {
     pub(crate) open: Open,
     /// Where they are.
     pub(crate) spots: Spots,
-    cases: Vec<(Rank, T)>,
+    cases: Vec<(Rank, Option<Excuse>, T)>,
     max: usize,
 }
 
@@ -212,21 +144,21 @@ impl<T> Tally<T> {
         }
     }
 
-    /// Counts one case. Sound cases come first and open ones next, then those with the smallest weight, then the earliest row.
-    pub(crate) fn add(&mut self, standing: impl Into<Standing>, weight: i64, at: At, case: T) {
-        self.add_at(standing, weight, (at, None), case);
+    /// Counts one case, which is sound unless it has an excuse. Sound cases come first and open ones next, then those with the smallest weight, then the earliest row.
+    pub(crate) fn add(&mut self, excuse: Option<Excuse>, weight: i64, at: At, case: T) {
+        self.add_at(excuse, weight, (at, None), case);
     }
 
     /// Counts one case, with the offset that its example would name.
     pub(crate) fn add_at(
         &mut self,
-        standing: impl Into<Standing>,
+        excuse: Option<Excuse>,
         weight: i64,
         place: (At, Option<i64>),
         case: T,
     ) {
         let (at @ Some((_, key)), offset) = place else { return };
-        let standing = standing.into();
+        let standing = excuse.map_or(Standing::Sound, |excuse| Standing::excused(excuse.need));
         let sound = standing == Standing::Sound;
         if let Standing::Open(need) = standing {
             self.open.add(need, 1);
@@ -239,44 +171,32 @@ impl<T> Tally<T> {
         }
         self.count += 1;
         self.sound += u64::from(sound);
-        self.keep(Rank { standing, weight, at }, case);
+        self.keep((Rank { standing, weight, at }, excuse, case));
     }
 
-    fn keep(&mut self, rank: Rank, case: T) {
-        self.cases.push((rank, case));
+    fn keep(&mut self, case: (Rank, Option<Excuse>, T)) {
+        self.cases.push(case);
         if self.cases.len() >= self.max.saturating_mul(2).max(64) {
             self.trim();
         }
     }
 
     fn trim(&mut self) {
-        self.cases.sort_by_key(|(rank, _)| *rank);
+        self.cases.sort_by_key(|(rank, ..)| *rank);
         self.cases.truncate(self.max);
     }
 
-    /// This tally with the cases that have an excuse no longer counted as sound. Every case must have been kept.
-    pub(crate) fn without(self, max: usize, excuse: impl Fn(&T) -> Option<Excuse>) -> Tally<T> {
+    /// These cases with the excuses that `judge` makes of those that they have. Every case must have been kept.
+    pub(crate) fn rejudged(
+        self,
+        max: usize,
+        judge: impl Fn(&T, Option<Excuse>) -> Option<Excuse>,
+    ) -> Tally<T> {
         let mut tally = Tally::new(max);
-        for (Rank { standing, weight, at }, case) in self.cases {
-            let own = || standing.max(Standing::of(excuse(&case).as_ref()));
-            tally.add(if standing == Standing::Legal { standing } else { own() }, weight, at, case);
+        for (Rank { weight, at, .. }, excuse, case) in self.cases {
+            tally.add(judge(&case, excuse), weight, at, case);
         }
         tally
-    }
-
-    /// This tally with an explanation for each case. Sound cases have none.
-    pub(crate) fn explained(
-        self,
-        excuse: impl Fn(&T) -> Option<Excuse>,
-    ) -> Tally<(T, Option<Excuse>)> {
-        let Tally { count, sound, open, spots, mut cases, max } = self;
-        cases.sort_by_key(|(rank, _)| *rank);
-        cases.truncate(max);
-        let explain = |(rank, case): (Rank, T)| {
-            let excuse = excuse(&case).filter(|_| rank.standing != Standing::Sound);
-            (rank, (case, excuse))
-        };
-        Tally { count, sound, open, spots, cases: cases.into_iter().map(explain).collect(), max }
     }
 
     /// Counts the cases of another tally as well.
@@ -285,19 +205,19 @@ impl<T> Tally<T> {
         self.sound += other.sound;
         self.open.merge(&other.open);
         self.spots.merge(other.spots);
-        for (rank, case) in other.cases {
-            self.keep(rank, case);
+        for case in other.cases {
+            self.keep(case);
         }
     }
 
     /// The most informative cases, best first.
     pub(crate) fn cases(&mut self) -> impl Iterator<Item = &T> {
         self.trim();
-        self.cases.iter().map(|(_, case)| case)
+        self.cases.iter().map(|(.., case)| case)
     }
 
-    /// The most informative cases with their ranks.
-    pub(crate) fn ranked(mut self) -> Vec<(Rank, T)> {
+    /// The most informative cases with their ranks and excuses.
+    pub(crate) fn ranked(mut self) -> Vec<(Rank, Option<Excuse>, T)> {
         self.trim();
         self.cases
     }

@@ -3,9 +3,9 @@
 //! Topics may have their own settings, settings may change, and producers may be configured differently. Rules find what the
 //! strongest of these promises prohibits; this module judges each case by the promise that applied to it.
 
-use super::contract::{Judge, Rule};
+use super::contract::Judge;
 use crate::catalogue::Entry;
-use crate::facts::tally::Excuse;
+use crate::facts::excuse::Ruling;
 use crate::facts::tally::Standing;
 use crate::observations::Recording;
 use crate::options::Contract;
@@ -36,25 +36,19 @@ pub(crate) fn by_case(
 fn judged(judge: &Judge<'_>, history: &Recording<'_>, entry: &Entry, mut found: Found) -> Found {
     for case in &mut found.cases {
         let standing = case.rank.standing;
-        if standing == Standing::Legal && case.excuse.is_some() {
+        if standing == Standing::Legal {
             continue;
         }
-        let was_read = standing != Standing::Legal && found.was_read;
-        let Rule { judgement, rule, need } =
-            of_case(judge, history, entry, &case.example, was_read);
-        if judgement == Judgement::Violation {
+        let ruling = of_case(judge, history, entry, &case.example, found.was_read);
+        if ruling.judgement == Judgement::Violation {
             continue;
         }
         match standing {
-            Standing::Sound => found.sound -= 1,
             Standing::Open(need) => found.open.remove(need),
-            Standing::Legal => {}
+            _ => found.sound -= 1,
         }
-        case.excuse = Some(Excuse { judgement, rule, need });
-        if standing != Standing::Legal {
-            case.rank.standing = Standing::of(case.excuse.as_ref());
-            need.into_iter().for_each(|need| found.open.add(need, 1));
-        }
+        ruling.need.into_iter().for_each(|need| found.open.add(need, 1));
+        case.excuse(ruling);
     }
     found.cases.sort_by_key(|case| case.rank.standing);
     found
@@ -67,7 +61,7 @@ fn of_case(
     entry: &Entry,
     example: &Example,
     was_read: bool,
-) -> Rule {
+) -> Ruling {
     let rows: Vec<usize> = example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect();
     let promises = judge.promises.of_case(history, example.key.as_deref(), &rows);
     Judge { promises: &promises, options: judge.options }.rule_for(entry, was_read)

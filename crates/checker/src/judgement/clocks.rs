@@ -7,10 +7,9 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::index::Sign;
 use crate::facts::questions::Question;
-use crate::facts::tally::Excuse;
-use crate::facts::tally::Standing;
 use crate::names;
 use crate::observations::Row;
 use crate::report::{Example, Judgement};
@@ -67,9 +66,9 @@ pub(crate) fn by_clocks(
     let sound = found.sound_examples();
     let cases = &mut found.cases[..sound];
     for case in &mut *cases {
-        let is_sure = ctx.clocks.are_of_one(ctx.history, rows(ctx, name, &case.example));
-        case.excuse = (!is_sure).then(|| Excuse::unless(Claim::OneClock, APART));
-        case.rank.standing = Standing::of(case.excuse.as_ref());
+        if !ctx.clocks.are_of_one(ctx.history, rows(ctx, name, &case.example)) {
+            case.excuse(Excuse::unless(Claim::OneClock, APART).ruling());
+        }
     }
     cases.sort_by_key(|case| case.excuse.is_some());
     let left = cases.partition_point(|case| case.excuse.is_none());

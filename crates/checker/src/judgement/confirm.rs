@@ -8,8 +8,8 @@ use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Need, Ruling};
 use crate::facts::questions::Question;
-use crate::facts::tally::{Excuse, Need, Standing};
 use crate::facts::trace::{Reading, traces};
 use crate::names;
 use crate::observations::Message;
@@ -63,7 +63,7 @@ const UNDECIDED: &str = "Some violations rest on their rules alone: the search f
 /// What the specification says of a topic-partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Opinion {
-    Explained(Excuse),
+    Explained(Ruling),
     Undecided,
     /// No execution explains it, or it is beyond the specification.
     None,
@@ -91,23 +91,19 @@ pub(super) fn steps(trace: &Trace) -> u64 {
 
 /// `unstated` is the setting that the trace leaves open, if there is one.
 fn opinion(ctx: &Context<'_>, trace: &Trace, unstated: Option<Need>) -> Opinion {
-    let (claim, moves) = match decide(trace) {
-        Decision::Legal(moves) => (None, moves),
-        Decision::Open(claim, moves) => (Some(claim), moves),
-        Decision::Illegal(_) => return Opinion::None,
-        Decision::Undecided => return Opinion::Undecided,
+    let decision = decide(trace);
+    let Some(mut excuse) = Excuse::of(&decision) else {
+        return if decision == Decision::Undecided { Opinion::Undecided } else { Opinion::None };
     };
     // Where the rows show older records, these are a fact.
     let is_shown = |one: &&Move| {
         one.unless().is_none() || (**one == OLDER_RECORD && !ctx.history.lacks(Claim::StartedEmpty))
     };
-    let rule = format!("An execution of Kafka gives the same answers. {}", Excuse::by(&moves).rule);
-    let rule = rule.trim_end();
-    let claim = claim.filter(|_| !moves.iter().all(is_shown));
-    Opinion::Explained(match unstated.or(claim.map(Need::Claim)) {
-        Some(need) => Excuse::unless(need, rule),
-        None => Excuse::allowed(rule),
-    })
+    let is_settled = matches!(&decision, Decision::Open(_, moves) if moves.iter().all(is_shown));
+    excuse.need = unstated.or(excuse.need.filter(|_| !is_settled));
+    let ruling = excuse.ruling();
+    let rule = format!("An execution of Kafka gives the same answers. {}", ruling.rule);
+    Opinion::Explained(Ruling { rule: rule.trim_end().into(), ..ruling })
 }
 
 /// The opinions on these topic-partitions. What no execution explains may still have one with another value of a setting that is not stated.
@@ -252,8 +248,7 @@ impl Confirmation {
             return found;
         }
         for (case, id) in found.cases.iter_mut().zip(&keys) {
-            case.excuse = excuse(*id).cloned();
-            case.rank.standing = Standing::of(case.excuse.as_ref());
+            excuse(*id).into_iter().for_each(|ruling| case.excuse(ruling.clone()));
         }
         let fallen = if is_all_listed {
             keys.iter().map(|id| (*id, 1)).collect()
@@ -270,7 +265,7 @@ impl Confirmation {
         found
     }
 
-    fn excuse(&self, id: Option<KeyId>) -> Option<&Excuse> {
+    fn excuse(&self, id: Option<KeyId>) -> Option<&Ruling> {
         match self.0.get(&id?.0) {
             Some(Opinion::Explained(excuse)) => Some(excuse),
             _ => None,

@@ -22,11 +22,11 @@
 use super::confirm;
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
+use crate::facts::excuse::Need;
 use crate::facts::index::Slot;
 use crate::facts::losses;
 use crate::facts::questions::Question;
 use crate::facts::survey::Survey;
-use crate::facts::tally::Need;
 use crate::names;
 use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
 use crate::options::{Contract, Options};

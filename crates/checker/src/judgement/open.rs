@@ -2,14 +2,14 @@
 //!
 //! Most rules argue from absence: nobody sent this, nothing moved the consumer, no disk was lost. That proves something only if the history
 //! would show the thing. [`lacking`] says which claims each anomaly rests on; a rule that sees a sign against a claim in a single case says
-//! so itself, with [`Excuse::unless`].
+//! so itself, with [`Excuse::unless`](crate::facts::excuse::Excuse::unless).
 
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::{Budget, Clause, Entry};
 use crate::facts::Context;
+use crate::facts::excuse::{Need, Ruling};
 use crate::facts::questions::Question;
-use crate::facts::tally::{Excuse, Need, Standing};
 use crate::observations::Recording;
 use crate::options::Contract;
 use crate::report::{ClaimReport, Judgement};
@@ -113,11 +113,10 @@ pub(crate) fn by_claims(
         (_, Some(need), _) => open.add(need, found.sound),
         (Judgement::Violation, _, Some(claim)) => {
             let rule = format!("The case is a violation only if {}.", claim.meaning());
+            let ruling =
+                Ruling { judgement: Judgement::Unspecified, rule, need: Some(claim.into()) };
             let sound = found.sound_examples();
-            for case in &mut found.cases[..sound] {
-                case.excuse = Some(Excuse::unless(claim, &rule));
-                case.rank.standing = Standing::Open(claim.into());
-            }
+            found.cases[..sound].iter_mut().for_each(|case| case.excuse(ruling.clone()));
             open.add(claim.into(), std::mem::take(&mut found.sound));
         }
         (Judgement::Violation, ..) if found.sound == 0 => {}

@@ -40,7 +40,7 @@ pub(crate) const REFUTED: Question<(), Found> = Question::new("refuted", |ctx, (
     for (id, trace) in traces(ctx, Reading::Lenient, own) {
         if let Some(refutation) = refute(&trace, share + steps(&trace)) {
             let place = (ctx.at(refutation.row, id), refutation.offset);
-            tally.add_at(true, 0, place, (id, refutation));
+            tally.add_at(None, 0, place, (id, refutation));
         }
     }
     Found::of(tally, |(id, refutation)| example(ctx, &ctx.key(id), refutation))

@@ -5,7 +5,7 @@ use super::coverage::CoverageCheck;
 use super::explain::SummaryWriter;
 use super::{answer, places};
 use crate::catalogue::{self, Entry, Origin};
-use crate::facts::tally::Excuse;
+use crate::facts::excuse::Ruling;
 use crate::names;
 use crate::options::Contract;
 use crate::report::{Anomaly, Example, Judgement, Report, RuleReport, Verdict};
@@ -39,7 +39,7 @@ pub(crate) fn record(
         Judgement::Violation if prohibited > 0 => {
             // If there are violations, each legal case says why it is not one.
             for (example, excuse) in examples.iter_mut().zip(excuses) {
-                if let Some(Excuse { judgement, rule, .. }) = excuse
+                if let Some(Ruling { judgement, rule, .. }) = excuse
                     && prohibited < found.count
                 {
                     let text = format!(" This case is {}: {rule}", judgement.as_str());
@@ -49,7 +49,7 @@ pub(crate) fn record(
             (Judgement::Violation, prohibited, rule.rule)
         }
         Judgement::Violation => {
-            let Excuse { judgement, rule, .. } = together(excuses, &rule.rule);
+            let (judgement, rule) = together(excuses);
             let is_open = found.open.iter().next().is_some();
             let judgement = if is_open { Judgement::Unspecified } else { judgement };
             (judgement, 0, rule)
@@ -72,20 +72,14 @@ pub(crate) fn record(
 }
 
 /// What makes all cases legal, each reason once. Nothing is documented to allow them all where one of them is unspecified.
-fn together(excuses: Vec<Option<Excuse>>, rule: &str) -> Excuse {
-    let mut reasons: Vec<Excuse> = excuses.into_iter().collect::<Option<_>>().unwrap_or_default();
+fn together(excuses: Vec<Option<Ruling>>) -> (Judgement, String) {
     let mut seen = BTreeSet::new();
+    let mut reasons: Vec<Ruling> = excuses.into_iter().flatten().collect();
     reasons.retain(|excuse| seen.insert(excuse.rule.clone()));
-    if reasons.is_empty() {
-        return Excuse::unspecified(format!(
-            "Every case has a legal explanation (weaker acknowledgements, a seek or a rebalance, a value at several offsets, a response \
-             from a former leader). The rule: {rule}"
-        ));
-    }
     let is_allowed = reasons.iter().all(|excuse| excuse.judgement == Judgement::Allowed);
     let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
     let rules: Vec<String> = reasons.into_iter().map(|excuse| excuse.rule).collect();
-    Excuse { judgement, rule: rules.join(" "), need: None }
+    (judgement, rules.join(" "))
 }
 
 /// Draws the conclusion and writes headline and story.

@@ -68,7 +68,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                         || !(ctx.may_be_moved() || ctx.may_be_gone(id, *slot, Some(row)))
                 });
                 if let Some((at, sent)) = passed.filter(|_| !is_counted) {
-                    tally.add(true, 0, ctx.at(row, id), (row, *at, *sent));
+                    tally.add(None, 0, ctx.at(row, id), (row, *at, *sent));
                 }
             }
         }

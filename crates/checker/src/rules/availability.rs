@@ -29,7 +29,7 @@ pub(super) fn ns(ms: u64) -> i64 {
 
 fn all(ctx: &Context<'_>, examples: Vec<Example>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
-    examples.into_iter().for_each(|example| tally.add(true, 0, ctx.at(0, None), example));
+    examples.into_iter().for_each(|example| tally.add(None, 0, ctx.at(0, None), example));
     Found::of(tally, |example| example)
 }
 
@@ -136,7 +136,7 @@ pub(super) fn stuck(ctx: &Context<'_>) -> Found {
         }
         let took = ctx.around.between(from, until);
         if took > limit {
-            tally.add(true, -took, ctx.at(i, None), (i, ended, took));
+            tally.add(None, -took, ctx.at(i, None), (i, ended, took));
         }
     }
     Found::of(tally, |(i, ended, took)| {

@@ -13,10 +13,10 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::expiry::{expired, may_commit_a_seek, unknown_members};
 use crate::facts::suspicions::commits::low_answer;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Committed, Op};
 use perjury_history::SubVia;
 use std::collections::BTreeMap;
@@ -79,10 +79,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             let at = ctx.at_named(seen.row, &seen.at.1);
-            tally.add(Standing::of(excuse.as_ref()), 0, at, ((seen, low, proof), excuse));
+            tally.add(excuse, 0, at, (seen, low, proof));
         }
     }
-    Found::excused(tally, |(seen, low, proof)| {
+    Found::of(tally, |(seen, low, proof)| {
         let Committed { at: (group, key), row, offset, .. } = seen;
         let (around, fault) = ctx.fault_around(*row);
         let returned =

@@ -53,7 +53,7 @@ fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<Case<'a>>) {
     for (id, records) in differing.into_iter().filter(|(id, _)| intact.contains(id)) {
         for (slot, offset) in records {
             let Some(read) = ctx.index.key(id).first_read(slot) else { continue };
-            tally.add_at(true, 0, (ctx.at(read, id), offset), (read, id, slot, offset, "key"));
+            tally.add_at(None, 0, (ctx.at(read, id), offset), (read, id, slot, offset, "key"));
         }
     }
 }
@@ -63,7 +63,7 @@ fn look<'a>(ctx: &Context<'a>, i: usize, group: RecordsRef<'a>, tally: &mut Tall
         let Some(what) = meta.and_then(|meta| meta.corrupt.as_deref()) else { continue };
         if let Some(slot) = ctx.index.key(group.key).slot_of_record(offset, value) {
             tally.add_at(
-                true,
+                None,
                 0,
                 (ctx.at(i, group.key), offset),
                 (i, group.key, slot, offset, what),

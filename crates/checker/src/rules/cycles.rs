@@ -10,57 +10,47 @@
 //! that it read; process, one client did the first before the second; real-time, the first returned before the second was
 //! invoked. Where edges close a cycle, the shortest cycle of each class is searched, first without, then with the orders
 //! of processes and of real time. One search over the graph finds them all; see the crate's `graph` module.
+//!
+//! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
 use super::Found;
 use crate::facts::Context;
 use crate::facts::dependencies;
-use crate::facts::index::KeyIndex;
-use crate::facts::questions::Question;
+use crate::facts::suspicions::edges::Doubts;
+use crate::facts::tally::Tally;
 use crate::options::Contract;
 use crate::report::Example;
 use perjury_linear::Budget;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// With a value that several operations sent, nobody knows which of them a poll saw.
-pub(crate) const HAS_REPEATS: Question<(), bool> = Question::new("has repeats", |ctx, ()| {
-    let repeats = |key: &KeyIndex| {
-        let mut with_edges = key.slots().filter(|s| ctx.options.ww_deps || !key.is_tombstone(*s));
-        with_edges.any(|s| ctx.was_written_again(key, s))
-    };
-    ctx.index.keys().any(|(_, key)| repeats(key))
-});
-
 /// Searches for cycles and returns what was found, by name.
 pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
     let findings = dependencies::cycles(ctx, budget);
-    let mut found: BTreeMap<&'static str, Found> = BTreeMap::new();
-
-    let sound = !((findings.components > 0 || findings.is_empty)
-        && ctx.gather(&HAS_REPEATS).any(|has| has));
-    // The contract assumes `read_committed` if any consumer uses it, but a cycle may involve a consumer that does not.
-    let is_mixed = ctx.promises.hides_uncommitted && ctx.promises.reads_uncommitted();
-    let sound = sound && !is_mixed;
-    let max = ctx.options.examples_max;
+    let of_cycles = findings.cycles.iter().flat_map(|cycle| &cycle.ops);
+    let doubts =
+        Doubts::about(ctx, of_cycles.chain(findings.exists.iter().flat_map(|one| &one.ops)));
+    let mut all: BTreeMap<&'static str, Tally<Example>> = BTreeMap::new();
+    let mut note = |name: &'static str, excuse, example: Example| {
+        let tally = all.entry(name).or_insert_with(|| Tally::new(ctx.options.examples_max));
+        tally.add(excuse, 0, Some((0, None)), example);
+    };
     for cycle in &findings.cycles {
         let mut example = example(ctx, &cycle.sentence, &cycle.ops);
         example.more.insert("steps".into(), json!(cycle.steps));
-        note(found.entry(cycle.name).or_default(), example, sound, max);
+        note(cycle.name, doubts.among(&cycle.ops), example);
     }
     for exists in &findings.exists {
         let mut example = example(ctx, &exists.sentence, &exists.ops);
         example.more.insert("not".into(), json!(exists.not));
         example.more.insert("size".into(), json!(exists.size));
-        note(found.entry(exists.name).or_default(), example, sound, max);
+        // Of a large one only some operations are listed.
+        let unlisted = || doubts.anywhere().filter(|_| exists.ops.len() < exists.size);
+        note(exists.name, doubts.among(&exists.ops).or_else(unlisted), example);
     }
     if findings.is_empty && ctx.options.contract == Contract::Jepsen {
         let text = "No operation depends on another or follows it in real time.";
-        note(
-            found.entry("empty-transaction-graph").or_default(),
-            example(ctx, text, &[]),
-            sound,
-            max,
-        );
+        note("empty-transaction-graph", None, example(ctx, text, &[]));
     }
     let given_up = findings.given_up.first().map(|g| {
         format!(
@@ -68,7 +58,8 @@ pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
             g.name, g.size
         )
     });
-    Cycles { found, given_up }
+    let found = all.into_iter().map(|(name, tally)| (name, Found::of(tally, |example| example)));
+    Cycles { found: found.collect(), given_up }
 }
 
 /// The result of the search for cycles.
@@ -78,14 +69,6 @@ pub(crate) struct Cycles {
     pub(crate) found: BTreeMap<&'static str, Found>,
     /// Why the search is not complete.
     pub(crate) given_up: Option<String>,
-}
-
-fn note(found: &mut Found, example: Example, sound: bool, max: usize) {
-    found.count += 1;
-    found.sound += u64::from(sound);
-    if found.cases.len() < max {
-        found.cases.push(example.into());
-    }
 }
 
 fn example(ctx: &Context<'_>, sentence: &str, ops: &[u64]) -> Example {

@@ -14,44 +14,13 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
-use crate::observations::{Deletion, Fault, seeks, unsettles};
+use crate::facts::suspicions::ends::former_leader;
+use crate::facts::suspicions::outside::{deleted_read, undone};
+use crate::facts::tally::Tally;
+use crate::observations::{Deletion, seeks, unsettles};
 use crate::words::capital;
 use perjury_history::{F, KeyId, Process};
-use perjury_spec::moves::FORMER_LEADER;
-use std::collections::{BTreeMap, BTreeSet};
-
-const UNDONE: &str = "Brokers checkpoint log start offsets once a minute: a deletion is undone if every replica stops before that (Kafka \
-                      broker configuration, log.flush.start.offset.checkpoint.interval.ms).";
-
-const FOLLOWER: &str = "With replica.selector.class consumers fetch from followers, and a deletion does not wait for one that is cut \
-                        off (KIP-392; KIP-107).";
-
-/// Why a deletion that ended in one row may be undone in another: all replicas went down right after it.
-fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
-    const WRITTEN_NS: i64 = 60_000_000_000;
-    let deleted = ctx.history.time(deletion);
-    let is_in_time = |fault: &&Fault| {
-        let after = fault.start.zip(deleted).map(|(start, deleted)| start.saturating_sub(deleted));
-        (deletion..until).contains(&fault.row) && after.is_none_or(|after| after <= WRITTEN_NS)
-    };
-    let takes_down = |fault: &&Fault| ctx.around.may_take_down(fault.effect);
-    let faults: Vec<&Fault> =
-        ctx.around.faults.iter().filter(is_in_time).filter(takes_down).collect();
-    let nodes: BTreeSet<i32> =
-        faults.iter().flat_map(|fault| fault.nodes.iter().copied()).collect();
-    let replicas = ctx.promises.config.replication_factor.unwrap_or(1) as usize;
-    let is_soon = |row: usize| {
-        let times = ctx.history.time(row).zip(deleted);
-        (deletion..until).contains(&row)
-            && times.is_none_or(|(start, deleted)| start.saturating_sub(deleted) <= WRITTEN_NS)
-    };
-    let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.nodes >= replicas);
-    let is_all = !faults.is_empty() && nodes.len().max(1) >= replicas;
-    (is_all || foreign.any(|fault| ctx.around.may_take_down(fault.effect)))
-        .then(|| Excuse::allowed(UNDONE))
-}
+use std::collections::BTreeMap;
 
 /// The deletions of one topic-partition that succeeded, by their rows. Each has the furthest so far: its row, and the offset below which
 /// nothing is left.
@@ -91,17 +60,17 @@ fn answers(ctx: &Context<'_>) -> Found {
         };
         if beginning < below {
             let is_former = || ctx.around.may_have_moved(ctx.history, deletion, ends.row);
-            let excuse = undone(ctx, deletion, ends.row)
-                .or_else(|| is_former().then(|| Excuse::by(&[&FORMER_LEADER])));
+            let excuse =
+                undone(ctx, deletion, ends.row).or_else(|| former_leader().filter(|_| is_former()));
             tally.add(
-                Standing::of(excuse.as_ref()),
+                excuse,
                 0,
                 ctx.at_named(ends.row, &ends.key),
-                ((ends, beginning, below, deletion), excuse),
+                (ends, beginning, below, deletion),
             );
         }
     }
-    Found::excused(tally, |(ends, beginning, below, deletion)| {
+    Found::of(tally, |(ends, beginning, below, deletion)| {
         let (around, fault) = ctx.fault_around(ends.row);
         let text = format!(
             "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
@@ -173,18 +142,15 @@ fn read(ctx: &Context<'_>) -> Found {
                     }
                 });
                 for ((id, deletion), (slot, offset)) in found {
-                    let is_behind = ctx.promises.reads_from_followers()
-                        && ctx.around.may_have_moved(ctx.history, deletion.0, row);
-                    let excuse = undone(ctx, deletion.0, row)
-                        .or_else(|| is_behind.then(|| Excuse::allowed(FOLLOWER)));
+                    let excuse = deleted_read(ctx, deletion.0, row);
                     let case = (id, slot, offset, deletion, held.since(id), row);
-                    tally.add(Standing::of(excuse.as_ref()), 0, ctx.at(row, id), (case, excuse));
+                    tally.add(excuse, 0, ctx.at(row, id), case);
                 }
             }
             _ => {}
         }
     }
-    Found::excused(tally, |(id, slot, offset, (deletion, below), since, row)| {
+    Found::of(tally, |(id, slot, offset, (deletion, below), since, row)| {
         let (around, fault) = ctx.fault_around(row);
         let key = ctx.key(id);
         let text = format!(

@@ -71,7 +71,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     && counted.insert((key, offset))
                 {
                     tally.add_at(
-                        true,
+                        None,
                         0,
                         (ctx.at_named(*row, key), Some(offset)),
                         (pair, common, offset),

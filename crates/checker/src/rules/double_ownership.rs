@@ -29,7 +29,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             && twice.insert(at)
         {
             tally.add(
-                true,
+                None,
                 0,
                 ctx.at_named(assignment.row, &assignment.key),
                 (before, assignment, generation),
@@ -79,7 +79,7 @@ fn overlapping(ctx: &Context<'_>) -> Found {
     for overlap in &observed.overlaps {
         if found.insert((overlap.assignment, &overlap.member)) {
             tally.add(
-                true,
+                None,
                 0,
                 ctx.at_named(overlap.row, &observed.assignments[overlap.assignment].key),
                 overlap,

@@ -11,10 +11,10 @@
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::suspicions::writes;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Recorder, is_renamed, writes_count};
 use crate::report::Example;
 use crate::words;
@@ -24,8 +24,7 @@ use rustc_hash::FxHashMap;
 use serde_json::json;
 use std::cell::LazyCell;
 
-const OLDER: &str =
-    "The value was in the log before the history began, and the history wrote it at most once.";
+const UNSENT: &str = "No recorded send of the value can have taken effect, so there is none that it could be a copy of.";
 
 const UNLOGGED: &str = "Several producers sent the same values, and logs do not show invocations: one copy may come from a producer \
                         that stopped before it logged its acknowledgement.";
@@ -96,7 +95,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             // What explains a sequence number in a dump explains the copies from there on.
             let excuse = excuse.or_else(|| {
                 let (name, last) = (ctx.key(id), key.offset_at(key.first_and_last(slot)?.1));
-                dumped.range((&*name, i64::MIN)..=(&*name, last)).next_back()?.1.1.clone()
+                dumped.range((&*name, i64::MIN)..=(&*name, last)).next_back()?.1.1
             });
             let is_once = sender.is_some() && !ctx.was_written_again(key, slot);
             let may_be_unlogged = is_once
@@ -110,17 +109,20 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             if key.is_tombstone(slot) && !is_surplus {
                 continue;
             }
-            let standing = Standing::of(excuse.as_ref()).max((is_once || is_surplus).into());
-            let is_older = key.has_older(slot) && copies(key, slot) < 2;
-            let excuse = excuse.or_else(|| is_older.then(|| Excuse::allowed(OLDER)));
+            let excuse = Excuse::either(excuse, || match sender {
+                _ if is_once || is_surplus => None,
+                _ if key.has_older(slot) && copies(key, slot) < 2 => Some(Lookalike::Older.into()),
+                Some(_) => Some(Lookalike::SentAgain.into()),
+                None => Some(Excuse::unspecified(UNSENT)),
+            });
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
-            tally.add_at(standing, weight, (ctx.at(row, id), first), ((id, slot), excuse));
+            tally.add_at(excuse, weight, (ctx.at(row, id), first), (id, slot));
         }
     }
-    let seen = Observations::collect(ctx, tally.cases().flat_map(|(case, _)| offsets(ctx, *case)));
-    Found::excused(tally, |case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
+    let seen = Observations::collect(ctx, tally.cases().flat_map(|case| offsets(ctx, *case)));
+    Found::of(tally, |case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
 }
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {

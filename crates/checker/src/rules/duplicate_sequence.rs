@@ -7,10 +7,11 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Standing, Tally};
+use crate::facts::excuse::Excuse;
+use crate::facts::suspicions::writes::repetition;
+use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
-use perjury_spec::moves::PRODUCER_EXPIRY;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -48,9 +49,9 @@ pub(super) fn repetitions<'a>(ctx: &Context<'a>) -> Repetitions<'a> {
             };
             if let Some(before) = before.filter(is_repeated) {
                 let excuse = if idle >= Some(kept) {
-                    Some(Excuse::by(&[&PRODUCER_EXPIRY]))
+                    repetition(true)
                 } else if ctx.history.lacks(Claim::OneClock) {
-                    Some(Excuse::unless(Claim::OneClock, PRODUCER_EXPIRY.rule()))
+                    repetition(true).map(|excuse| excuse.needing(Claim::OneClock))
                 } else {
                     let is_new = first == 0 && batch.has_records_of(&before.1) == Some(false);
                     (is_new && !ctx.history.claims.has(Claim::AllFaults))
@@ -75,9 +76,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for ((key, offset), (pair, excuse)) in repetitions(ctx) {
         let place = (ctx.at_named(pair[1].0, key), Some(offset));
-        tally.add_at(Standing::of(excuse.as_ref()), 0, place, (pair, excuse));
+        tally.add_at(excuse, 0, place, pair);
     }
-    Found::excused(tally, |[(first, before), (second, batch)]| {
+    Found::of(tally, |[(first, before), (second, batch)]| {
         let (id, epoch) = batch.producer.unwrap_or_default();
         let text = format!(
             "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",

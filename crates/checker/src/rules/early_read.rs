@@ -17,6 +17,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Sign, Slot};
+use crate::facts::suspicions::ends::former_leader;
 use crate::facts::tally::Tally;
 use crate::observations::{Field, LAST_STABLE};
 use crate::report::Example;
@@ -76,7 +77,7 @@ fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<C
         {
             reported = Some(writer);
             let before = Before::Open(writer, key.offset_at(first));
-            tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
+            tally.add(None, 0, ctx.at(read, id), (id, slot, read, before));
         }
         let own = key
             .writer(slot)
@@ -116,7 +117,7 @@ fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
             tally.add(
-                own,
+                former_leader().filter(|_| !own),
                 0,
                 ctx.at(ends.row, id),
                 (id, slot, read, Before::Stable(ends.row, stable)),
@@ -141,7 +142,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let is_suspect = has_commits || key.slots_with(Sign::Early).len() > 0;
         for slot in key.slots().take_while(|_| is_suspect) {
             if let Some((read, before)) = reversed(ctx, key, slot, has_commits) {
-                tally.add(true, 0, ctx.at(read, id), (id, slot, read, before));
+                tally.add(None, 0, ctx.at(read, id), (id, slot, read, before));
             }
         }
         // If offsets may be reused, a lower one need not have been written earlier.

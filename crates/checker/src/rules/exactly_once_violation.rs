@@ -148,7 +148,7 @@ fn twice(
             row != first.1 && !is_again(first.1, row) && !was_kept(ctx, *input, first.1, row)
         };
         if let Some(second) = seen.find(|other| is_twice(other.1)) {
-            tally.add(true, 0, ctx.at(second.1, input.0), Case::Twice(*input, first, second));
+            tally.add(None, 0, ctx.at(second.1, input.0), Case::Twice(*input, first, second));
         }
     }
 }
@@ -196,7 +196,7 @@ fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
                 && !is_left_out
                 && !ctx.may_be_gone(*id, slot, Some(*row))
             {
-                tally.add(true, 0, ctx.at(*row, *id), Case::Never((*id, slot), *row, *end));
+                tally.add(None, 0, ctx.at(*row, *id), Case::Never((*id, slot), *row, *end));
             }
         }
     }

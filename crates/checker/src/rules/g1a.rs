@@ -10,10 +10,10 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{Sign, Slot};
 use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::facts::trace::outcome;
 use crate::report::Example;
 use perjury_history::{KeyId, Kind, MopRef};
@@ -22,8 +22,6 @@ use rustc_hash::FxHashMap;
 
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
-
-const OLDER: &str = "The record was in the log before the history began.";
 
 /// The outcomes of the sends of one value.
 #[derive(Debug, Default)]
@@ -137,27 +135,21 @@ fn of_sends(ctx: &Context<'_>) -> Found {
                     && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.f(row))),
                 is_answered: of.is_answered,
             };
-            let excuse = match decided
+            let excuse = match *decided
                 .entry((writer, level))
                 .or_insert_with(|| failed_read(writer, level))
-                .clone()
             {
                 Some(legal) if legal.need.is_none() => Some(legal),
                 _ if offset.is_some_and(|offset| key.is_older(offset)) => {
-                    Some(Excuse::allowed(OLDER))
+                    Some(Lookalike::Older.into())
                 }
                 _ if key.was_sent_again(slot) && is_others() => Some(Excuse::unspecified(AGAIN)),
                 open => open,
             };
-            tally.add_at(
-                Standing::of(excuse.as_ref()),
-                0,
-                (ctx.at(i, id), offset),
-                ((i, id, slot, offset, failed), excuse),
-            );
+            tally.add_at(excuse, 0, (ctx.at(i, id), offset), (i, id, slot, offset, failed));
         });
     }
-    Found::excused(tally, |case| example(ctx, case))
+    Found::of(tally, |case| example(ctx, case))
 }
 
 /// The reader, what it read where, and the send that failed.

@@ -21,7 +21,7 @@ fn of_class(ctx: &Context<'_>, class: Class) -> Tally<Passed> {
     let mut tally = Tally::new(ctx.options.examples_max);
     for passed in ctx.passed().iter().copied().filter(|p| p.class == class) {
         let offset = ctx.index.key(passed.key).first_offset(passed.slot);
-        tally.add_at(true, 0, (ctx.at(passed.poll, passed.key), offset), passed);
+        tally.add_at(None, 0, (ctx.at(passed.poll, passed.key), offset), passed);
     }
     tally
 }

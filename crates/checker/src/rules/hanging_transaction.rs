@@ -14,9 +14,9 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::Need;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::excuse::Excuse;
+use crate::facts::excuse::Need;
+use crate::facts::tally::Tally;
 use crate::observations::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
 use perjury_history::Claim;
@@ -95,10 +95,10 @@ fn in_dumps(ctx: &Context<'_>) -> Found {
             let excuse = excuse
                 .or_else(|| is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID)));
             let place = (ctx.at_named(*row, &first.key), Some(first.first));
-            tally.add_at(Standing::of(excuse.as_ref()), 0, place, (case, excuse));
+            tally.add_at(excuse, 0, place, case);
         }
     }
-    Found::excused(tally, |((from, first), (to, last), stood)| {
+    Found::of(tally, |((from, first), (to, last), stood)| {
         let text = format!(
             "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
             first.file,
@@ -137,17 +137,12 @@ fn in_answers(ctx: &Context<'_>) -> Found {
                     let excuse = is_hindered.then(|| Excuse::unspecified(FAULT)).or_else(|| {
                         is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID))
                     });
-                    tally.add(
-                        Standing::of(excuse.as_ref()),
-                        0,
-                        ctx.at_named(ends.row, &ends.key),
-                        ((first, ends, stood), excuse),
-                    );
+                    tally.add(excuse, 0, ctx.at_named(ends.row, &ends.key), (first, ends, stood));
                 }
             }
         }
     }
-    Found::excused(tally, |(first, last, stood)| {
+    Found::of(tally, |(first, last, stood)| {
         let offset = last.figures[LAST_STABLE];
         let text = format!(
             "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}: a transaction that \

@@ -7,8 +7,9 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Need};
 use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::tally::{Excuse, Need, Standing, Tally};
+use crate::facts::tally::Tally;
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::printed::{HiddenRead, Remark};
 
@@ -26,9 +27,9 @@ pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
             None => continue,
         };
         let place = (ctx.at_named(*row, &read.key), Some(read.offset));
-        tally.add_at(Standing::of(excuse.as_ref()), 0, place, ((*row, read), excuse));
+        tally.add_at(excuse, 0, place, (*row, read));
     }
-    Found::excused(tally, |(row, HiddenRead { key, file, offset, marker, .. })| {
+    Found::of(tally, |(row, HiddenRead { key, file, offset, marker, .. })| {
         let end = marker.map_or("no marker for its transaction".into(), |at| {
             format!("the ABORT marker of its transaction at offset {at}")
         });
@@ -43,7 +44,7 @@ pub(super) fn of_markers(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::MarkerRead(read) = remark else { continue };
-        tally.add_at(true, 0, (ctx.at_named(*row, &read.key), Some(read.offset)), (*row, read));
+        tally.add_at(None, 0, (ctx.at_named(*row, &read.key), Some(read.offset)), (*row, read));
     }
     Found::of(tally, |(row, HiddenRead { key, file, offset, .. })| {
         let text = format!(

@@ -36,15 +36,15 @@ struct Case {
 }
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
-    // Whether the acknowledgement of the value at this place is durable.
-    let lasts = |key: &KeyIndex, place: u32, slot: &u32| {
+    // Why the acknowledgement of the value at this place is not durable.
+    let loss = |key: &KeyIndex, place: u32, slot: &u32| {
         let writer = key.writer_at(Slot(*slot), key.offset_at(place));
-        ctx.promises.durable(writer.and_then(|writer| ctx.acks(writer)))
+        ctx.promises.loss(writer.and_then(|writer| ctx.acks(writer)))
     };
     let all = || ctx.index.keys().flat_map(|(id, key)| key.conflicts().map(move |c| (id, c)));
     let offset = |id: KeyId, index: u32| ctx.index.key(id).offset_at(index);
-    let durable =
-        all().all(|(id, (at, slots))| slots.iter().all(|s| lasts(ctx.index.key(id), at, s)));
+    let durable = all()
+        .all(|(id, (at, slots))| slots.iter().all(|s| loss(ctx.index.key(id), at, s).is_none()));
     let mut seen = Observations::default();
     if !durable {
         seen = Observations::collect(ctx, all().map(|(id, (index, _))| (id, offset(id, index))));
@@ -52,11 +52,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for (id, (index, slots)) in all() {
         let polled = |s: &&u32| seen.get(id, offset(id, index), Slot(**s)).polled.is_some();
-        let stays = |slot: &&u32| lasts(ctx.index.key(id), index, slot) || polled(slot);
-        let sound = slots.iter().filter(stays).count() > 1;
+        let lost = || {
+            slots.iter().filter(|s| !polled(s)).filter_map(|s| loss(ctx.index.key(id), index, s))
+        };
+        let excuse = lost().next().filter(|_| slots.len() - lost().count() < 2);
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
         tally.add_at(
-            sound,
+            excuse,
             0,
             (ctx.at(row.unwrap_or_default(), id), Some(offset(id, index))),
             Case { key: id, index, slots: slots.to_vec() },
@@ -92,7 +94,7 @@ fn uncommitted(ctx: &Context<'_>) -> Found {
                 && key.writer_at(other, offset).is_none_or(|w| ctx.promises.durable(ctx.acks(w)))
                 && (!key.was_sent_again(other) || !ctx.may_lose);
             if is_taken && ctx.promises.durable(ctx.acks(row)) {
-                tally.add_at(true, 0, (ctx.at(row, id), Some(offset)), (id, offset, [slot, other]));
+                tally.add_at(None, 0, (ctx.at(row, id), Some(offset)), (id, offset, [slot, other]));
             }
         });
     }
@@ -144,7 +146,7 @@ fn peeked(ctx: &Context<'_>) -> Found {
         };
         *before = None;
         tally.add_at(
-            true,
+            None,
             0,
             (ctx.at(row, id), Some(offset)),
             Peeked { key: id, offset, expected, given: (value, row) },

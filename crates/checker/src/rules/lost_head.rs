@@ -10,8 +10,8 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::losses::wrote_all;
-use crate::facts::retention::{Beginning, Shown, retention};
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::retention::{Beginning, Shown};
+use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::KeyId;
@@ -48,20 +48,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             if !was_there || is_removed || lost.contains(&(id, slot)) {
                 continue;
             }
-            let lasts = was_read || acknowledged.is_some_and(|w| ctx.promises.durable(ctx.acks(w)));
-            let sound = lasts && !ctx.beginnings().explain(ctx, id, slot, Some(seen.row));
-            is_read |= sound && was_read;
+            let lost = || ctx.promises.loss(ctx.acks(acknowledged.filter(|_| !was_read)?));
+            let excuse = ctx.beginnings().explain(ctx, id, slot, Some(seen.row)).or_else(lost);
+            is_read |= excuse.is_none() && was_read;
             let at = (ctx.at(0, id), Some(offset));
-            tally.add_at(sound, place.into(), at, (id, slot, offset, seen));
+            tally.add_at(excuse, place.into(), at, (id, slot, offset, seen));
         }
     }
-    let explained = |(id, slot, _, seen): &Case| {
-        let by_retention = ctx.beginnings().explain(ctx, *id, *slot, Some(seen.row));
-        let rule = || retention(ctx, *id, *slot, Some(seen.row)).rule();
-        by_retention.then(|| Excuse::allowed(rule()))
-    };
-    let tally = tally.explained(explained);
-    Found { was_read: is_read, ..Found::excused(tally, |case| example(ctx, case)) }
+    Found { was_read: is_read, ..Found::of(tally, |case| example(ctx, case)) }
 }
 
 fn example(ctx: &Context<'_>, (id, slot, offset, seen): Case) -> Example {

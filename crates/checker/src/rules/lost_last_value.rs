@@ -61,11 +61,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let is_own = |slot: Slot| slot == last.slot || !ctx.index.key(*id).was_sent_again(slot);
         let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot)) && is_own(send.slot);
         let is_gone = ctx.removals().has_unkeyed_after(*id, last.offset)
-            || ctx.removals().is_deleted(ctx, *id, last.slot, Some(read.end))
-            || ctx.beginnings().explain(ctx, *id, last.slot, Some(read.end));
+            || ctx.cut(*id, last.slot, Some(read.end)).is_some();
         let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };
-        let sound = ctx.promises.durable(ctx.acks(last.row));
-        tally.add(sound, 0, ctx.at(last.row, *id), (*id, name, *last, instead));
+        let excuse = ctx.promises.loss(ctx.acks(last.row));
+        tally.add(excuse, 0, ctx.at(last.row, *id), (*id, name, *last, instead));
     }
     Found::of(tally, |(id, name, last, instead)| {
         let (around, fault) = ctx.fault_near(ctx.history.time(last.row), None);

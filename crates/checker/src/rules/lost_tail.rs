@@ -22,11 +22,11 @@ use perjury_history::KeyId;
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut was_read = false;
-    for (id, slot, reached, sound) in ctx.lost_tails().iter().copied() {
-        was_read |= sound && ctx.index.key(id).first_read(slot).is_some();
+    for (id, slot, reached, excuse) in ctx.lost_tails().iter().copied() {
+        was_read |= excuse.is_none() && ctx.index.key(id).first_read(slot).is_some();
         let writer = ctx.index.key(id).writer(slot).unwrap_or_default();
         let offset = ctx.index.key(id).first_offset(slot);
-        tally.add_at(sound, 0, (ctx.at(writer, id), offset), (id, slot, reached));
+        tally.add_at(excuse, 0, (ctx.at(writer, id), offset), (id, slot, reached));
     }
     Found { was_read, ..Found::of(tally, |(id, slot, reached)| example(ctx, id, slot, reached)) }
 }

@@ -20,7 +20,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::losses::{Lost, bound};
+use crate::facts::losses::{Lost, bound, excuse};
 use crate::facts::tally::Tally;
 use crate::report::Example;
 use crate::words::capital;
@@ -31,7 +31,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for case in ctx.lost().iter().copied() {
         let offset = ctx.index.key(case.key).first_offset(case.slot);
-        tally.add_at(case.sound, 0, (ctx.at(case.writer, case.key), offset), case);
+        tally.add_at(excuse(ctx, case.writer), 0, (ctx.at(case.writer, case.key), offset), case);
     }
     let mut bounds = BTreeMap::new();
     Found::of(tally, |case| {

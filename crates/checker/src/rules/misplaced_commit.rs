@@ -15,8 +15,9 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
+use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Accepted, Op};
 use crate::report::Example;
 use crate::words::capital;
@@ -73,6 +74,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for claim in claims {
         let committed_by_itself =
             ctx.promises.config.auto_commit == Some(true) && claim.is_position;
+        let excuse = (!committed_by_itself).then_some(Excuse::unspecified(NAMED));
         let process = ctx.history.process(claim.row);
         let is_known = process.is_some_and(|process| !all.is_doubtful(process));
         if let Some(id) = ctx.key_named(&claim.at.1).filter(|_| is_known) {
@@ -97,31 +99,24 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 .and_then(|from| left_out(ctx, id, (from, claim.offset, claim.row), given));
             if let Some((offset, slot)) = passed {
                 accepted.insert(&claim.at, claim.offset);
-                tally.add(
-                    committed_by_itself,
-                    0,
-                    ctx.at(claim.row, id),
-                    Case::Beyond(claim, id, slot, offset),
-                );
+                tally.add(excuse, 0, ctx.at(claim.row, id), Case::Beyond(claim, id, slot, offset));
             } else if sought.is_none()
                 && from.is_some_and(|from| from < claim.offset)
                 && let Some(end) = ctx.end_of(id).filter(|end| *end < claim.offset)
             {
                 accepted.insert(&claim.at, claim.offset);
-                tally.add(committed_by_itself, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
+                tally.add(excuse, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
             }
         }
         let mine = own.entry((&claim.at, &claim.member, claim.generation)).or_insert(claim);
         if goes_back(ctx, mine, claim) {
             let at = ctx.at_named(claim.row, &claim.at.1);
-            tally.add(committed_by_itself, 0, at, Case::Behind(claim, mine));
+            tally.add(excuse, 0, at, Case::Behind(claim, mine));
         } else if mine.offset < claim.offset {
             *mine = claim;
         }
     }
-    Found::excused(tally.explained(|_| Some(Excuse::unspecified(NAMED))), |case| {
-        example(ctx, &case)
-    })
+    Found::of(tally, |case| example(ctx, &case))
 }
 
 /// The first record from one offset on and below another that the group did not receive, if it still existed at this row. `None` if the log

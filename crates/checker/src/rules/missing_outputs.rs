@@ -8,7 +8,6 @@ use super::Found;
 use crate::facts::Context;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
-use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, Offsets, asked_offsets, reads_count, seeks};
 use crate::words::capital;
@@ -104,16 +103,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if !missing.is_empty() && !has_other_source(ctx, seen, &failed) {
             let excuse = unknown_members(ctx, &seen.at.0, (0, seen.row));
             for case in missing {
-                tally.add(
-                    Standing::of(excuse.as_ref()),
-                    0,
-                    ctx.at(row, case.0),
-                    ((row, seen, case), excuse.clone()),
-                );
+                tally.add(excuse, 0, ctx.at(row, case.0), (row, seen, case));
             }
         }
     }
-    Found::excused(tally, |(row, seen, (id, slot, offset))| {
+    Found::of(tally, |(row, seen, (id, slot, offset))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
             "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",

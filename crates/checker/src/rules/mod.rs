@@ -61,16 +61,16 @@ mod zombie_commit;
 mod zombie_write;
 
 pub(crate) use availability::stuck_limit;
-pub(crate) use jumps::COPY;
 pub(crate) use starved_partition::delivery_limit;
 
 use crate::catalogue::{
     Entry, availability as progress, durability, files, groups, log, order, transactions,
 };
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Ruling};
 use crate::facts::questions::Question;
 use crate::facts::tally::Open;
-use crate::facts::tally::{Excuse, Rank, Spots, Tally};
+use crate::facts::tally::{Rank, Spots, Standing, Tally};
 use crate::observations::{Message, Renumber};
 use crate::par;
 use crate::report::Example;
@@ -81,13 +81,15 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Listed {
     pub(crate) rank: Rank,
     pub(crate) example: Example,
-    /// What makes it legal, if it has a reason of its own.
-    pub(crate) excuse: Option<Excuse>,
+    /// Why it is no violation. A sound case has none.
+    pub(crate) excuse: Option<Ruling>,
 }
 
-impl From<Example> for Listed {
-    fn from(example: Example) -> Self {
-        Listed { rank: Rank::default(), example, excuse: None }
+impl Listed {
+    /// Gives it an excuse, and the standing that goes with that.
+    pub(crate) fn excuse(&mut self, ruling: Ruling) {
+        self.rank.standing = Standing::excused(ruling.need);
+        self.excuse = Some(ruling);
     }
 }
 
@@ -110,20 +112,15 @@ pub(crate) struct Found {
 
 impl Found {
     /// Converts a tally, with `example` describing each case.
-    pub(crate) fn of<T>(tally: Tally<T>, example: impl FnMut(T) -> Example) -> Self {
-        Found::excused(tally.explained(|_| None), example)
-    }
-
-    /// Converts a tally whose cases have their own excuses.
-    fn excused<T>(
-        mut tally: Tally<(T, Option<Excuse>)>,
-        mut example: impl FnMut(T) -> Example,
-    ) -> Self {
+    pub(crate) fn of<T>(mut tally: Tally<T>, mut example: impl FnMut(T) -> Example) -> Self {
         let (count, sound, spots) = (tally.count, tally.sound, std::mem::take(&mut tally.spots));
         let open = std::mem::take(&mut tally.open);
         let cases = tally.ranked().into_iter();
-        let cases =
-            cases.map(|(rank, (case, excuse))| Listed { rank, example: example(case), excuse });
+        let cases = cases.map(|(rank, excuse, case)| Listed {
+            rank,
+            example: example(case),
+            excuse: excuse.map(Excuse::ruling),
+        });
         Found { count, sound, open, spots, cases: cases.collect(), was_read: false }
     }
 

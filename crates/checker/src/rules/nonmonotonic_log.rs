@@ -14,7 +14,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         ctx.history.printed.dumps.iter().flat_map(|dump| dump.array_windows())
     {
         if next.first <= before.last {
-            tally.add_at(true, 0, (ctx.at_named(*row, &next.key), Some(next.first)), pair);
+            tally.add_at(None, 0, (ctx.at_named(*row, &next.key), Some(next.first)), pair);
         }
     }
     Found::of(tally, |[(first, before), (second, next)]| {

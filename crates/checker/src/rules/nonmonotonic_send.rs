@@ -13,7 +13,9 @@
 
 use super::{Found, jumps};
 use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::Slot;
+use crate::facts::suspicions::writes::overtaken;
 use crate::facts::tally::Tally;
 use crate::facts::walk::Jump;
 use crate::observations::Field;
@@ -21,6 +23,9 @@ use crate::options::Contract;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
+
+const CONCURRENT: &str = "The two sends were concurrent. If different threads made them, either may have reached their shared producer \
+                          first.";
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = ctx.walk.send_back.clone();
@@ -48,14 +53,15 @@ fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
             let Some((before, from, at)) = earlier.filter(is_back) else { return };
             let table = ctx.index.key(key);
             let first = |slot| table.first_and_last(slot).map(|(first, _)| first);
-            let sound = history.claims.has(Claim::SendOrder)
-                && first(slot) <= first(from)
-                && ctx.promises.of_case(history, None, &[before]).keeps_order();
+            let is_unordered = !history.claims.has(Claim::SendOrder);
+            let excuse = overtaken(&ctx.promises.of_case(history, None, &[before]))
+                .or_else(|| is_unordered.then_some(Excuse::unspecified(CONCURRENT)))
+                .or_else(|| (first(from) < first(slot)).then(|| Lookalike::Copy.into()));
             let delta = i64::from(table.index_from(offset)) - i64::from(table.index_from(at));
             let (Ok(before), Ok(row)) = (u32::try_from(before), u32::try_from(row)) else { return };
             let jump =
-                Jump { key, before, row, from: (from, Some(at)), to: (slot, Some(offset)), delta };
-            tally.add(sound, delta, jump.at(), jump);
+                Jump::new(key, (before, row), ((from, Some(at)), (slot, Some(offset))), delta);
+            tally.add(excuse, delta, jump.at(), jump);
         });
     }
 }

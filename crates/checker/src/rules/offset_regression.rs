@@ -12,7 +12,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::tally::Standing;
+use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
 use crate::facts::tally::Tally;
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
 use crate::report::Example;
@@ -69,12 +69,12 @@ fn ahead(ctx: &Context<'_>) -> Found {
         let stable = answer.figures[LAST_STABLE];
         let open = || later(committed, stable, ctx.history.time(answer.row));
         // An end may be that of a leader alone, whose log is cut when another one takes over.
-        let sound = answer.figures[HIGH_WATERMARK].is_some() || !ctx.may_lose;
+        let excuse = ctx.loss().filter(|_| answer.figures[HIGH_WATERMARK].is_none());
         if let Some(latest) = unsent {
-            tally.add(sound, 0, ctx.at(answer.row, id), (answer, id, end, latest, "began"));
+            tally.add(excuse, 0, ctx.at(answer.row, id), (answer, id, end, latest, "began"));
         } else if let Some(latest) = open() {
             tally.add(
-                true,
+                None,
                 0,
                 ctx.at(answer.row, id),
                 (answer, id, stable, latest, "asked for its commit"),
@@ -131,15 +131,10 @@ fn beyond(ctx: &Context<'_>) -> Found {
         let (Some(figure), Some(end)) = (figure, *end) else { continue };
         if figure > end {
             let excuse = ctx.unrecorded_sends();
-            tally.add(
-                Standing::of(excuse.as_ref()),
-                0,
-                ctx.at_named(answer.row, &answer.key),
-                ((answer, figure, end), excuse),
-            );
+            tally.add(excuse, 0, ctx.at_named(answer.row, &answer.key), (answer, figure, end));
         }
     }
-    Found::excused(tally, |(answer, figure, end)| {
+    Found::of(tally, |(answer, figure, end)| {
         let (around, fault) = ctx.fault_around(answer.row);
         let text = format!(
             "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
@@ -188,14 +183,22 @@ fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mu
         };
         let mine = later.process.and_then(|_| own.get(&later.process).copied()).filter(lower);
         if let Some(earlier) = mine {
-            tally.add(true, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
+            tally.add(None, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
         } else if let Some(earlier) = highest.filter(lower) {
             let epoch = |e: &Ends| e.figures[LEADER_EPOCH];
             let newer = figure != LEADER_EPOCH
                 && epoch(later).is_some()
                 && epoch(earlier).is_some()
                 && epoch(later) >= epoch(earlier);
-            tally.add(newer, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
+            let may_be_stable =
+                figure == 0 && ctx.promises.has_transactions && level(ctx, later).is_none();
+            let excuse = if may_be_stable { behind_a_transaction() } else { former_leader() };
+            tally.add(
+                excuse.filter(|_| !newer),
+                0,
+                ctx.at_named(later.row, &later.key),
+                (earlier, later, figure),
+            );
         }
     }
 }

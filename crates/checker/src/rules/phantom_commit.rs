@@ -21,7 +21,6 @@ use super::misplaced_commit::left_out;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
-use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, asked_offsets};
 use crate::report::Example;
@@ -80,13 +79,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let is_gone =
             |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
-            let excuse = unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
-            let is_kept = !ctx.promises.storage_at_risk();
+            let unknown = || unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
+            let excuse = ctx.promises.lost_storage().or_else(unknown);
             tally.add(
-                Standing::of(excuse.as_ref()).max(is_kept.into()),
+                excuse,
                 0,
                 ctx.at_named(seen.row, &seen.at.1),
-                ((seen, offset, Why::Removed(deletion)), excuse),
+                (seen, offset, Why::Removed(deletion)),
             );
             continue;
         }
@@ -120,13 +119,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let since = last.map_or(0, |range| range.proof);
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
         tally.add(
-            Standing::of(excuse.as_ref()),
+            excuse,
             i64::from(was_committed),
             ctx.at_named(seen.row, &seen.at.1),
-            ((seen, offset, why), excuse),
+            (seen, offset, why),
         );
     }
-    Found::excused(tally, |(seen, offset, why)| example(ctx, seen, offset, why))
+    Found::of(tally, |(seen, offset, why)| example(ctx, seen, offset, why))
 }
 
 fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Example {

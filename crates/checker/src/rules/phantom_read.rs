@@ -12,9 +12,9 @@
 use super::Found;
 use super::observe::Observations;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{topic_of, unplaced_keys};
 use crate::report::Example;
 use perjury_history::Claim;
@@ -130,14 +130,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let phantoms = phantoms(ctx);
     for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
         let row = ctx.index.key(*key).first_read(*slot).unwrap_or(usize::MAX);
-        tally.add(Standing::of(excuse.as_ref()), 0, ctx.at(row, *key), ((*key, *slot), excuse));
+        tally.add(excuse, 0, ctx.at(row, *key), (*key, *slot));
     }
     let place = |(id, slot): (KeyId, Slot)| {
         let key = ctx.index.key(id);
         key.first_and_last(slot).map(|(first, _)| (id, key.offset_at(first)))
     };
-    let seen = Observations::collect(ctx, tally.cases().filter_map(|(case, _)| place(*case)));
-    Found::excused(tally, |case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
+    let seen = Observations::collect(ctx, tally.cases().filter_map(|case| place(*case)));
+    Found::of(tally, |case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
 }
 
 fn example(

@@ -8,10 +8,10 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::own_read;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Row, least};
 use perjury_history::{F, IsolationLevel, KeyId, MopRef};
 
@@ -57,14 +57,9 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
             .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER)));
-        tally.add(
-            Standing::of(excuse.as_ref()),
-            0,
-            ctx.at(i, key),
-            ((i, (key, slot, offset)), excuse),
-        );
+        tally.add(excuse, 0, ctx.at(i, key), (i, (key, slot, offset)));
     }
-    Found::excused(tally, |(i, (key, slot, offset))| {
+    Found::of(tally, |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);
         let text = format!(
             "{} polled {}, which it sent itself{around}.",

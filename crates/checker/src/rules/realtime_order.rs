@@ -76,7 +76,7 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
         if let Some(sent) = sent {
             let [sure, loose] = earliest.map(|one| one.filter(|one| one.row < sent));
             if let Some(before) = sure.or_else(|| loose.filter(|_| place < *known)) {
-                tally.add(true, 0, ctx.at(sent, id), (id, record(sent), before));
+                tally.add(None, 0, ctx.at(sent, id), (id, record(sent), before));
             }
         }
         let earliest = &mut earliest[usize::from(key.is_loose(slot))];

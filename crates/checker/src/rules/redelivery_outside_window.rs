@@ -10,7 +10,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::suspicions::commits::low_start;
-use crate::facts::tally::{Standing, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::Start;
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
@@ -23,14 +23,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if let Some(range) = range.filter(|range| start.offset < range.low.min(stood)) {
             let excuse = low_start(ctx, start, range);
             tally.add(
-                Standing::of(excuse.as_ref()),
+                excuse,
                 0,
                 ctx.at_named(start.row, &start.at.1),
-                ((start, range.low, range.proof), excuse),
+                (start, range.low, range.proof),
             );
         }
     }
-    Found::excused(tally, |(start, low, proof)| {
+    Found::of(tally, |(start, low, proof)| {
         let Start { at: (group, key), row, offset, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let text = format!(

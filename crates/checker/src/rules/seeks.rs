@@ -87,7 +87,7 @@ pub(super) fn beside(found: Found, ctx: &Context<'_>, side: Ordering) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for landing in landings(ctx) {
         if landing.poll.1.cmp(&landing.seek.1) == side && is_astray(ctx, &landing) {
-            tally.add(true, 0, ctx.at(landing.poll.0, landing.key), landing);
+            tally.add(None, 0, ctx.at(landing.poll.0, landing.key), landing);
         }
     }
     let astray = Found::of(tally, |Landing { key, seek: (seek, named), poll: (poll, offset) }| {

@@ -9,14 +9,15 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Need, Standing, Tally};
+use crate::facts::excuse::{Excuse, Need};
+use crate::facts::suspicions::outside::late_delivery;
+use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::{Remark, Shared};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 const OTHER_GROUP: &str =
     "The logs name no groups, and each share group receives every record (KIP-932).";
-const LATE: &str = "The second member may have acquired the record earlier, and printed it only after its lock had expired (KIP-932).";
 
 pub(super) fn steps_back(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
@@ -24,7 +25,7 @@ pub(super) fn steps_back(ctx: &Context<'_>) -> Found {
         let Remark::SharePoll(poll) = remark else { continue };
         for [before, next] in poll.offsets.array_windows().filter(|[before, next]| next <= before) {
             tally.add_at(
-                true,
+                None,
                 0,
                 (ctx.at_named(*row, &poll.key), Some(*next)),
                 (*row, poll, before, next),
@@ -78,23 +79,16 @@ pub(super) fn redeliveries(ctx: &Context<'_>) -> Found {
             };
             let excuse = match poll.group {
                 _ if first.1.member == poll.member => None,
-                _ if refused.contains(&(&poll.key, *offset, poll.member)) => {
-                    Some(Excuse::allowed(LATE))
-                }
+                _ if refused.contains(&(&poll.key, *offset, poll.member)) => Some(late_delivery()),
                 None => Some(Excuse::unless(Need::Roles, OTHER_GROUP)),
                 Some(_) if own.is_some() || ctx.history.claims.states(Claim::OneClock) => None,
-                Some(_) => Some(Excuse::unless(Claim::OneClock, LATE)),
+                Some(_) => Some(late_delivery().needing(Claim::OneClock)),
             };
             let place = (ctx.at_named(*row, &poll.key), Some(*offset));
-            tally.add_at(
-                Standing::of(excuse.as_ref()),
-                0,
-                place,
-                ((first, *row, poll, *offset), excuse),
-            );
+            tally.add_at(excuse, 0, place, (first, *row, poll, *offset));
         }
     }
-    Found::excused(tally, |((confirmed, first), row, Shared { key, file, member, .. }, offset)| {
+    Found::of(tally, |((confirmed, first), row, Shared { key, file, member, .. }, offset)| {
         let who = if first.member == *member {
             "the same member".into()
         } else {

@@ -25,7 +25,6 @@ use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
 use crate::facts::lookups::rows_in;
 use crate::facts::suspicions::commits::had_reached;
-use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::Start;
 use perjury_history::KeyId;
@@ -159,14 +158,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if let Some(skipped) = between(ctx, id, from, start) {
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
             tally.add_at(
-                Standing::of(excuse.as_ref()),
+                excuse,
                 0,
                 (ctx.at(start.row, id), Some(skipped.0)),
-                ((start, from, id, skipped), excuse),
+                (start, from, id, skipped),
             );
         }
     }
-    Found::excused(tally, |(start, from, id, (offset, slot))| {
+    Found::of(tally, |(start, from, id, (offset, slot))| {
         let Start { at: (group, key), row, offset: first, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let of = super::of_group(group);

@@ -7,16 +7,15 @@
 //! record.
 
 use super::Found;
-use super::jumps::KEYED;
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Need, Standing, Tally};
+use crate::facts::excuse::{Excuse, Need};
+use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::Remark;
 
 const UNLOGGED: &str = "The reader may have received the record without printing it, or another member of its group did.";
 const ABORTED: &str =
     "The record may have been aborted, and the readers may differ in their isolation.level.";
-const REMOVED: &str = "Compaction or retention may have removed the record before this reader came by (Kafka topic configuration, cleanup.policy).";
 
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
@@ -34,24 +33,19 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             if is_lost || !ctx.was_there_at(key, place) {
                 continue;
             }
-            let excuse = match ctx.is_removing && ctx.may_be_empty(id, place, *row) {
-                true if !ctx.may_be_compacted => Some(Excuse::allowed(REMOVED)),
+            let excuse = match ctx.is_removing.then(|| ctx.emptied(id, place, *row)).flatten() {
+                Some(removed) if removed.need.is_none() => Some(removed),
                 _ if !is_complete => Some(Excuse::unless(Need::Roles, UNLOGGED)),
                 _ if !passage.committed && ctx.promises.config.isolation_level.is_none() => {
                     Some(Excuse::unless(Need::Isolation, ABORTED))
                 }
-                may_be_gone => may_be_gone.then(|| Excuse::unless(Need::CleanupPolicy, KEYED)),
+                open => open,
             };
             let case = (*row, passage, (id, slot, offset), is_complete);
-            tally.add_at(
-                Standing::of(excuse.as_ref()),
-                0,
-                (ctx.at(*row, id), Some(offset)),
-                (case, excuse),
-            );
+            tally.add_at(excuse, 0, (ctx.at(*row, id), Some(offset)), case);
         }
     }
-    Found::excused(tally, |(row, passage, (id, slot, offset), is_complete)| {
+    Found::of(tally, |(row, passage, (id, slot, offset), is_complete)| {
         let key = ctx.index.key(id);
         let text = format!(
             "The {} of {} skipped{} {}, which {}.",

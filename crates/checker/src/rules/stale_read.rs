@@ -13,7 +13,6 @@ use super::gaps;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::facts::suspicions::ends::short_log;
-use crate::facts::tally::Standing;
 use crate::facts::tally::Tally;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use crate::words::capital;
@@ -76,15 +75,10 @@ fn ends(ctx: &Context<'_>) -> Found {
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
             let excuse = short_log(ctx, (known.2, known.1), ends, epochs[ends.key.as_str()]);
-            tally.add(
-                Standing::of(excuse.as_ref()),
-                0,
-                ctx.at(ends.row, id),
-                ((ends, end, known), excuse),
-            );
+            tally.add(excuse, 0, ctx.at(ends.row, id), (ends, end, known));
         }
     }
-    Found::excused(tally, |(ends, end, (offset, is_read, row))| {
+    Found::of(tally, |(ends, end, (offset, is_read, row))| {
         let (around, fault) = ctx.fault_around(ends.row);
         let text = format!(
             "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",

@@ -16,8 +16,8 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::excuse::Excuse;
+use crate::facts::tally::Tally;
 use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
 use crate::report::Example;
 use crate::words::duration;
@@ -168,7 +168,7 @@ struct Walk<'a, 'h> {
     came: FxHashMap<Process, usize>,
     /// The topic-partitions under their own names and those of their topics.
     named: FxHashMap<String, Vec<KeyId>>,
-    tally: Tally<(Starved, Option<Excuse>)>,
+    tally: Tally<Starved>,
 }
 
 impl Walk<'_, '_> {
@@ -228,7 +228,7 @@ impl Walk<'_, '_> {
             .then(|| Excuse::unspecified(OPEN))
             .or_else(|| lacking.map(moved));
         let at = ctx.at(case.rows[2], key);
-        self.tally.add(Standing::of(excuse.as_ref()), -case.ns, at, (case, excuse));
+        self.tally.add(excuse, -case.ns, at, case);
     }
 
     /// Whether what this process last subscribed to has the topic of this key.
@@ -457,7 +457,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));
-    Found::excused(walk.tally, |case| example(ctx, case))
+    Found::of(walk.tally, |case| example(ctx, case))
 }
 
 fn example(ctx: &Context<'_>, case: Starved) -> Example {

@@ -8,6 +8,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::losses::excuse;
 use crate::facts::tally::Tally;
 use crate::observations::Row;
 use crate::report::Example;
@@ -45,19 +46,21 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         },
     );
     let torn = lost().filter(|lost| reads.contains_key(&Row(lost.writer)));
-    let torn =
-        torn.map(|l| (Row(l.writer), l.sound, (l.key, l.slot, ctx.placed(l.key, l.slot, None))));
-    let mut by_writer: BTreeMap<Row, (bool, Vec<_>)> = BTreeMap::new();
-    for (writer, sound, record) in ctx.history.pooled("lost parts", torn.collect()) {
-        let entry = by_writer.entry(writer).or_default();
-        entry.0 |= sound;
-        entry.1.push(record);
+    let torn = torn.map(|l| (Row(l.writer), (l.key, l.slot, ctx.placed(l.key, l.slot, None))));
+    let mut by_writer: BTreeMap<Row, Vec<_>> = BTreeMap::new();
+    for (writer, record) in ctx.history.pooled("lost parts", torn.collect()) {
+        by_writer.entry(writer).or_default().push(record);
     }
     let mut tally = Tally::new(ctx.options.examples_max);
     for (Row(writer), (_, Row(reader), read)) in reads {
-        let Some((sound, mut lost)) = by_writer.remove(&Row(writer)) else { continue };
+        let Some(mut lost) = by_writer.remove(&Row(writer)) else { continue };
         lost.sort_unstable();
-        tally.add(sound, 0, ctx.at(writer, lost[0].0), Case { writer, lost, reader, read });
+        tally.add(
+            excuse(ctx, writer),
+            0,
+            ctx.at(writer, lost[0].0),
+            Case { writer, lost, reader, read },
+        );
     }
     Found::of(tally, |case| example(ctx, &case))
 }

@@ -11,7 +11,8 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Standing, Tally};
+use crate::facts::excuse::Excuse;
+use crate::facts::tally::Tally;
 use crate::observations::{Field, Move, Op, has_rebalance_log, moves, sought, topic};
 use crate::words::capital;
 use perjury_history::{Claim, KeyId, Kind, Process, Scalar};
@@ -183,12 +184,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let case = Case { key: records.key, offset: records.offset(0), proof, poll: row, how };
             if seen.insert((proof, case.key)) && !is_apart(ctx, &case) {
                 let excuse = client.excuse(ctx, &case);
-                tally.add(Standing::of(excuse.as_ref()), 0, ctx.at(row, case.key), (case, excuse));
+                tally.add(excuse, 0, ctx.at(row, case.key), case);
             }
         }
         moves.into_iter().for_each(|one| client.holding.change(row, one));
     }
-    Found::excused(tally, |Case { key, offset, proof, poll, how }| {
+    Found::of(tally, |Case { key, offset, proof, poll, how }| {
         let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
         let text = format!(
             "{} {how} {name}; afterwards {} returned records of that partition{around}.",

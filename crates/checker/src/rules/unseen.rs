@@ -36,7 +36,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let unseen = unseen(ctx, fates).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(true, -weight, ctx.at(0, fates.id), (fates, unseen));
+            tally.add(None, -weight, ctx.at(0, fates.id), (fates, unseen));
             count += unseen;
         }
     }

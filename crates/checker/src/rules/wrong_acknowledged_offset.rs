@@ -13,8 +13,8 @@ use crate::words::capital;
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     for case in &ctx.misnamed {
-        let sound = ctx.promises.durable(ctx.acks(case.rows[0]));
-        tally.add(sound, 0, ctx.at(case.rows[0], case.key), *case);
+        let excuse = ctx.promises.loss(ctx.acks(case.rows[0]));
+        tally.add(excuse, 0, ctx.at(case.rows[0], case.key), *case);
     }
     Found::of(tally, |case| {
         let [sent, poll] = case.rows;

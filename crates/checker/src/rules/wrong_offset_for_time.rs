@@ -13,9 +13,9 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::Need;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::excuse::Excuse;
+use crate::facts::excuse::Need;
+use crate::facts::tally::Tally;
 use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
 use crate::points::{Points, by_name};
 use crate::report::Example;
@@ -186,10 +186,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             .or_else(|| beyond(ctx, &answer));
         if let Some((evidence, excuse)) = wrong {
             let at = ctx.at(answer.row, answer.key);
-            tally.add(Standing::of(excuse.as_ref()), 0, at, ((answer, evidence), excuse));
+            tally.add(excuse, 0, at, (answer, evidence));
         }
     }
-    Found::excused(tally, |(answer, evidence)| example(ctx, &answer, evidence))
+    Found::of(tally, |(answer, evidence)| example(ctx, &answer, evidence))
 }
 
 fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {

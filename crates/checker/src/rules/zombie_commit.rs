@@ -10,9 +10,9 @@
 
 use super::Found;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::expiry::was_removed;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
+use crate::facts::tally::Tally;
 use crate::observations::{Accepted, Assignment, Recorder, moves};
 use std::collections::BTreeMap;
 
@@ -63,15 +63,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
             let excuse = had_given_up(ctx, claim, given).then(|| Excuse::unspecified(OWN_EPOCH));
-            tally.add(
-                Standing::of(excuse.as_ref()),
-                0,
-                ctx.at_named(claim.row, key),
-                ((claim, by), excuse),
-            );
+            tally.add(excuse, 0, ctx.at_named(claim.row, key), (claim, by));
         }
     }
-    Found::excused(tally, |(claim, by)| {
+    Found::of(tally, |(claim, by)| {
         let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
         let (around, fault) = ctx.fault_around(*row);

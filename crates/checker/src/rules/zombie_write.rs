@@ -9,9 +9,9 @@
 
 use super::Found;
 use crate::facts::Context;
-use crate::facts::tally::Standing;
-use crate::facts::tally::{Excuse, Tally};
-use crate::observations::{Init, Op, writes_count};
+use crate::facts::suspicions::outside::expired;
+use crate::facts::tally::Tally;
+use crate::observations::{Init, writes_count};
 use crate::observations::{Row, least};
 use crate::points::{Points, figure};
 use perjury_history::{F, MopRef, Process};
@@ -33,36 +33,6 @@ fn only_ids<'a>(all: &'a BTreeMap<&str, Inits>) -> BTreeMap<u32, Option<&'a Init
         }
     }
     only
-}
-
-/// Seven days, Kafka's default.
-const KEPT_MS: u64 = 7 * 24 * 3_600_000;
-
-const EXPIRED: &str = "A transactional id that nobody uses for transactional.id.expiration.ms, seven days by default, is forgotten \
-                       with its epoch, and a former owner may take it again (Kafka broker configuration, \
-                       transactional.id.expiration.ms; KIP-360; KIP-890).";
-
-/// Why the operation of this row may have taken effect: its transactional id had expired since another process last used it.
-fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
-    let history = ctx.history;
-    let kept = ctx.promises.config.transactional_id_expiration_ms.unwrap_or(KEPT_MS);
-    let kept = i64::try_from(kept).unwrap_or(i64::MAX).saturating_mul(1_000_000);
-    let is_long_ago = |since: usize| {
-        let times = history.time(since).zip(history.time(row));
-        times.is_some_and(|(since, now)| now.saturating_sub(since) >= kept)
-    };
-    let id = |row: usize| history.settings(row).transactional_id;
-    let is_used = |other: &usize| {
-        let writes = writes_count(history.f(*other)) || history.op(*other) == Op::InitTransactions;
-        writes
-            && ctx.is_ok(*other)
-            && history.process(*other) != history.process(row)
-            && id(*other) == id(row)
-            && (history.op(*other) != Op::Send || id(*other).is_some())
-    };
-    let invoked = ctx.invoked(row)?;
-    let mut uses = (by.row..invoked).rev().filter(is_used).filter_map(|used| ctx.invoked(used));
-    (is_long_ago(by.invoked) && uses.all(is_long_ago)).then(|| Excuse::allowed(EXPIRED))
 }
 
 /// The takeover that fenced this process's operation, invoked at this row and completed at `row`.
@@ -121,10 +91,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let read = reads.get(&Row(i)).map(|(id, slot, read)| (*id, *slot, read.0));
         if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
             let (excuse, at) = (expired(ctx, by, i), ctx.at(i, read.map(|(id, ..)| id)));
-            tally.add(Standing::of(excuse.as_ref()), 0, at, ((i, by, read), excuse));
+            tally.add(excuse, 0, at, (i, by, read));
         }
     }
-    Found::excused(tally, |(i, by, read)| {
+    Found::of(tally, |(i, by, read)| {
         let (around, fault) = ctx.fault_around(i);
         let effect = match read {
             Some((id, slot, row)) => format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None)),

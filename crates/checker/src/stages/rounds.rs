@@ -5,7 +5,7 @@ use crate::catalogue::Rules;
 use crate::check;
 use crate::facts::questions::Answerable;
 use crate::facts::survey::Survey;
-use crate::facts::{Context, counts, dependencies, overall};
+use crate::facts::{Context, counts, dependencies, overall, suspicions};
 use crate::judgement::{answer, clocks, confidence, confirm, coverage, open, refute};
 use crate::observations::{Asked, Division, Fact, Reply, Share, give_up, locked};
 use crate::options::Options;
@@ -41,7 +41,7 @@ const FURTHER: [&dyn Answerable; 7] = [
     &dependencies::TRIM,
     &dependencies::EXCERPT,
     &dependencies::EVIDENCE,
-    &rules::cycles::HAS_REPEATS,
+    &suspicions::edges::DOUBTS,
     &confirm::OPINIONS,
     &confirm::LEGAL,
     &refute::REFUTED,

@@ -101,6 +101,38 @@ fn every_violation_names_its_events_and_its_rule() {
 }
 
 #[test]
+fn every_legal_case_has_its_own_reason() {
+    for case in support::corpus() {
+        let report = case.judged().1;
+        let is_prohibited = |name: &str| {
+            report
+                .contract
+                .rules
+                .iter()
+                .any(|one| one.anomaly == name && one.judgement == Judgement::Violation)
+        };
+        let allowed =
+            report.anomalies.iter().filter(|(_, one)| one.judgement == Judgement::Allowed);
+        for (name, anomaly) in allowed.filter(|(name, _)| is_prohibited(name)) {
+            let names_a_move =
+                perjury_spec::moves::ALL.iter().any(|one| anomaly.rule.contains(one.what));
+            let is_of_other_records =
+                ["at several offsets", "sent several times", "before the history began"]
+                    .iter()
+                    .any(|words| anomaly.rule.contains(words));
+            // Where producers or topics differ, the contract judges each case by its own settings.
+            let is_by_settings = anomaly.rule.contains(" configuration, ");
+            assert!(
+                names_a_move || is_of_other_records || is_by_settings,
+                "{}: {name}: {}",
+                case.name,
+                anomaly.rule
+            );
+        }
+    }
+}
+
+#[test]
 fn the_terminal_text_is_what_was_read_aloud() {
     for case in support::corpus() {
         if case.expected.verdict != "invalid" {

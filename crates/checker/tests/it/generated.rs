@@ -4,9 +4,11 @@
 //! `cargo run -p perjury-spec --example show SEED` prints the legal history of one.
 
 use perjury_checker::{Options, Report, Verdict, check};
-use perjury_history::{ReadOptions, jsonl};
-use perjury_spec::moves::FORMER_LEADER;
-use perjury_spec::{Decision, Generated, Omission, Plant, Rare, decide, generate, generate_with};
+use perjury_history::{Acks, ReadOptions, jsonl};
+use perjury_spec::moves::{self, FORMER_LEADER};
+use perjury_spec::{
+    Decision, Features, Generated, Omission, Plant, Rare, decide, generate, generate_with,
+};
 use std::collections::BTreeMap;
 
 pub(crate) fn seeds() -> std::ops::Range<u64> {
@@ -59,14 +61,34 @@ impl Wrong {
     }
 }
 
+/// A move by which the report explains a case, although a cluster with these features never makes it.
+fn impossible_move(report: &Report, features: &Features) -> Option<&'static str> {
+    let is_weak = features.producers.iter().any(|(producer, _)| producer.acks != Acks::All);
+    let possible = [
+        (&moves::COMPACTION, features.compacted),
+        (&moves::DELETION, features.deletions),
+        (&moves::RETENTION_BY_AGE, features.retention.is_some()),
+        (&moves::RETENTION_BY_SIZE, features.tiny),
+        (&moves::LEADER_LOST, is_weak),
+        (&moves::UNCLEAN_ELECTION, features.unclean),
+        (&moves::PRODUCER_EXPIRY, features.rare.forgetful),
+    ];
+    let mut impossible = possible.into_iter().filter(|(_, is)| !is).map(|(one, _)| one);
+    let cited =
+        impossible.find(|one| report.anomalies.values().any(|found| found.rule.contains(one.what)));
+    cited.map(|one| one.name)
+}
+
 #[test]
-fn a_complete_legal_history_is_valid() {
+fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
     let mut wrong = Wrong::default();
     for (seed, legal) in legal_histories() {
         let text = if seed % 2 == 0 { legal.jsonl_with_claims() } else { legal.jsonl() };
         let report = judge(&text);
         if report.verdict != Verdict::Valid {
             wrong.add("legal", seed, &text, &report);
+        } else if let Some(name) = impossible_move(&report, &legal.features) {
+            wrong.add(name, seed, &text, &report);
         }
     }
     assert_eq!(wrong.count(), 0, "\n{}", wrong.list());

@@ -99,8 +99,8 @@ fn the_names_of_values_processes_and_topics_change_no_verdict() {
     }
 }
 
-#[test]
-fn an_unknown_name_or_an_unrelated_client_acquits_nobody() {
+/// Rows that have nothing to do with any other.
+fn additions() -> Vec<Vec<Value>> {
     let fault = |f: &str| vec![json!({"process": "nemesis", "type": "info", "f": f})];
     let client = |f: &str, asked: Value, told: Value, more: Value| {
         let row = |kind: &str, value: Value| {
@@ -112,7 +112,13 @@ fn an_unknown_name_or_an_unrelated_client_acquits_nobody() {
         vec![row("invoke", asked), row("ok", told)]
     };
     let (sends, sent) = (json!([["send", "u-0", 1]]), json!([["send", "u-0", [0, 1]]]));
-    let additions = [
+    let (polls, polled) = (json!([["poll"]]), json!([["poll", {"u-0": [[0, 1]]}]]));
+    let again = client("send", sends.clone(), json!([["send", "u-0", [1, 1]]]), json!({}));
+    let once = || client("send", sends.clone(), sent.clone(), json!({}));
+    let uncommitted = client("poll", polls, polled, json!({"isolation_level": "read_uncommitted"}));
+    vec![
+        [once(), again].concat(),
+        [once(), uncommitted].concat(),
         fault("no-unclean-election"),
         fault("disk-usage"),
         client("delete-nothing-of-any-topic", Value::Null, Value::Null, json!({})),
@@ -123,17 +129,37 @@ fn an_unknown_name_or_an_unrelated_client_acquits_nobody() {
             json!({"isolation_level": "read_uncommitted"}),
         ),
         client("send", sends.clone(), sent.clone(), json!({"acks": "1"})),
-        client("txn", sends, sent, json!({"transactional_id": "other"})),
+        client("txn", sends.clone(), sent.clone(), json!({"transactional_id": "other"})),
         client("subscribe", json!(["u-0"]), json!(["u-0"]), json!({"group": "other"})),
-    ];
+    ]
+}
+
+/// The history with these rows before all others.
+fn with_first(rows: &[Value], addition: &[Value]) -> Vec<Value> {
+    let timed = |row: &Value| {
+        let mut row = row.clone();
+        row["time"] = rows[1]["time"].clone();
+        row
+    };
+    rows[..1]
+        .iter()
+        .cloned()
+        .chain(addition.iter().map(timed))
+        .chain(rows[1..].iter().cloned())
+        .collect()
+}
+
+#[test]
+fn an_unknown_name_or_an_unrelated_client_acquits_no_generated_history() {
+    let additions = additions();
     let guilty = histories().filter(|(_, rows)| verdict(rows) == Verdict::Invalid);
     let mut tried = 0;
-    for ((seed, mut rows), addition) in guilty.zip(additions.iter().cycle()) {
-        for (at, row) in addition.iter().enumerate() {
-            rows.insert(1 + at, row.clone());
-            rows[1 + at]["time"] = json!(at);
-        }
-        assert_ne!(verdict(&rows), Verdict::Valid, "seed {seed} with {}", addition[0]);
+    for ((seed, rows), addition) in guilty.zip(additions.iter().cycle()) {
+        assert_ne!(
+            verdict(&with_first(&rows, addition)),
+            Verdict::Valid,
+            "seed {seed} with {addition:?}"
+        );
         tried += 1;
     }
     assert!(tried > 4 * additions.len(), "{tried}");

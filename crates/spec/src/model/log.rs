@@ -128,6 +128,13 @@ pub static RETRY: Move = Move {
     ),
 };
 
+/// For a producer that is not [ordered](crate::trace::Producer::ordered).
+pub static OVERTAKING: Move = Move {
+    name: "overtaking",
+    what: "With enable.idempotence=false and several requests in flight a retry may overtake",
+    ground: Ground::Source("Kafka producer configuration, max.in.flight.requests.per.connection"),
+};
+
 /// For the records that were acknowledged.
 pub static PARTIAL_SEND: Move = Move {
     name: "partial-send",
@@ -305,10 +312,15 @@ impl Model<'_> {
         let sent = &self.known.writes[id];
         let is_first = self.log.copies[id] == 0;
         let is_elsewhere = matches!(sent.write.ack, Ack::At(told) if told != offset);
-        let is_overtaken = self.log.firsts[sent.batch.start].last().is_some_and(|last| *last > id);
         sent.operation.invoked <= self.now
             && (sent.producer.repeats || (is_first && !is_elsewhere))
-            && !(is_first && is_overtaken && sent.producer.ordered)
+            && !(self.is_overtaken(id) && sent.producer.ordered)
+    }
+
+    /// Whether a later record of its operation got into the log first.
+    fn is_overtaken(&self, id: WriteId) -> bool {
+        let firsts = &self.log.firsts[self.known.writes[id].batch.start];
+        self.log.copies[id] == 0 && firsts.last().is_some_and(|last| *last > id)
     }
 
     fn append(&mut self, offset: Offset, value: Datum, origin: Origin) {
@@ -328,6 +340,13 @@ impl Model<'_> {
                     self.make(&PARTIAL_SEND);
                 } else if !has_failed && sent.write.ack == Ack::None {
                     self.make(&LATE_WRITE);
+                }
+                if self.is_overtaken(id) {
+                    self.make(if sent.producer.is_forgotten {
+                        &PRODUCER_EXPIRY
+                    } else {
+                        &OVERTAKING
+                    });
                 }
                 if self.log.copies[id] == 0 {
                     self.log.firsts[sent.batch.start].push(id);

@@ -2,8 +2,8 @@
 
 use super::explained;
 use crate::facts::Context;
+use crate::facts::excuse::Excuse;
 use crate::facts::expiry::{expired, may_commit_a_seek};
-use crate::facts::tally::Excuse;
 use crate::observations::{Committed, Range, Start, reads_count};
 use perjury_history::F;
 use perjury_history::IsolationLevel::{self, ReadUncommitted};

@@ -1,8 +1,8 @@
 //! A log is said to end before a record that it was known to have.
 
-use super::explained;
+use super::{Forms, explained};
 use crate::facts::Context;
-use crate::facts::tally::Excuse;
+use crate::facts::excuse::Excuse;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use perjury_history::Acks;
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
@@ -22,8 +22,7 @@ pub(crate) fn short_log(
     before.sends(Producer { acks, ..Producer::IDEMPOTENT }, 1, Ack::At(1));
     if ctx.promises.hides_uncommitted {
         // Any transaction may be open.
-        let open = before.sends(Producer::IDEMPOTENT, 0, Ack::None);
-        (open.outcome, open.transaction) = (Outcome::Unknown, Some(0));
+        open_transaction(&mut before);
     }
     let level =
         if ends.figures[HIGH_WATERMARK].is_some() { ReadUncommitted } else { ReadCommitted };
@@ -38,4 +37,28 @@ pub(crate) fn short_log(
             || ctx.around.may_have_moved(ctx.history, row, ends.row)
     };
     answered(Leader::Current).or_else(|| answered(Leader::Any).filter(|_| may_be_former()))
+}
+
+/// A client is told less of a log than another one knew before.
+pub(crate) fn former_leader() -> Option<Excuse> {
+    static FORMS: Forms<1> = Forms::new();
+    FORMS.explained(0, |slice| {
+        slice.holds(0);
+        slice.then(Request::End(ReadUncommitted, Leader::Any, 0));
+    })
+}
+
+/// For a `read_committed` client a log ends before an acknowledged record, and a transaction may be open there.
+pub(crate) fn behind_a_transaction() -> Option<Excuse> {
+    static FORMS: Forms<1> = Forms::new();
+    FORMS.explained(0, |slice| {
+        open_transaction(slice);
+        slice.holds(1);
+        slice.then(Request::End(ReadCommitted, Leader::Current, 0));
+    })
+}
+
+fn open_transaction(slice: &mut Slice) {
+    let open = slice.sends(Producer::IDEMPOTENT, 0, Ack::None);
+    (open.outcome, open.transaction) = (Outcome::Unknown, Some(0));
 }

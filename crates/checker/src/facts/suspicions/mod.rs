@@ -7,18 +7,36 @@
 //! `judgement::confirm`, which searches the whole topic-partition.
 
 pub(crate) mod commits;
+pub(crate) mod edges;
 pub(crate) mod ends;
 pub(crate) mod jumps;
+pub(crate) mod outside;
 pub(crate) mod writes;
 
-use super::tally::Excuse;
+use super::excuse::Excuse;
 use perjury_spec::{Decision, Slice};
+use std::sync::OnceLock;
 
 /// The moves that explain a slice, if there are any.
 fn explained(slice: Slice) -> Option<Excuse> {
-    match slice.decide() {
-        Decision::Legal(moves) if !moves.is_empty() => Some(Excuse::by(&moves)),
-        Decision::Open(claim, moves) => Some(Excuse::unless(claim, Excuse::by(&moves).rule)),
-        _ => None,
+    let decision = slice.decide();
+    Excuse::of(&decision).filter(|_| decision != Decision::Legal(Vec::new()))
+}
+
+/// The explanations of slices that come in only `N` forms. A history may ask for one with each of its records.
+struct Forms<const N: usize>([OnceLock<Option<Excuse>>; N]);
+
+impl<const N: usize> Forms<N> {
+    const fn new() -> Self {
+        Forms([const { OnceLock::new() }; N])
+    }
+
+    #[inline]
+    fn explained(&self, form: usize, fill: impl FnOnce(&mut Slice)) -> Option<Excuse> {
+        *self.0[form].get_or_init(|| {
+            let mut slice = Slice::default();
+            fill(&mut slice);
+            explained(slice)
+        })
     }
 }

@@ -1,11 +1,13 @@
-//! A record is in a log, or reaches a consumer, although its send suggests that it cannot.
+//! A log has a record, lacks it or has it out of order, although its send suggests that it cannot.
 
-use super::explained;
+use super::{Forms, explained};
 use crate::facts::Context;
-use crate::facts::tally::{Excuse, Need};
+use crate::facts::excuse::{Excuse, Need};
+use crate::facts::promises::Promises;
+use perjury_history::Acks;
 use perjury_history::IsolationLevel::{self, ReadCommitted, ReadUncommitted};
 use perjury_spec::Slice;
-use perjury_spec::trace::{Ack, Consumer, Destination, Outcome, Producer, Request, Reset};
+use perjury_spec::trace::{Ack, Consumer, Destination, Outcome, Producer, Request, Reset, Write};
 
 const UNSAID: &str = "The history does not say whether this consumer uses read_committed; read_uncommitted is the default of Java's client \
                       (Kafka consumer configuration, isolation.level).";
@@ -55,16 +57,55 @@ pub(crate) fn own_read(level: IsolationLevel) -> Option<Excuse> {
 
 /// The send of this row left two copies. Whether its producer is idempotent at all is the contract's matter.
 pub(crate) fn copy(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
-    let (mut slice, producer) = (Slice::default(), Producer::IDEMPOTENT);
-    slice.sends(
-        if ctx.promises.may_be_forgotten(ctx.history, row) {
-            producer.forgotten()
-        } else {
-            producer
-        },
-        0,
-        Ack::At(1),
-    );
-    poll(&mut slice, ReadCommitted, None);
-    explained(slice)
+    repetition(ctx.promises.may_be_forgotten(ctx.history, row))
+}
+
+/// A batch of an idempotent producer was written twice.
+pub(crate) fn repetition(may_be_forgotten: bool) -> Option<Excuse> {
+    static FORMS: Forms<2> = Forms::new();
+    FORMS.explained(may_be_forgotten.into(), |slice| {
+        let producer = Producer::IDEMPOTENT;
+        slice.sends(if may_be_forgotten { producer.forgotten() } else { producer }, 0, Ack::At(1));
+        poll(slice, ReadCommitted, None);
+    })
+}
+
+/// Another record took the offset of one that was acknowledged.
+#[inline]
+pub(crate) fn overwritten(acks: Acks, is_unclean: bool) -> Option<Excuse> {
+    static FORMS: Forms<6> = Forms::new();
+    FORMS.explained(2 * acks as usize + usize::from(is_unclean), |slice| {
+        slice.partition.topic.lossy_from = is_unclean.then_some(0);
+        slice.sends(Producer { acks, ..Producer::IDEMPOTENT }, 0, Ack::At(0));
+        slice.sends(Producer::IDEMPOTENT, 1, Ack::At(0));
+    })
+}
+
+/// Of two records that a producer had in flight together, the second was written first.
+pub(crate) fn overtaken(promises: &Promises) -> Option<Excuse> {
+    static FORMS: Forms<4> = Forms::new();
+    let (ordered, is_forgotten) = (promises.keeps_order(), promises.is_idempotent());
+    FORMS.explained(2 * usize::from(ordered) + usize::from(is_forgotten), |slice| {
+        let producer = Producer { ordered, is_forgotten, ..Producer::IDEMPOTENT };
+        let write = |value, at| Write {
+            value,
+            key: None,
+            is_tombstone: false,
+            expires: None,
+            ack: Ack::At(at),
+        };
+        slice.then(Request::Send(producer, vec![write(1, 1), write(0, 0)]));
+    })
+}
+
+/// A record without an acknowledgement is behind one that was sent after it.
+pub(crate) fn late() -> Option<Excuse> {
+    static FORMS: Forms<1> = Forms::new();
+    FORMS.explained(0, |slice| {
+        slice.sends(Producer::IDEMPOTENT, 1, Ack::None).outcome = Outcome::Unknown;
+        slice.holds(0);
+        let consumer = Consumer::new(0, ReadCommitted, Reset::Earliest);
+        slice.then(Request::Place(consumer, Destination::Offset(1)));
+        slice.polls(consumer, 1);
+    })
 }

@@ -1,10 +1,9 @@
 //! Helpers of the walk for single answers and places.
 
-use super::Keep;
 use super::key::{At, Moved};
 use crate::facts::index::{KeyIndex, NONE};
 use crate::observations::{Move, Recording, has_rebalance_log, moves};
-use perjury_history::{KeyId, Kind, RecordsRef};
+use perjury_history::{KeyId, RecordsRef};
 
 /// The first and the last record of an answer whose records are consecutive in the version order, if that is known without visiting
 /// each of them.
@@ -53,22 +52,6 @@ pub(super) fn goes_back(table: &KeyIndex, from: At, to: At) -> bool {
             _ => false,
         },
     }
-}
-
-/// Whether the second of two records that were sent together certainly overtook the first. Without sequence numbers, a record that
-/// the producer gave up on may be written at any later time, and if a record was written twice, the first copy counts. If
-/// acknowledgements are not durable, only reads show the order.
-pub(super) fn is_overtaken(keep: Keep, table: &KeyIndex, from: At, to: At) -> bool {
-    let is_answered = from.1.is_some() || table.was_sent(from.0, Kind::Ok);
-    let stands = |(slot, offset): At| {
-        let places = table.first_and_last(slot).filter(|_| table.first_read(slot).is_some());
-        places.is_some_and(|(first, last)| first == last && offset == Some(table.offset_at(first)))
-    };
-    let first = |(slot, _): At| table.first_and_last(slot).map(|(first, _)| first);
-    goes_back(table, from, to)
-        && first(from).zip(first(to)).is_none_or(|(from, to)| to <= from)
-        && (keep.is_idempotent || is_answered)
-        && (keep.is_durable || (stands(from) && stands(to)))
 }
 
 /// What the operation's rebalance log says about the key.

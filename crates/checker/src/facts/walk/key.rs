@@ -1,15 +1,21 @@
 //! What the walk does with one key: it compares each record with the one before.
 
-use super::answers::{delta, goes_back, is_overtaken, moved, passed_over, place, run};
+use super::answers::{delta, goes_back, moved, passed_over, place, run};
+use super::excuses;
 use super::lag::{Lag, Reach};
 use super::{Gap, Jump, Keep, Start, Walk};
+use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, NONE, Slot};
-use crate::facts::tally::Standing;
+use crate::facts::suspicions::jumps::{self, Meanwhile};
+use crate::facts::suspicions::writes;
 use crate::observations::Recording;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Kind, RecordsRef};
 
-pub(super) type At = (Slot, Option<i64>);
+const SILENT: &str = "Consumers subscribe, and the history does not say when their groups were rebalanced: after a rebalance reading resumes \
+     at the committed offset (Kafka consumer, group management).";
+
+pub(crate) type At = (Slot, Option<i64>);
 
 /// What one operation did with one key so far.
 #[derive(Debug, Clone, Copy)]
@@ -28,8 +34,8 @@ impl Run {
 pub(super) struct Stand {
     pub(super) row: u32,
     pub(super) last: At,
-    /// Whether the consumer was moved on purpose since.
-    pub(super) moved: bool,
+    /// What has moved the consumer since.
+    pub(super) moved: Meanwhile,
 }
 
 /// What a group did with a key within one operation of a member.
@@ -104,12 +110,16 @@ impl KeyState {
         if delta == 1 {
             return;
         }
-        let jump = Jump { key: self.id, before: row, row, from, to: at, delta };
+        let jump = Jump::new(self.id, (row, row), (from, at), delta);
         if delta > 1 {
-            self.walk.int_send_skip.add(true, -delta, jump.at(), jump);
+            self.walk.int_send_skip.add(None, -delta, jump.at(), jump);
         } else {
-            let sound = is_overtaken(self.keep, table, from, at);
-            self.walk.int_send_back.add(sound, delta, jump.at(), jump);
+            self.walk.int_send_back.add(
+                excuses::overtaken(&self.keep, table, from, at),
+                delta,
+                jump.at(),
+                jump,
+            );
         }
     }
 
@@ -209,11 +219,21 @@ impl KeyState {
             }
         }
         let delta = delta(table, from, to);
-        let jump = Jump { key: self.id, before: row, row, from, to, delta };
+        let jump = Jump::new(self.id, (row, row), pair, delta);
         if delta > 1 {
-            self.walk.int_poll_skip.add(passed.is_some(), -delta, jump.at(), jump);
+            self.walk.int_poll_skip.add(
+                excuses::skip(self.shows_uncommitted, table, from, to),
+                -delta,
+                jump.at(),
+                jump,
+            );
         } else if delta < 1 {
-            self.walk.int_poll_back.add(back, delta, jump.at(), jump);
+            self.walk.int_poll_back.add(
+                excuses::step_back(table, from, to),
+                delta,
+                jump.at(),
+                jump,
+            );
         }
     }
 
@@ -225,20 +245,14 @@ impl KeyState {
     }
 
     /// Compares the first record of the operation in progress with the last one of the process's last ok poll.
-    /// `moved` says what its group did meanwhile, and whether the group may have done more than the history records.
-    pub(super) fn continue_polls(
-        &mut self,
-        table: &KeyIndex,
-        stand: Stand,
-        (moved, is_silent): (Moved, bool),
-    ) {
+    /// `is_silent` says that its group may have done more than the history records.
+    pub(super) fn continue_polls(&mut self, table: &KeyIndex, stand: Stand, is_silent: bool) {
         let (from, to) = (stand.last, self.polls.first);
         if to.0.0 == NONE {
             return;
         }
         let delta = delta(table, from, to);
-        let still = !stand.moved && moved == Moved::Not;
-        let is_sure = still && (!is_silent || self.keep.has_all_members);
+        let is_sure = stand.moved.is_empty() && (!is_silent || self.keep.has_all_members);
         if delta == 1 {
             if is_sure && is_apart(from, to) {
                 self.bridge(table, to);
@@ -246,22 +260,22 @@ impl KeyState {
             return;
         }
         let row = self.polls.row;
-        let jump = Jump { key: self.id, before: stand.row, row, from, to, delta };
-        let standing = |is_sound: bool| {
-            if is_sound && is_silent {
-                Standing::Open(Claim::AllSeeks.into())
-            } else {
-                is_sound.into()
-            }
+        let jump = Jump {
+            meanwhile: stand.moved,
+            ..Jump::new(self.id, (stand.row, row), (from, to), delta)
+        };
+        let excuse = |own: Option<Excuse>| {
+            let silent = || is_silent.then(|| Excuse::unless(Claim::AllSeeks, SILENT));
+            jumps::jump(delta > 1, stand.moved).or(own).or_else(silent)
         };
         if delta > 1 {
-            let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| still);
-            self.walk.poll_skip.add(standing(passed.is_some()), -delta, jump.at(), jump);
-            let passed = passed.filter(|_| is_sure);
+            let own = excuses::skip(self.shows_uncommitted, table, from, to);
+            self.walk.poll_skip.add(excuse(own), -delta, jump.at(), jump);
+            let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| is_sure);
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
             self.walk.poll_back.add(
-                standing(still && goes_back(table, from, to)),
+                excuse(excuses::step_back(table, from, to)),
                 delta,
                 jump.at(),
                 jump,
@@ -305,10 +319,11 @@ impl KeyState {
         let delta = delta(table, from, to);
         if delta < 1 {
             let row = self.sends.row;
-            let jump = Jump { key: self.id, before: before.row, row, from, to, delta };
-            let ended = history.kind(before.row as usize) == Kind::Ok;
-            let sound = ended && goes_back(table, from, to);
-            self.walk.send_back.add(sound, delta, jump.at(), jump);
+            let jump = Jump::new(self.id, (before.row, row), (from, to), delta);
+            let has_ended = history.kind(before.row as usize) == Kind::Ok;
+            let excuse =
+                if has_ended { excuses::step_back(table, from, to) } else { writes::late() };
+            self.walk.send_back.add(excuse, delta, jump.at(), jump);
         }
     }
 }

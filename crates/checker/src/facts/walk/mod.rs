@@ -16,13 +16,16 @@
 //! every place of the later value is at or below every place of the earlier. Perjury's own contract judges only sound jumps.
 
 mod answers;
+mod excuses;
 mod key;
 mod lag;
 mod shard;
 
 pub(crate) use lag::Lag;
 
+use crate::facts::excuse::Excuse;
 use crate::facts::index::{Index, Slot};
+use crate::facts::suspicions::jumps::Meanwhile;
 use crate::facts::tally::{At, Tally};
 use crate::par;
 use perjury_history::KeyId;
@@ -42,9 +45,21 @@ pub(crate) struct Jump {
     pub(crate) to: (Slot, Option<i64>),
     /// The difference of the indices.
     pub(crate) delta: i64,
+    /// The seeks and rebalances between the two.
+    pub(crate) meanwhile: Meanwhile,
 }
 
 impl Jump {
+    /// One with nothing between its rows.
+    pub(crate) fn new(
+        key: KeyId,
+        (before, row): (u32, u32),
+        (from, to): (key::At, key::At),
+        delta: i64,
+    ) -> Self {
+        Jump { key, before, row, from, to, delta, meanwhile: Meanwhile::default() }
+    }
+
     /// Where the jump is.
     pub(crate) fn at(&self) -> At {
         Some((self.row as usize, Some(self.key)))
@@ -87,8 +102,8 @@ pub(crate) struct Keep {
     pub(crate) may_be_moved: bool,
     /// Whether brokers check the sequence numbers of producers' batches.
     pub(crate) is_idempotent: bool,
-    /// Whether acknowledged records stay at their acknowledged offsets.
-    pub(crate) is_durable: bool,
+    /// Why acknowledged records need not stay at their acknowledged offsets.
+    pub(crate) loss: Option<Excuse>,
     /// Whether groups may have moved their members without the history saying so.
     pub(crate) silent_groups: bool,
     /// Whether the importer has checked for members that are missing from the history, as it does for the logs of Kafka's tools.

@@ -5,6 +5,7 @@ use super::key::{KeyState, Moved, Stand};
 use super::lag::{Followed, Longest, Polls};
 use super::{Keep, Walk};
 use crate::facts::index::{Index, NONE};
+use crate::facts::suspicions::jumps::{Between, Meanwhile};
 use crate::observations::unsettles;
 use crate::observations::{
     Field, Recording, asked_offsets, has_data, has_rebalance_log, moves, reads_count, seeks,
@@ -112,7 +113,7 @@ impl Shard<'_, '_> {
             }
             F::Assign | F::Subscribe if kind != Kind::Fail => self.assigned(i),
             _ if self.history.op(i).is_seek() => {
-                self.moved(i, |key| sought(self.history, i, key).is_some())
+                self.moved(i, Between::Seek, |key| sought(self.history, i, key).is_some())
             }
             _ => {}
         }
@@ -121,20 +122,25 @@ impl Shard<'_, '_> {
             self.rebalanced(i);
         }
         if self.unsettles(i) {
-            self.moved(i, |_| true);
+            self.moved(i, Between::Restart, |_| true);
         }
         // A client that aborts a transaction goes back to its group's committed offsets.
         if kind == Kind::Fail
             && *self.history.f(i) == F::Txn
             && let Some(offsets) = asked_offsets(self.history, i)
         {
-            self.moved(i, |key| offsets.names(key));
+            self.moved(i, Between::Abort, |key| offsets.names(key));
         }
     }
 
     #[inline]
     fn is_rebalanced(&self, i: usize) -> bool {
         self.has_rebalance_logs && has_rebalance_log(self.history, i)
+    }
+
+    /// What a change of assignment in this row is to its consumer.
+    fn rebalance(&self, i: usize) -> Between {
+        if self.history.says_at(i, Field::Share) { Between::Share } else { Between::Reassignment }
     }
 
     /// Whether the process of row `i` may continue elsewhere after it, in all its topic-partitions.
@@ -196,6 +202,7 @@ impl Shard<'_, '_> {
     fn process(&mut self, row: u32, i: usize, kind: Kind) {
         let (history, is_rebalanced) = (self.history, self.is_rebalanced(i));
         let moves = if is_rebalanced { moves(history, i) } else { Vec::new() };
+        let rebalance = is_rebalanced.then(|| self.rebalance(i));
         let moved = |key: KeyId| moved_by(&moves, &history.key(key).to_string());
         if let Some(Process::Client(process)) = self.history.process(i) {
             let client =
@@ -206,11 +213,12 @@ impl Shard<'_, '_> {
                 let moved = if is_rebalanced { moved(state.id) } else { Moved::Not };
                 let past = client.keys.entry(*local).or_default();
                 let stand = past.polled;
-                if let Some(stand) = stand.filter(|stand| !state.follows(table, stand)) {
+                if let Some(mut stand) = stand.filter(|stand| !state.follows(table, stand)) {
+                    stand.moved.extend(rebalance.filter(|_| moved != Moved::Not));
                     let is_silent = state.keep.silent_groups && !(client.alone || client.tells);
-                    state.continue_polls(table, stand, (moved, is_silent));
+                    state.continue_polls(table, stand, is_silent);
                 }
-                if moved != Moved::Not || stand.is_none_or(|stand| stand.moved) {
+                if moved != Moved::Not || stand.is_none_or(|stand| !stand.moved.is_empty()) {
                     self.has_strays |= client
                         .listed
                         .is_some_and(|row| self.index.named(row).binary_search(&state.id).is_err());
@@ -230,7 +238,8 @@ impl Shard<'_, '_> {
                     }
                 }
                 if kind == Kind::Ok {
-                    past.polled = Some(Stand { row, last: state.polls.last, moved: false });
+                    past.polled =
+                        Some(Stand { row, last: state.polls.last, moved: Meanwhile::default() });
                     past.follow(state, row, (process, client.polls), &mut self.lag);
                 }
             }
@@ -238,7 +247,7 @@ impl Shard<'_, '_> {
             for local in self.sent.iter().filter(|_| kind != Kind::Fail) {
                 let state = &mut self.keys[*local as usize];
                 let table = self.index.key(state.id);
-                let stand = Stand { row, last: state.sends.last, moved: false };
+                let stand = Stand { row, last: state.sends.last, moved: Meanwhile::default() };
                 let past = client.keys.entry(*local).or_default();
                 if let Some(before) = past.sent.replace(stand) {
                     state.continue_sends(self.history, table, before);
@@ -254,16 +263,8 @@ impl Shard<'_, '_> {
                     .into_iter()
                     .for_each(|time| client.polls.add(time));
             }
-            if is_rebalanced {
-                (client.came, client.tells) = (true, true);
-                for (local, stand) in client.polled() {
-                    stand.moved |= match moved(self.keys[local as usize].id) {
-                        Moved::Not => false,
-                        // Records that were returned after an assignment are already past it.
-                        Moved::Given => stand.row != row,
-                        Moved::Otherwise => true,
-                    };
-                }
+            if let Some(by) = rebalance {
+                client.rebalance(row, by, |local| moved(self.keys[local as usize].id));
             }
         }
     }
@@ -271,21 +272,21 @@ impl Shard<'_, '_> {
     /// A group moved topic-partitions of the process of row `i`, which neither sent nor polled there.
     fn rebalanced(&mut self, i: usize) {
         let all = moves(self.history, i);
-        self.moved(i, |key| all.iter().any(|one| one.is_about(key)));
+        self.moved(i, self.rebalance(i), |key| all.iter().any(|one| one.is_about(key)));
         if let Some(Process::Client(process)) = self.history.process(i) {
             self.clients.entry(process).and_modify(|client| client.tells = true);
         }
     }
 
     /// Something other than its polls moved the process of row `i` in these keys.
-    fn moved(&mut self, i: usize, is_moved: impl Fn(&str) -> bool) {
+    fn moved(&mut self, i: usize, by: Between, is_moved: impl Fn(&str) -> bool) {
         let Some(Process::Client(process)) = self.history.process(i) else { return };
         let client =
             self.clients.entry(process).or_insert_with(|| self.spare.pop().unwrap_or_default());
         (client.came, client.assigned) = (true, None);
         let name = |local: u32| self.history.key(self.keys[local as usize].id).to_string();
         for (local, stand) in client.polled() {
-            stand.moved |= is_moved(&name(local));
+            stand.moved.extend(is_moved(&name(local)).then_some(by));
         }
         client.sought.retain(|local| !is_moved(&name(*local)));
     }
@@ -316,7 +317,9 @@ impl Shard<'_, '_> {
             let stays = stays(local);
             past.sent = past.sent.filter(|_| stays);
             past.polled = past.polled.filter(|_| stays);
-            past.polled.iter_mut().for_each(|stand| stand.moved |= is_sought);
+            past.polled
+                .iter_mut()
+                .for_each(|stand| stand.moved.extend(is_sought.then_some(Between::Seek)));
             if is_ok
                 && !(is_assign && stays)
                 && let Some(old) = past.followed.take()
@@ -356,6 +359,20 @@ impl Shard<'_, '_> {
 }
 
 impl Client {
+    /// Its group did this to each key within the operation of this row.
+    fn rebalance(&mut self, row: u32, by: Between, moved: impl Fn(u32) -> Moved) {
+        (self.came, self.tells) = (true, true);
+        for (local, stand) in self.polled() {
+            let is_moved = match moved(local) {
+                Moved::Not => false,
+                // Records that were returned after an assignment are already past it.
+                Moved::Given => stand.row != row,
+                Moved::Otherwise => true,
+            };
+            stand.moved.extend(is_moved.then_some(by));
+        }
+    }
+
     /// Its position after its last poll of each key.
     fn polled(&mut self) -> impl Iterator<Item = (u32, &mut Stand)> {
         self.keys.iter_mut().filter_map(|(local, past)| Some((*local, past.polled.as_mut()?)))

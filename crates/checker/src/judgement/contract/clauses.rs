@@ -1,17 +1,17 @@
 //! The clauses of the Kafka contract.
 
-use super::Rule;
 use crate::catalogue::{Budget, Clause};
+use crate::facts::excuse::{Excuse, Need, Ruling};
 use crate::facts::promises::Promises;
-use crate::facts::tally::Need;
+use crate::facts::suspicions::writes;
 use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
 
-fn ruling(judgement: Judgement, rule: impl Into<String>) -> Rule {
-    Rule { judgement, rule: rule.into(), need: None }
+fn ruling(judgement: Judgement, rule: impl Into<String>) -> Ruling {
+    Ruling { judgement, rule: rule.into(), need: None }
 }
 
-pub(super) fn rule(p: &Promises, clause: Clause) -> Rule {
+pub(super) fn rule(p: &Promises, clause: Clause) -> Ruling {
     if p.shares && rests_on_positions(clause) {
         return ruling(Unspecified, SHARED);
     }
@@ -85,7 +85,7 @@ fn rests_on_logs(clause: Clause) -> bool {
     )
 }
 
-fn promise(p: &Promises, clause: Clause) -> Rule {
+fn promise(p: &Promises, clause: Clause) -> Ruling {
     match clause {
         Clause::Durability => durability(p),
         Clause::Once => once(p),
@@ -178,7 +178,7 @@ const REFERENCE: &str =
 const TIME_LOOKUP: &str = "The cluster returns the earliest offset whose timestamp is at or after the requested time (KIP-79; Kafka \
                            consumer, offsetsForTimes).";
 
-fn acknowledged_offset(p: &Promises) -> Rule {
+fn acknowledged_offset(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
         ruling(
             Violation,
@@ -208,7 +208,7 @@ fn acks(p: &Promises) -> String {
 const ELECTED: &str = "An unclean election was requested: it lets a replica that lacks committed records become leader, whatever the \
                        settings of its topic (KIP-460).";
 
-fn weakness(p: &Promises) -> Option<Rule> {
+fn weakness(p: &Promises) -> Option<Ruling> {
     if p.elects_unclean {
         return Some(ruling(Allowed, ELECTED));
     }
@@ -230,12 +230,11 @@ fn weakness(p: &Promises) -> Option<Rule> {
             "With acks=1 only the leader has the record when it acknowledges; it is lost if the leader fails before a follower has copied \
              it (Kafka producer configuration, acks).",
         )),
-        Some(Acks::All) | None if p.storage_at_risk() => Some(ruling(Unspecified, STORAGE)),
-        Some(Acks::All) | None => None,
+        Some(Acks::All) | None => p.lost_storage().map(Excuse::ruling),
     }
 }
 
-fn durability(p: &Promises) -> Rule {
+fn durability(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
         ruling(
             Violation,
@@ -248,7 +247,7 @@ fn durability(p: &Promises) -> Rule {
     })
 }
 
-fn once(p: &Promises) -> Rule {
+fn once(p: &Promises) -> Ruling {
     if p.sends_once() {
         return ruling(
             Violation,
@@ -281,7 +280,7 @@ fn once(p: &Promises) -> Rule {
 }
 
 /// What lets a log, also one of the cluster's own, be cut below what was already visible.
-fn cut(p: &Promises) -> Option<Rule> {
+fn cut(p: &Promises) -> Option<Ruling> {
     if p.elects_unclean {
         return Some(ruling(Allowed, ELECTED));
     }
@@ -292,16 +291,13 @@ fn cut(p: &Promises) -> Option<Rule> {
              reused (Kafka topic configuration, unclean.leader.election.enable).",
         ));
     }
-    p.storage_at_risk().then(|| ruling(Unspecified, STORAGE))
+    p.lost_storage().map(Excuse::ruling)
 }
 
 const ASSIGNMENT: &str = "A poll returns records only of the partitions that its consumer is assigned, and an assign replaces the previous \
                           assignment (Kafka consumer, assign, poll).";
 
-const STORAGE: &str = "A fault can destroy unsynced data, and no remaining replica is guaranteed to have the record: min.insync.replicas \
-                       does not promise a second copy, or all replicas were hit at once (KIP-966; Kafka design, replication).";
-
-fn stable(clause: Clause) -> Rule {
+fn stable(clause: Clause) -> Ruling {
     let what = if clause == Clause::StableOffsets {
         "an offset below the high watermark always holds the same record"
     } else {
@@ -315,15 +311,15 @@ fn stable(clause: Clause) -> Rule {
     )
 }
 
-fn isolation_unknown(what: &str) -> Rule {
+fn isolation_unknown(what: &str) -> Ruling {
     let text = format!(
         "Whether consumers see {what} depends on isolation.level, which the history does not say; read_uncommitted is the default of \
          Java's client (Kafka consumer configuration, isolation.level)."
     );
-    Rule { need: Some(Need::Isolation), ..ruling(Unspecified, text) }
+    Ruling { need: Some(Need::Isolation), ..ruling(Unspecified, text) }
 }
 
-fn aborted_reads(p: &Promises) -> Rule {
+fn aborted_reads(p: &Promises) -> Ruling {
     // No isolation level shows what a plain producer failed to write, and each read of an aborted record is judged by its own level.
     let hides = p.config.isolation_level == Some(IsolationLevel::ReadCommitted);
     match (p.config.transactional.filter(|_| hides || !p.has_plain_sends), p.config.isolation_level)
@@ -344,7 +340,7 @@ fn aborted_reads(p: &Promises) -> Rule {
     }
 }
 
-fn own_uncommitted(p: &Promises) -> Rule {
+fn own_uncommitted(p: &Promises) -> Ruling {
     match (p.config.transactional, p.config.isolation_level) {
         (Some(false), _) => ruling(
             Allowed,
@@ -363,7 +359,7 @@ fn own_uncommitted(p: &Promises) -> Rule {
     }
 }
 
-fn between_polls() -> Rule {
+fn between_polls() -> Ruling {
     ruling(
         Violation,
         "An assigned consumer's position moves only by what it polls: the next poll continues right after the last record (Kafka consumer, \
@@ -372,7 +368,7 @@ fn between_polls() -> Rule {
 }
 
 /// For jumps between which the history shows no rebalance, where it shows rebalances at all.
-fn group_delivery() -> Rule {
+fn group_delivery() -> Ruling {
     ruling(
         Violation,
         "While a member keeps a partition its position moves only by what it polls, so the group receives every record; no rebalance \
@@ -380,7 +376,7 @@ fn group_delivery() -> Rule {
     )
 }
 
-fn within_poll() -> Rule {
+fn within_poll() -> Ruling {
     ruling(
         Violation,
         "A poll returns the records of a partition in offset order and skips none that the consumer may see (Kafka consumer, offsets and \
@@ -388,7 +384,7 @@ fn within_poll() -> Rule {
     )
 }
 
-fn send_order_between(p: &Promises) -> Rule {
+fn send_order_between(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
         ruling(
             Violation,
@@ -397,9 +393,9 @@ fn send_order_between(p: &Promises) -> Rule {
     })
 }
 
-fn send_order_within(p: &Promises) -> Rule {
-    if !p.keeps_order() {
-        return ruling(Allowed, p.overtaking());
+fn send_order_within(p: &Promises) -> Ruling {
+    if let Some(excuse) = writes::overtaken(p) {
+        return excuse.ruling();
     }
     // With acks=1 records may be lost, and those that stay keep their order.
     let weaker = if p.config.acks == Some(Acks::Leader) { cut(p) } else { weakness(p) };
@@ -415,7 +411,7 @@ fn send_order_within(p: &Promises) -> Rule {
     })
 }
 
-fn real_time_order(p: &Promises) -> Rule {
+fn real_time_order(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
         ruling(
             Violation,
@@ -425,7 +421,7 @@ fn real_time_order(p: &Promises) -> Rule {
     })
 }
 
-fn atomicity(p: &Promises) -> Rule {
+fn atomicity(p: &Promises) -> Ruling {
     if p.config.transactional == Some(true) {
         return weakness(p).unwrap_or_else(|| {
             ruling(
@@ -438,7 +434,7 @@ fn atomicity(p: &Promises) -> Rule {
     ruling(Allowed, "The sends of one operation are not a transaction here: each is independent.")
 }
 
-fn circular_reads(p: &Promises) -> Rule {
+fn circular_reads(p: &Promises) -> Ruling {
     match (p.config.transactional, p.config.isolation_level) {
         (Some(false), _) => {
             ruling(Allowed, "Without transactions each send is visible once it is acknowledged.")
@@ -457,7 +453,7 @@ fn circular_reads(p: &Promises) -> Rule {
     }
 }
 
-fn commits_follow(p: &Promises) -> Rule {
+fn commits_follow(p: &Promises) -> Ruling {
     if p.config.auto_commit == Some(true) {
         return ruling(
             Violation,
@@ -472,7 +468,7 @@ fn commits_follow(p: &Promises) -> Rule {
     )
 }
 
-fn group_position() -> Rule {
+fn group_position() -> Ruling {
     ruling(
         Violation,
         "An acknowledged commit is replicated, and the partition's next owner resumes there (Kafka consumer, offsets and consumer \
@@ -480,7 +476,7 @@ fn group_position() -> Rule {
     )
 }
 
-fn last_value(p: &Promises) -> Rule {
+fn last_value(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
         ruling(
             Violation,
@@ -490,14 +486,14 @@ fn last_value(p: &Promises) -> Rule {
     })
 }
 
-fn deletion() -> Rule {
+fn deletion() -> Ruling {
     ruling(
         Violation,
         "DeleteRecords returns once the log start offset has advanced on every live replica (KIP-107).",
     )
 }
 
-fn exactly_once(p: &Promises) -> Rule {
+fn exactly_once(p: &Promises) -> Ruling {
     let uncommitted = p.config.isolation_level == Some(IsolationLevel::ReadUncommitted);
     if p.config.transactional == Some(false) || uncommitted {
         return ruling(
@@ -518,7 +514,7 @@ fn exactly_once(p: &Promises) -> Rule {
     )
 }
 
-fn within_budget(p: &Promises, budget: Budget) -> Rule {
+fn within_budget(p: &Promises, budget: Budget) -> Ruling {
     let (declared, what) = match budget {
         Budget::Gap => (p.budgets.gap_ms, "without an acknowledged send"),
         Budget::Election => (p.budgets.election_ms, "for an election"),

@@ -1,6 +1,6 @@
 //! The set of error types that Jepsen's `tests.kafka` allows (its function `allowed-error-types`).
 
-use super::{Judge, Rule};
+use super::{Judge, Ruling};
 use crate::catalogue::{Clause, Entry, Origin};
 use crate::report::Judgement;
 
@@ -21,7 +21,7 @@ const SUBSCRIBE: [&str; 2] = ["poll-skip", "nonmonotonic-poll"];
 const WW_DEPS: [&str; 5] =
     ["G1c", "G1c-process", "G1c-realtime", "PL-2-cycle-exists", "strong-PL-2-cycle-exists"];
 
-pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Rule {
+pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Ruling {
     let name = entry.name;
     let (judgement, rule) = if entry.clause == Clause::Linearizability {
         (Judgement::Violation, "Knossos, Jepsen's checker of linearizability, does not allow it.")
@@ -36,5 +36,5 @@ pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Rule {
     } else {
         (Judgement::Violation, "Jepsen's tests.kafka does not allow it.")
     };
-    Rule { judgement, rule: rule.into(), need: None }
+    Ruling { judgement, rule: rule.into(), need: None }
 }

@@ -8,21 +8,10 @@ mod clauses;
 mod jepsen;
 
 use crate::catalogue::{Clause, Entry};
+use crate::facts::excuse::Ruling;
 use crate::facts::promises::Promises;
-use crate::facts::tally::Need;
 use crate::options::{Contract, Options};
 use crate::report::Judgement;
-
-/// What the contract says of one anomaly.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Rule {
-    /// Violation, allowed or unspecified.
-    pub(crate) judgement: Judgement,
-    /// Why, with the source, as a sentence.
-    pub(crate) rule: String,
-    /// What the history does not say, if that is why nothing is specified.
-    pub(crate) need: Option<Need>,
-}
 
 /// Judges anomalies by the contract that the caller chose.
 #[derive(Debug, Clone, Copy)]
@@ -35,7 +24,7 @@ pub(crate) struct Judge<'a> {
 
 impl Judge<'_> {
     /// What the contract says of this anomaly.
-    pub(crate) fn rule(&self, entry: &Entry) -> Rule {
+    pub(crate) fn rule(&self, entry: &Entry) -> Ruling {
         match self.options.contract {
             Contract::Kafka => clauses::rule(self.promises, entry.clause),
             Contract::Jepsen => jepsen::rule(self, entry),
@@ -43,7 +32,7 @@ impl Judge<'_> {
     }
 
     /// The same, unless a case is about a record that `was_read`: that must stay, whatever its acknowledgement promised.
-    pub(crate) fn rule_for(&self, entry: &Entry, was_read: bool) -> Rule {
+    pub(crate) fn rule_for(&self, entry: &Entry, was_read: bool) -> Ruling {
         let rule = self.rule(entry);
         if was_read && rule.judgement != Judgement::Violation {
             return self.rule(&Entry { clause: Clause::StableLog, ..*entry });

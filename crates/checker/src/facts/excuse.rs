@@ -1,0 +1,174 @@
+//! Why a case is no violation. A case without an [`Excuse`] is one.
+//!
+//! Only the facts can name moves, and nobody can call a case allowed in words of their own. So a rule cannot make anything legal that the
+//! specification does not list.
+
+use super::retention::Retention;
+use crate::report::Judgement;
+use perjury_history::Claim;
+use perjury_spec::moves::ALL;
+use perjury_spec::{Decision, Move};
+use serde::{Deserialize, Serialize};
+
+/// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly. It allocates nothing, since
+/// every record of a history may have one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Excuse {
+    /// One bit for each move of [`ALL`].
+    moves: u64,
+    note: Option<Note>,
+    /// What the history would have to say for the case to be decided; nothing if it is legal whatever else happened.
+    pub(crate) need: Option<Need>,
+}
+
+const _: () = assert!(ALL.len() <= u64::BITS as usize);
+
+/// What an excuse says besides its moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Note {
+    Retention(Retention),
+    Lookalike(Lookalike),
+    Unspecified(&'static str),
+}
+
+/// Patterns are of values, and these cases are of different records. Nothing happened that needs a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lookalike {
+    /// A record is at several offsets, and so out of place at all but one of them.
+    Copy,
+    /// The application sent one value several times.
+    SentAgain,
+    /// A record that is older than the history has the same value.
+    Older,
+}
+
+impl Lookalike {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            Lookalike::Copy => {
+                "One of the two is at several offsets, and only a copy is out of order: that is judged as a duplicate (Kafka producer \
+                 configuration, retries)."
+            }
+            Lookalike::SentAgain => {
+                "The value was sent several times. Each send may leave a record, and copies too unless its producer is idempotent."
+            }
+            Lookalike::Older => "A record with this value was in the log before the history began.",
+        }
+    }
+}
+
+impl From<Lookalike> for Excuse {
+    fn from(why: Lookalike) -> Self {
+        Excuse { moves: 0, note: Some(Note::Lookalike(why)), need: None }
+    }
+}
+
+impl Excuse {
+    /// What these moves of the specification explain.
+    pub(super) fn by(moves: &[&Move]) -> Self {
+        let bit = |one: &&Move| ALL.iter().position(|known| std::ptr::eq(*known, *one));
+        let moves = moves.iter().filter_map(bit).fold(0, |all, bit| all | 1 << bit);
+        Excuse { moves, note: None, need: None }
+    }
+
+    /// The moves of the execution that the specification found, if it found one.
+    pub(crate) fn of(decision: &Decision) -> Option<Self> {
+        match decision {
+            Decision::Legal(moves) => Some(Excuse::by(moves)),
+            Decision::Open(claim, moves) => Some(Excuse::by(moves).needing(*claim)),
+            _ => None,
+        }
+    }
+
+    /// What nobody promises. The verdict stays valid.
+    pub(crate) const fn unspecified(rule: &'static str) -> Self {
+        Excuse { moves: 0, note: Some(Note::Unspecified(rule)), need: None }
+    }
+
+    /// What is legal only if the history lacks something. The verdict is unknown.
+    pub(crate) fn unless(need: impl Into<Need>, rule: &'static str) -> Self {
+        Excuse::unspecified(rule).needing(need)
+    }
+
+    /// The same, but only if the history lacks something.
+    pub(crate) fn needing(self, need: impl Into<Need>) -> Self {
+        Excuse { need: Some(need.into()), ..self }
+    }
+
+    /// The same, with the values of the settings that permit it.
+    pub(super) fn under(self, retention: Retention) -> Self {
+        Excuse { note: Some(Note::Retention(retention)), ..self }
+    }
+
+    /// For a case that takes both.
+    pub(super) fn and(self, other: Excuse) -> Self {
+        let (note, need) = (self.note.or(other.note), self.need.or(other.need));
+        Excuse { moves: self.moves | other.moves, note, need }
+    }
+
+    /// The one that settles more, or else the first.
+    pub(crate) fn either(
+        first: Option<Self>,
+        second: impl FnOnce() -> Option<Self>,
+    ) -> Option<Self> {
+        if first.is_some_and(|first| first.need.is_none()) {
+            return first;
+        }
+        let second = second();
+        second.filter(|second| second.need.is_none()).or(first).or(second)
+    }
+
+    /// In words, with the sources.
+    pub(crate) fn ruling(self) -> Ruling {
+        let made = (0..).zip(ALL).filter(|(bit, _)| self.moves & 1 << bit != 0);
+        let mut moves: Vec<&Move> = made.map(|(_, one)| one).collect();
+        moves.sort_unstable();
+        let note = self.note.map(|note| match note {
+            Note::Retention(retention) => retention.settings(),
+            Note::Lookalike(why) => why.sentence().into(),
+            Note::Unspecified(rule) => rule.into(),
+        });
+        let sentences: Vec<String> = moves.into_iter().map(Move::rule).chain(note).collect();
+        let is_allowed = self.need.is_none() && !matches!(self.note, Some(Note::Unspecified(_)));
+        let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
+        Ruling { judgement, rule: sentences.join(" "), need: self.need }
+    }
+}
+
+/// What is said of an anomaly or of one of its cases.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ruling {
+    /// Violation, allowed or unspecified.
+    pub(crate) judgement: Judgement,
+    /// Why, with the source, as a sentence.
+    pub(crate) rule: String,
+    /// What the history does not say, if that is why nothing is specified.
+    pub(crate) need: Option<Need>,
+}
+
+/// What a history does not say, and a case depends on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Need {
+    /// A guarantee of its recorder.
+    Claim(Claim),
+    /// The `isolation.level` of consumers.
+    Isolation,
+    /// Whether topics are compacted.
+    CleanupPolicy,
+    /// Where a consumer started.
+    Start,
+    /// Whether producers use transactions.
+    Transactions,
+    /// How long a transaction may stay open.
+    TransactionTimeout,
+    /// Who wrote printed files, and how.
+    Roles,
+    /// How a transaction ended that is open in a dump.
+    LaterDump,
+}
+
+impl From<Claim> for Need {
+    fn from(claim: Claim) -> Self {
+        Need::Claim(claim)
+    }
+}

@@ -1,0 +1,71 @@
+//! Cases that a move outside the specification's model explains. No slice can show it, so its precondition is looked up here.
+
+use crate::facts::Context;
+use crate::facts::excuse::Excuse;
+use crate::observations::{Fault, Init, Op, writes_count};
+use perjury_spec::moves::{DELETION_UNDONE, FOLLOWER_BEHIND, LOCK_EXPIRY, TRANSACTIONAL_ID_EXPIRY};
+use std::collections::BTreeSet;
+
+/// Why a deletion that ended in one row may be undone in another: all replicas went down right after it.
+pub(crate) fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
+    const WRITTEN_NS: i64 = 60_000_000_000;
+    let deleted = ctx.history.time(deletion);
+    let is_in_time = |fault: &&Fault| {
+        let after = fault.start.zip(deleted).map(|(start, deleted)| start.saturating_sub(deleted));
+        (deletion..until).contains(&fault.row) && after.is_none_or(|after| after <= WRITTEN_NS)
+    };
+    let takes_down = |fault: &&Fault| ctx.around.may_take_down(fault.effect);
+    let faults: Vec<&Fault> =
+        ctx.around.faults.iter().filter(is_in_time).filter(takes_down).collect();
+    let nodes: BTreeSet<i32> =
+        faults.iter().flat_map(|fault| fault.nodes.iter().copied()).collect();
+    let replicas = ctx.promises.config.replication_factor.unwrap_or(1) as usize;
+    let is_soon = |row: usize| {
+        let times = ctx.history.time(row).zip(deleted);
+        (deletion..until).contains(&row)
+            && times.is_none_or(|(start, deleted)| start.saturating_sub(deleted) <= WRITTEN_NS)
+    };
+    let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.nodes >= replicas);
+    let is_all = !faults.is_empty() && nodes.len().max(1) >= replicas;
+    (is_all || foreign.any(|fault| ctx.around.may_take_down(fault.effect)))
+        .then(|| Excuse::by(&[&DELETION_UNDONE]))
+}
+
+/// Why the poll of this row may return what a deletion had removed before its consumer came.
+pub(crate) fn deleted_read(ctx: &Context<'_>, deletion: usize, row: usize) -> Option<Excuse> {
+    let is_behind = ctx.promises.reads_from_followers()
+        && ctx.around.may_have_moved(ctx.history, deletion, row);
+    undone(ctx, deletion, row).or_else(|| is_behind.then(|| Excuse::by(&[&FOLLOWER_BEHIND])))
+}
+
+/// A member of a share group printed a record that another one had settled.
+pub(crate) fn late_delivery() -> Excuse {
+    Excuse::by(&[&LOCK_EXPIRY])
+}
+
+/// Seven days, Kafka's default.
+const KEPT_MS: u64 = 7 * 24 * 3_600_000;
+
+/// Why the operation of this row may have taken effect: its transactional id had expired since another process last used it.
+pub(crate) fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse> {
+    let history = ctx.history;
+    let kept = ctx.promises.config.transactional_id_expiration_ms.unwrap_or(KEPT_MS);
+    let kept = i64::try_from(kept).unwrap_or(i64::MAX).saturating_mul(1_000_000);
+    let is_long_ago = |since: usize| {
+        let times = history.time(since).zip(history.time(row));
+        times.is_some_and(|(since, now)| now.saturating_sub(since) >= kept)
+    };
+    let id = |row: usize| history.settings(row).transactional_id;
+    let is_used = |other: &usize| {
+        let writes = writes_count(history.f(*other)) || history.op(*other) == Op::InitTransactions;
+        writes
+            && ctx.is_ok(*other)
+            && history.process(*other) != history.process(row)
+            && id(*other) == id(row)
+            && (history.op(*other) != Op::Send || id(*other).is_some())
+    };
+    let invoked = ctx.invoked(row)?;
+    let mut uses = (by.row..invoked).rev().filter(is_used).filter_map(|used| ctx.invoked(used));
+    (is_long_ago(by.invoked) && uses.all(is_long_ago))
+        .then(|| Excuse::by(&[&TRANSACTIONAL_ID_EXPIRY]))
+}
