@@ -276,7 +276,15 @@ fn kafka(
             ask_specification((&context, survey), options, budget, report, gate);
             let found = guarded(gate, "causes", || causes::find(&context, report));
             causes::put(&context, report, found.unwrap_or_default());
-            guarded(gate, "ledger", || Allowances::find(&context)).unwrap_or_default()
+            let allowances =
+                guarded(gate, "ledger", || Allowances::find(&context)).unwrap_or_default();
+            let is_strict =
+                options.contract == Contract::Kafka && options.rules == Rules::default();
+            let ledger =
+                report.ledger.as_ref().filter(|_| is_strict && would_be_valid(report, gate));
+            let unexplained = ledger.and_then(|ledger| allowances.unexplained(&ledger.fates));
+            unexplained.into_iter().for_each(|why| gate.reason("loss-unexplained", why));
+            allowances
         }
         unusable => {
             if let Some(context) = unusable {
@@ -289,6 +297,11 @@ fn kafka(
             Allowances::default()
         }
     }
+}
+
+/// Whether nothing so far speaks against a valid verdict.
+fn would_be_valid(report: &Report, gate: &CoverageCheck) -> bool {
+    gate.reasons.is_empty() && report.analyses.values().all(|one| *one == Verdict::Valid)
 }
 
 /// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.

@@ -78,6 +78,8 @@ pub struct Topic {
     pub steady_from: Option<Row>,
     /// Whether the offsets of groups may expire or be deleted.
     pub offsets_expire: bool,
+    /// The offset beyond which the log never grew, if all that it holds is known.
+    pub ends_by: Option<Offset>,
 }
 
 /// How an operation ended.

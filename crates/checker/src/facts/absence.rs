@@ -16,8 +16,13 @@ const KEYED: &str = "Later records have the same keys as the skipped ones, and t
 
 impl Context<'_> {
     /// Why the log may have begun after this record by the row `by`, or ever.
-    pub(crate) fn cut(&self, id: KeyId, slot: Slot, by: Option<usize>) -> Option<Excuse> {
-        let is_deleted = self.removals().is_deleted(self, id, slot, by);
+    pub(crate) fn cut(
+        &self,
+        id: KeyId,
+        record @ (slot, _): (Slot, Option<i64>),
+        by: Option<usize>,
+    ) -> Option<Excuse> {
+        let is_deleted = self.removals().is_deleted(self, id, record, by);
         is_deleted
             .then(|| Excuse::by(&[&DELETION]))
             .or_else(|| self.beginnings().explain(self, id, slot, by))
@@ -26,7 +31,7 @@ impl Context<'_> {
     /// Whether the record may have been gone by the row `by`, or ever, without being lost: compaction, a deletion or retention
     /// may have removed it.
     pub(crate) fn may_be_gone(&self, id: KeyId, slot: Slot, by: Option<usize>) -> bool {
-        self.removals().is_superseded(id, slot) || self.cut(id, slot, by).is_some()
+        self.removals().is_superseded(id, slot) || self.cut(id, (slot, None), by).is_some()
     }
 
     /// Why this offset may have been empty by the row `by`.
@@ -46,7 +51,9 @@ impl Context<'_> {
                 Excuse::by(&[&COMPACTION])
             }
         };
-        Excuse::either(is_superseded.then(compaction), || self.cut(id, slot, Some(by)))
+        Excuse::either(is_superseded.then(compaction), || {
+            self.cut(id, (slot, Some(key.offset_at(place))), Some(by))
+        })
     }
 
     /// Whether this offset may legally have been empty by the row `by`.
@@ -61,7 +68,8 @@ impl Context<'_> {
             return None;
         }
         let key = self.index.key(id);
-        let cut = |place: u32| self.cut(id, key.picked_at(place), Some(by));
+        let cut =
+            |place: u32| self.cut(id, (key.picked_at(place), Some(key.offset_at(place))), Some(by));
         // If there are unseen offsets before this one, the consumer's position may have been there.
         let before = place
             .checked_sub(1)

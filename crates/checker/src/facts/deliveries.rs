@@ -1,6 +1,6 @@
 //! What polls returned to the members of each group.
 
-use super::index::{Index, KeyIndex};
+use super::index::{Index, KeyIndex, Slot};
 use crate::observations::{Op, unsettles};
 use perjury_history::{F, KeyId, Kind, Process};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +27,15 @@ impl Given {
         }
         if self.highest.last().is_none_or(|(_, highest)| *highest < offset) {
             self.highest.push((row, offset));
+        }
+    }
+
+    /// A record without its offset may be any with its value, and anywhere if it may be a copy that nobody placed.
+    fn take_unplaced(&mut self, row: usize, key: &KeyIndex, slot: Option<Slot>) {
+        let places = slot.map(|slot| key.places(slot)).unwrap_or_default();
+        places.iter().for_each(|place| self.take(row, key.offset_at(*place)));
+        if places.is_empty() || key.producers.may_copy {
+            self.ranges.push((0, i64::MAX));
         }
     }
 
@@ -130,7 +139,13 @@ impl Deliveries {
             }
             for records in history.polled(row) {
                 let given = all.given.entry((group.clone(), records.key)).or_default();
-                records.iter().filter_map(|(o, _)| o).for_each(|o| given.take(row, o));
+                let key = index.key(records.key);
+                for (offset, value) in records.iter() {
+                    match offset {
+                        Some(offset) => given.take(row, offset),
+                        None => given.take_unplaced(row, key, key.slot_of(value)),
+                    }
+                }
             }
         }
         all.given.iter_mut().for_each(|((_, id), given)| given.finish(index.key(*id)));

@@ -20,7 +20,7 @@ use crate::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Spans};
 use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
 use perjury_history::{KeyId, Kind, MopRef};
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -227,14 +227,26 @@ impl Log<'_> {
         let slot = records[0].slot;
         let copies = self.copies(slot);
         let (mut taken, mut present) = (FxHashSet::default(), Vec::new());
+        // Sends that were told the same offset look alike there. The one that stays is a durable one, or else the last.
+        let mut owners: FxHashMap<i64, (bool, usize)> = FxHashMap::default();
+        for (offset, writer) in records.iter().filter_map(|one| Some((one.offset?, one.writer))) {
+            let own = (self.ctx.promises.durable(self.ctx.acks(writer)), writer);
+            owners.entry(offset).and_modify(|owner| *owner = own.max(*owner)).or_insert(own);
+        }
         for record in records {
+            let is_owner = |offset: i64| owners[&offset].1 == record.writer;
             let is_there = match record.offset {
-                Some(offset) => copies.binary_search(&offset).is_ok() && taken.insert(offset),
+                Some(offset) => {
+                    is_owner(offset)
+                        && copies.binary_search(&offset).is_ok()
+                        && taken.insert(offset)
+                }
                 None => present.len() < copies.len(),
             };
             let fate = self.fate(*record, is_there);
             present.extend((fate == Fate::Present).then_some(*record));
-            let was_read = record.offset.is_some_and(|at| self.seen.at(slot, at).is_some());
+            let was_read =
+                record.offset.is_some_and(|at| is_owner(at) && self.seen.at(slot, at).is_some());
             self.enter(page, *record, fate, was_read);
         }
         // A send without a partition may have written a copy.
@@ -312,7 +324,7 @@ impl Log<'_> {
         }
         let is_deleted = |by: Option<usize>| match offset.filter(|_| is_shared) {
             Some(at) => ctx.removals().is_cut(id, at.saturating_add(1), by.unwrap_or(usize::MAX)),
-            None => ctx.removals().is_deleted(ctx, id, slot, by),
+            None => ctx.removals().is_deleted(ctx, id, (slot, None), by),
         };
         let start = offset.and_then(|offset| {
             let beyond =

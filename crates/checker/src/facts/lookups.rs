@@ -5,12 +5,12 @@ use super::expiry::Keeping;
 use super::position_commits::PositionCommits;
 use super::seeks::Seeks;
 use crate::facts::excuse::Excuse;
-use crate::observations::Assignment;
 use crate::observations::seeks;
+use crate::observations::{Assignment, Op};
 use crate::points::{Points, by_name, figure};
 use perjury_history::Claim;
-use perjury_history::{F, KeyId, Process};
-use std::collections::BTreeMap;
+use perjury_history::{F, KeyId, Kind, Process};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -28,6 +28,7 @@ pub(super) struct Lookups {
     position_commits: OnceLock<PositionCommits>,
     /// The rows in which each process seeks or assigns.
     moving: OnceLock<BTreeMap<Option<Process>, Vec<usize>>>,
+    plain_groups: OnceLock<BTreeSet<String>>,
     given: OnceLock<BTreeMap<String, Given>>,
     generations: OnceLock<BTreeMap<String, Points<i64, 3>>>,
 }
@@ -81,6 +82,24 @@ impl Context<'_> {
             all
         });
         all.get(&process).map_or(&[], |own| rows_in(own, rows))
+    }
+
+    /// Whether a member of this group polls, and takes part in no transaction.
+    pub(super) fn has_plain_member(&self, group: &str) -> bool {
+        let history = self.history;
+        let all = self.lookups.plain_groups.get_or_init(|| {
+            let processes = |wanted: Op| -> BTreeSet<Option<Process>> {
+                history
+                    .client_ops(|op| op == wanted, |_| true)
+                    .map(|row| history.process(row))
+                    .collect()
+            };
+            let plain = &processes(Op::Poll) - &processes(Op::Txn);
+            let joins = history.client_ops(|op| op == Op::Subscribe, Kind::is_completion);
+            let joins = joins.filter(|row| plain.contains(&history.process(*row)));
+            joins.map(|row| history.group(row).unwrap_or_default()).collect()
+        });
+        all.contains(group)
     }
 
     /// The rows in which members of a group were assigned this topic-partition, or any, ascending.

@@ -458,14 +458,16 @@ pub(crate) fn lost_tails(ctx: &Context<'_>) -> Vec<LostTail> {
 /// The lost tails if no final read is marked: records that were acknowledged without an offset, and have no offset below the last reported
 /// end of the log. For records with an offset, such a response is an anomaly by itself.
 fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
-    if ctx.options.contract == Contract::Jepsen || ctx.promises.has_transactions {
+    if ctx.options.contract == Contract::Jepsen {
         return Vec::new();
     }
     let ends = ctx.observed().ends.iter();
     let last: BTreeMap<KeyId, &Ends> =
         ends.filter_map(|e| Some((ctx.key_named(&e.key)?, e))).collect();
     let mut all = Vec::new();
-    for (id, answer) in last {
+    for (id, answer) in
+        last.into_iter().filter(|(id, _)| !ctx.index.key(*id).producers.has_transactions)
+    {
         let key = ctx.index.key(id);
         let end = answer.figures[..=HIGH_WATERMARK].iter().flatten().max().copied();
         let Some(end) = end.filter(|end| was_read_whole(key, *end)) else { continue };

@@ -109,6 +109,7 @@ fn tables(
     index::mark_tombstones(history, &mut tables, options.contract);
     tables.iter_mut().for_each(|table| table.is_by_place = options.contract == Contract::Kafka);
     index::mark_unplaced(history, &mut tables, options.contract);
+    index::mark_producers(history, promises, &mut tables);
     // The reference checker treats every reported offset as a position in the log.
     let mut misnamed = match options.contract {
         Contract::Kafka => index::take_out(history, around, promises, &mut tables),
@@ -260,7 +261,7 @@ impl<'a> Context<'a> {
 
     /// Whether every commit of a group is in the history: clients do not commit automatically, and the recorder states that or
     /// recorded commits. A client that commits in transactions does not commit otherwise (Java's producer,
-    /// `sendOffsetsToTransaction`).
+    /// `sendOffsetsToTransaction`), but another member may.
     pub(crate) fn has_all_commits(&self, group: &str) -> bool {
         match self.promises.config.auto_commit {
             _ if self.promises.commits_positions => false,
@@ -269,7 +270,7 @@ impl<'a> Context<'a> {
                 let is_said = self.history.stated_config().auto_commit.is_some();
                 is_said || !self.observed.commits.is_empty()
             }
-            None => self.observed.transactional.contains(group),
+            None => self.observed.transactional.contains(group) && !self.has_plain_member(group),
         }
     }
 
@@ -289,7 +290,7 @@ impl<'a> Context<'a> {
         let last = u32::try_from(key.len().checked_sub(1)?).ok()?;
         // A producer that is not in the history leaves holes.
         let is_whole = key.offset_at(last).saturating_sub(key.offset_at(0)) == i64::from(last);
-        let writes_once = !self.promises.has_transactions && !self.promises.may_copy();
+        let writes_once = !key.producers.has_transactions && !key.producers.may_copy;
         // Only a recorded producer shows where the log ends: a consumer may lag.
         let is_last_sent = key.writer(key.picked_at(last)).is_some();
         // Records whose partition was left to the client may be here.
@@ -354,6 +355,11 @@ impl<'a> Context<'a> {
         writer.is_some_and(|writer| self.promises.durable(self.acks(writer)))
     }
 
+    /// Whether transactions write to this topic-partition, and consumers are not shown what may be aborted.
+    pub(crate) fn hides_uncommitted(&self, key: &KeyIndex) -> bool {
+        self.promises.hides_uncommitted && key.producers.has_transactions
+    }
+
     /// Whether the record was visible to all consumers by the row `by`. A transaction's end is acknowledged before its markers are
     /// written. Until then, and after an open transaction, `read_committed` consumers see nothing.
     pub(crate) fn was_visible(&self, key: &KeyIndex, slot: Slot, by: usize) -> bool {
@@ -361,7 +367,7 @@ impl<'a> Context<'a> {
         let sent = key.writer(slot).is_some_and(|sent| {
             sent < by && self.is_ok(sent) && self.promises.durable(self.acks(sent))
         });
-        let hides = self.promises.hides_uncommitted;
+        let hides = self.hides_uncommitted(key);
         let is_stable = |read: usize| {
             self.promises.isolation(self.history, read) != Some(IsolationLevel::ReadUncommitted)
         };

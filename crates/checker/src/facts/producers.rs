@@ -99,6 +99,11 @@ impl Promises {
             || !(self.producers.is_idempotent_by_default || self.sends_once())
     }
 
+    /// Whether some producers may copy records, or use transactions, while others do not.
+    pub(super) fn has_several_producers(&self) -> bool {
+        self.producers.differ || (self.has_transactions && !self.may_be_atomic(&F::Send))
+    }
+
     /// Adopts the weakest settings of the producers of these operations.
     pub(super) fn narrow_to(&mut self, history: &Recording<'_>, rows: &[usize]) {
         if !self.producers.differ {

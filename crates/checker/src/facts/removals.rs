@@ -167,16 +167,17 @@ impl Removals {
     }
 
     /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
+    /// Without an offset, it is the first with its value.
     pub(crate) fn is_deleted(
         &self,
         ctx: &Context<'_>,
         id: KeyId,
-        slot: Slot,
+        (slot, offset): (Slot, Option<i64>),
         by: Option<usize>,
     ) -> bool {
         let Some(deletions) = self.deleted.get(&id) else { return false };
         let key = ctx.index.key(id);
-        let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
+        let place = offset.or_else(|| key.first_offset(slot));
         let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
         let mut possible = deletions.all().at_least(BELOW, place.unwrap_or(i64::MIN));
         if !ctx.clocks.are_several {

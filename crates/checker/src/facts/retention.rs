@@ -22,6 +22,7 @@ use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
 use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::OnceLock;
 
 const NS_PER_MS: i64 = 1_000_000;
@@ -285,6 +286,10 @@ impl Beginnings {
                             continue;
                         }
                         if let Some(offset) = group.iter().filter_map(|(o, _)| o).min() {
+                            let is_first = from_beginning
+                                && shown == Shown::Held
+                                && !may_be_the_end(ctx, (group.key, offset), since..row);
+                            let shown = if is_first { Shown::Read } else { shown };
                             let seen = Beginning { offset, row, since, shown, by_request: false };
                             self.see(group.key, seen);
                         }
@@ -398,6 +403,19 @@ impl Beginnings {
             all.seen.into_iter().map(ordered).collect()
         })
     }
+}
+
+/// Whether a consumer that was reset to the end of the log in these rows may receive this offset first. The end is beyond every record
+/// that was visible before, unless a former leader names it.
+fn may_be_the_end(ctx: &Context<'_>, (id, offset): (KeyId, i64), rows: Range<usize>) -> bool {
+    let key = ctx.index.key(id);
+    let is_known =
+        |slot: &Slot| key.first_and_last(*slot).is_some_and(|(first, last)| first == last);
+    let was_there = key
+        .slot_at_offset(offset)
+        .filter(is_known)
+        .is_some_and(|slot| ctx.was_visible(key, slot, rows.start));
+    !was_there || ctx.begins_by_age() || ctx.around.shows_moves(ctx.history, rows.start, rows.end)
 }
 
 /// Whether this row belongs to final reads that began after the last fault had ended and during which no leader changed.

@@ -160,6 +160,16 @@ impl Allowances {
         lost.into_iter().chain(twice).collect()
     }
 
+    /// Why the verdict cannot be valid if the ledger has lost records that no setting allows, although no rule has proved a violation.
+    pub(crate) fn unexplained(&self, fates: &Fates) -> Option<String> {
+        let records = fates.lost.checked_sub(self.lost.records).filter(|records| *records > 0)?;
+        Some(format!(
+            "The ledger has {} that no setting allows, and the reads do not prove that the cluster is at fault. Read the topics once more \
+             from their beginnings.",
+            words::counted(records, "lost record", "lost records")
+        ))
+    }
+
     fn remedy(&self) -> Option<String> {
         let all = self.lost.by.iter().chain(&self.duplicated.by).chain(&self.in_the_way);
         let all: BTreeSet<&Weakness> = all.collect();

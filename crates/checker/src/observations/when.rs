@@ -41,6 +41,12 @@ impl When {
     }
 }
 
+/// The times of two rows, widened by how late a change of leaders may be seen.
+fn with_delay(history: &History, from: usize, to: usize) -> Option<(i64, i64)> {
+    const DELAY_NS: i64 = 10_000_000_000;
+    Some((history.time(from)?.saturating_sub(DELAY_NS), history.time(to)?.saturating_add(DELAY_NS)))
+}
+
 impl FaultTimeline {
     fn overlapping(&self, from: i64, to: i64) -> Among<'_, usize, 3> {
         self.when.faults.all().at_most(START, to).at_least(END, from)
@@ -71,23 +77,25 @@ impl FaultTimeline {
     /// Whether a topic-partition may have had two leaders between two rows, one after the other or, as far as they know, at once:
     /// a leader changed, or a fault was in progress. Both are seen, and nodes hear of them, with some delay.
     pub(crate) fn may_have_moved(&self, history: &History, from: usize, to: usize) -> bool {
-        const DELAY_NS: i64 = 10_000_000_000;
-        let (Some(from), Some(to)) = (history.time(from), history.time(to)) else {
-            let is_still = self.faults.is_empty() && self.leaders.is_empty();
-            return !is_still
-                || !self.epochs.is_empty()
-                || self.others.is_some()
-                || (self.opaque.is_some() && self.rest_on_opaque());
+        let overlaps = |(began, ended): (i64, i64)| {
+            with_delay(history, from, to).is_none_or(|(from, to)| began <= to && from <= ended)
         };
-        let (from, to) = (from.saturating_sub(DELAY_NS), to.saturating_add(DELAY_NS));
+        self.shows_moves(history, from, to)
+            || (self.opaque.is_some_and(overlaps) && self.rest_on_opaque())
+    }
+
+    /// The same, where a fault of an unknown name deposes no leader.
+    pub(crate) fn shows_moves(&self, history: &History, from: usize, to: usize) -> bool {
+        let Some((from, to)) = with_delay(history, from, to) else {
+            let is_still = self.faults.is_empty() && self.leaders.is_empty();
+            return !is_still || !self.epochs.is_empty() || self.others.is_some();
+        };
         let changes = &self.when.changes;
         let next = changes.get(changes.partition_point(|at| *at < Some(from)));
         let has_changed = changes.first() == Some(&None) || next.is_some_and(|at| *at <= Some(to));
-        let overlaps = |(began, ended): (i64, i64)| began <= to && from <= ended;
         has_changed
-            || self.others.is_some_and(overlaps)
+            || self.others.is_some_and(|(began, ended)| began <= to && from <= ended)
             || self.overlapping(from, to).exists()
-            || (self.opaque.is_some_and(overlaps) && self.rest_on_opaque())
     }
 
     /// Whether another tool's nemesis, whose rows need not say when a fault ends, may have disturbed the cluster.

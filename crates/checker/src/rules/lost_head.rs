@@ -43,8 +43,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             // Compaction leaves the beginning of a log where it is.
             let is_compacted =
                 seen.shown != Shown::Reported && ctx.removals().is_superseded(id, slot);
-            let is_removed =
-                is_compacted || ctx.removals().is_deleted(ctx, id, slot, Some(seen.row));
+            let is_removed = is_compacted
+                || ctx.removals().is_deleted(ctx, id, (slot, Some(offset)), Some(seen.row));
             if !was_there || is_removed || lost.contains(&(id, slot)) {
                 continue;
             }

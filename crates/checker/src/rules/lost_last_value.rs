@@ -61,7 +61,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let is_own = |slot: Slot| slot == last.slot || !ctx.index.key(*id).was_sent_again(slot);
         let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot)) && is_own(send.slot);
         let is_gone = ctx.removals().has_unkeyed_after(*id, last.offset)
-            || ctx.cut(*id, last.slot, Some(read.end)).is_some();
+            || ctx.cut(*id, (last.slot, last.offset), Some(read.end)).is_some();
         let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };
         let excuse = ctx.promises.loss(ctx.acks(last.row));
         tally.add(excuse, 0, ctx.at(last.row, *id), (*id, name, *last, instead));

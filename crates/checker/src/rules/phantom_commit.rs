@@ -3,8 +3,8 @@
 //!
 //! # How it is found
 //! Each response to `committed` is compared with all commits of the group that had begun by then, transactional or not. A case is an
-//! offset that none of them has. If none of its commits had ended before, the group may have had an older offset, unless the history
-//! covers the topic-partition from its first record.
+//! offset that none of them has. If none of its commits had ended before, the group may have had an older offset, unless the log
+//! had not come so far when the history began.
 //!
 //! The offset is a register, so it is also a case if all commits of it had ended before something replaced it: a later commit, the
 //! deletion of the group, or whatever an earlier query found, which fixes the order of commits that raced. Where the offset went back by
@@ -24,7 +24,7 @@ use crate::facts::lookups::rows_in;
 use crate::facts::tally::Tally;
 use crate::observations::{Committed, asked_offsets};
 use crate::report::Example;
-use perjury_history::{Claim, F, IsolationLevel, Kind};
+use perjury_history::{Acks, Claim, F, IsolationLevel, Kind};
 
 /// Why no commit explains an offset.
 #[derive(Debug, Clone, Copy)]
@@ -91,7 +91,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         }
         let was_committed = commits.is_some_and(|c| c.has(offset, seen.row));
         let last = commits.and_then(|c| c.between(seen.invoked, seen.row));
-        let is_new = || offset > 0 && begins_here(ctx, &seen.at.1);
+        let is_new = || offset > 0 && is_beyond_the_past(ctx, &seen.at.1, offset);
         let is_known = || {
             if ctx.has_all_commits(&seen.at.0) {
                 last.is_some() || is_new()
@@ -153,15 +153,19 @@ fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Exampl
     example
 }
 
-/// Whether the first record of the topic-partition was written in the history, whatever its producer was told.
-fn begins_here(ctx: &Context<'_>, name: &str) -> bool {
+/// Whether the log had not come as far as this offset when the history began, so that nobody had committed it before.
+fn is_beyond_the_past(ctx: &Context<'_>, name: &str, offset: i64) -> bool {
+    let claims = &ctx.history.claims;
     let was_sent = |id| {
         let key = ctx.index.key(id);
         key.slot_at_offset(0).is_some_and(|slot| key.sent_at(slot).is_some())
+            || key
+                .lowest_told
+                .is_some_and(|told| told < offset && ctx.promises.durable(Some(Acks::All)))
     };
-    ctx.begins_empty(name)
-        || (ctx.history.claims.has(Claim::StartedEmpty)
-            && ctx.key_named(name).is_some_and(was_sent))
+    claims.states(Claim::StartedEmpty)
+        || ctx.begins_empty(name)
+        || (claims.has(Claim::StartedEmpty) && ctx.key_named(name).is_some_and(was_sent))
 }
 
 /// The row at which a member of the group was next assigned anything after the offset query: the generation at the time of the query

@@ -12,7 +12,7 @@ use crate::options::Contract;
 use crate::words::capital;
 use perjury_history::{KeyId, Kind, Process};
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Operations that leave a consumer where it is, or move it by what they return.
 const STEADY: [Op; 8] = [
@@ -40,8 +40,19 @@ fn landings(ctx: &Context<'_>) -> Vec<Landing> {
     let history = ctx.history;
     let mut all = Vec::new();
     let mut waiting: BTreeMap<Process, BTreeMap<KeyId, (usize, i64)>> = BTreeMap::new();
+    let has_silent_groups = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
+    let mut alone: BTreeSet<Process> = BTreeSet::new();
     for row in history.client_rows(|_| true, Kind::is_completion) {
         let (Some(process), op) = (history.process(row), history.op(row)) else { continue };
+        match op {
+            Op::Assign if ctx.is_ok(row) => _ = alone.insert(process),
+            Op::Subscribe => _ = alone.remove(&process),
+            _ => {}
+        }
+        if has_silent_groups && !alone.contains(&process) {
+            waiting.remove(&process);
+            continue;
+        }
         if op.is_seek() {
             let seeks = waiting.entry(process).or_default();
             seeks.retain(|id, _| sought(history, row, &ctx.key(*id)).is_none());
@@ -80,8 +91,7 @@ fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
 
 /// The cases found between polls, plus the consumers that resumed on this side of their seek's offset.
 pub(super) fn beside(found: Found, ctx: &Context<'_>, side: Ordering) -> Found {
-    let is_silent = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
-    if ctx.observed().seeks.is_empty() || is_silent || ctx.options.contract == Contract::Jepsen {
+    if ctx.observed().seeks.is_empty() || ctx.options.contract == Contract::Jepsen {
         return found;
     }
     let mut tally = Tally::new(ctx.options.examples_max);

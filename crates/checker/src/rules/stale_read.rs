@@ -74,7 +74,13 @@ fn ends(ctx: &Context<'_>) -> Found {
         let end = ends.figures[HIGH_WATERMARK].or(ends.figures[0]);
         let (Some(end), Some(known)) = (end, *highest) else { continue };
         if end <= known.0 {
-            let excuse = short_log(ctx, (known.2, known.1), ends, epochs[ends.key.as_str()]);
+            let excuse = short_log(
+                ctx,
+                ctx.index.key(id),
+                (known.2, known.1),
+                ends,
+                epochs[ends.key.as_str()],
+            );
             tally.add(excuse, 0, ctx.at(ends.row, id), (ends, end, known));
         }
     }

@@ -223,8 +223,7 @@ impl Walk<'_, '_> {
             }
         };
         let excuse = ctx
-            .promises
-            .hides_uncommitted
+            .hides_uncommitted(ctx.index.key(key))
             .then(|| Excuse::unspecified(OPEN))
             .or_else(|| lacking.map(moved));
         let at = ctx.at(case.rows[2], key);

@@ -17,7 +17,7 @@ use crate::observations::{Field, Move, Op, has_rebalance_log, moves, sought, top
 use crate::words::capital;
 use perjury_history::{Claim, KeyId, Kind, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const OPAQUE: &str =
     "Before this poll the client did something unknown that may have changed its assignment.";
@@ -79,11 +79,11 @@ impl Holding {
         }
     }
 
-    fn change(&mut self, row: usize, one: Move) {
+    fn change(&mut self, row: usize, one: &Move) {
         match self {
             Holding::Member { moved, assigned } if one.names_keys() => {
                 *assigned = one.assigned.then_some(row).or(*assigned);
-                moved.extend(one.keys.into_iter().map(|key| (key, (row, one.assigned))));
+                moved.extend(one.keys.iter().map(|key| (key.clone(), (row, one.assigned))));
             }
             _ => *self = Holding::Unknown,
         }
@@ -113,7 +113,7 @@ fn leaves_out(ctx: &Context<'_>, row: usize, id: KeyId) -> bool {
 fn is_apart(ctx: &Context<'_>, case: &Case) -> bool {
     let (history, key) = (ctx.history, ctx.key(case.key));
     let moving = ctx.moving(history.process(case.poll), case.proof..case.poll);
-    ctx.invoked(case.poll).is_some_and(|invoked| invoked < case.proof)
+    ctx.invoked(case.poll).is_some_and(|invoked| invoked < case.proof && case.proof != case.poll)
         || history.are_of_two_consumers(case.proof, case.poll)
         || history.says_at(case.poll, Field::Start)
         || moving.iter().any(|row| sought(history, *row, &key).is_some())
@@ -179,6 +179,10 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         client.follow(ctx, row);
         let moves = if has_moves { moves(history, row) } else { Vec::new() };
         let is_moved = |key: KeyId| moves.iter().any(|one| one.is_about(&ctx.key(key)));
+        // Before its first assignment a member has nothing, so that one tells of all records of its poll.
+        if matches!(client.holding, Holding::Member { assigned: None, .. }) {
+            moves.iter().for_each(|one| client.holding.change(row, one));
+        }
         for records in history.polled(row).filter(|of| !of.is_empty() && !is_moved(of.key)) {
             let Some((proof, how)) = client.holding.lacks(ctx, records.key) else { continue };
             let case = Case { key: records.key, offset: records.offset(0), proof, poll: row, how };
@@ -187,16 +191,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 tally.add(excuse, 0, ctx.at(row, case.key), case);
             }
         }
-        moves.into_iter().for_each(|one| client.holding.change(row, one));
+        moves.iter().for_each(|one| client.holding.change(row, one));
     }
     Found::of(tally, |Case { key, offset, proof, poll, how }| {
         let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
+        let reader =
+            if proof == poll { "yet it".into() } else { format!("afterwards {}", ctx.op(poll)) };
         let text = format!(
-            "{} {how} {name}; afterwards {} returned records of that partition{around}.",
-            capital(&ctx.op(proof)),
-            ctx.op(poll),
+            "{} {how} {name}; {reader} returned records of that partition{around}.",
+            capital(&ctx.op(proof))
         );
-        let mut example = ctx.note(Some(&name), offset, [proof, poll], text);
+        let mut example = ctx.note(Some(&name), offset, BTreeSet::from([proof, poll]), text);
         example.fault = fault;
         example
     })

@@ -155,7 +155,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     }
     let is_later = |ends: &&Ends| ends.key == name && ends.invoked > answer.row;
     let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
-        let end = ends.figures[0].filter(|_| !ctx.promises.has_transactions);
+        let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
         let has_moved = ctx.around.may_have_moved(ctx.history, answer.row, ends.row);
         (!has_moved).then_some((Evidence::End(end, Some(ends.row)), None))

@@ -142,11 +142,11 @@ fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_alw
         }
     }
     let all = illegal + missed.count();
+    let lists = format!("\nmissed:\n{}\naccused:\n{}", missed.list(), accused.list());
     println!(
-        "{illegal} of {all} violations convicted; {} legal histories accused",
+        "{illegal} of {all} violations convicted; {} legal histories accused{lists}",
         accused.count()
     );
-    let lists = format!("\nmissed:\n{}\naccused:\n{}", missed.list(), accused.list());
     assert!(all as u64 * 4 > seeds().end, "only {all} violations");
-    assert!(missed.count() * 200 <= all && accused.count() == 0, "{lists}");
+    assert!(missed.count() * 200 <= all && accused.count() == 0);
 }

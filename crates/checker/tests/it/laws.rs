@@ -164,3 +164,24 @@ fn an_unknown_name_or_an_unrelated_client_acquits_no_generated_history() {
     }
     assert!(tried > 4 * additions.len(), "{tried}");
 }
+
+#[test]
+fn an_unknown_name_or_an_unrelated_client_acquits_no_history_of_the_corpus() {
+    let (additions, mut acquitted, mut tried) = (additions(), Vec::new(), 0);
+    for case in support::corpus().iter().filter(|case| case.expected.verdict == "invalid") {
+        let text = std::fs::read_to_string(&case.path).expect("the corpus is readable");
+        let rows: Result<Vec<Value>, _> = text.lines().map(serde_json::from_str).collect();
+        let Some(rows) = rows.ok().filter(|rows| rows[0]["perjury"] == "history") else { continue };
+        if check(&read(&rows), &Options::default()).model != "kafka" {
+            continue;
+        }
+        tried += 1;
+        for (at, addition) in additions.iter().enumerate() {
+            if verdict(&with_first(&rows, addition)) == Verdict::Valid {
+                acquitted.push(format!("{} with addition {at}", case.name));
+            }
+        }
+    }
+    assert!(acquitted.is_empty(), "{}", acquitted.join("\n"));
+    assert!(tried > 200, "{tried}");
+}

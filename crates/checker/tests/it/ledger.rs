@@ -353,3 +353,34 @@ fn in_the_whole_corpus_every_record_has_one_fate_and_no_proved_loss_is_missing()
         assert!(ledger.fates.lost >= tail, "{}", case.name);
     }
 }
+
+#[test]
+fn of_two_sends_of_one_value_at_one_offset_the_weak_one_is_lost_and_was_not_read() {
+    let (weak, record) = (json!({"acks": "1"}), || (json!(0), json!(7)));
+    for (first, second) in [(&weak, &Value::Null), (&Value::Null, &weak)] {
+        let run = Run::new().send_as("t-0", record(), first).send_as("t-0", record(), second);
+        let report = run.finally(&[(0, 7)]).report();
+        assert_eq!((states(&report), fates(&report).lost_after_read), ([1, 1, 0, 0], 0));
+        assert!(report.headline.contains("lost, which acks=1 allows"), "{}", report.headline);
+    }
+}
+
+#[test]
+fn no_history_is_valid_beside_a_loss_that_nothing_allows() {
+    let all = [(0, 1), (1, 2), (2, 3)];
+    let poll = |run: Run, at: usize| {
+        run.op(5, "poll", (json!([["poll"]]), json!([["poll", {"t-0": [all[at]]}]])), &Value::Null)
+    };
+    let both = |value: Value| (value.clone(), value);
+    let run = Run::new().send(&all).read(&all).mark(json!({"phase": "begin"}));
+    let run = run.op(5, "assign", both(json!(["t-0"])), &json!({"seek_to_beginning": true}));
+    // The final read seeks past a record, so no rule can prove that it is gone.
+    let run = poll(poll(run, 0).op(5, "seek", both(json!({"t-0": 2})), &Value::Null), 2);
+    let end =
+        json!({"phase": "end", "completed": true, "targets": {"t-0": 3}, "reached": {"t-0": 3}});
+    let report = run.mark(end).report();
+    assert_eq!(
+        (report.verdict, report.reasons),
+        (Verdict::Unknown, vec!["loss-unexplained".into()])
+    );
+}

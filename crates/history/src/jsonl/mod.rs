@@ -204,8 +204,8 @@ impl Order {
         builder: &mut HistoryBuilder,
         options: &ReadOptions,
     ) -> Result<(), Fault> {
-        if builder.is_empty() && builder.so_far().header.part.is_some() {
-            self.first = parsed.index.map_or(self.first, |(index, _)| index);
+        if let Some(part) = builder.so_far().header.part.filter(|_| builder.is_empty()) {
+            self.first = parsed.index.map_or(self.first.max(part.first), |(index, _)| index);
             builder.begins_at(self.first);
         }
         check_order(parsed, self.first, builder, self.last_time, options)?;

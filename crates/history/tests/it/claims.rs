@@ -40,6 +40,13 @@ fn a_recorder_that_writes_claims_makes_no_others_by_its_name() {
 }
 
 #[test]
+fn a_later_part_begins_where_its_header_says_if_its_rows_have_no_index() {
+    let text = r#"{"perjury":"history","format":"1.0","part":{"number":1,"first":6}}
+{"process":0,"type":"ok","f":"send","value":[["send","t-0",[3,1]]]}"#;
+    assert_eq!(read(text).unwrap().first(), 6);
+}
+
+#[test]
 fn claims_survive_every_conversion() {
     let stated = header("1.0", r#"{"all-seeks":false,"unique-values":true}"#)
         + r#"

@@ -136,6 +136,7 @@ impl Features {
             lossy_from: self.unclean.then_some(0),
             steady_from: None,
             offsets_expire: false,
+            ends_by: None,
         }
     }
 }

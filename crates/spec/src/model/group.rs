@@ -181,6 +181,9 @@ impl<'a> Model<'a> {
         let mut all = sources(self);
         // A consumer's position is within the log.
         if let (Some(offset), Some(Source::Held(..) | Source::Early(_))) = (offset, all.first()) {
+            if self.known.topic.ends_by.is_some_and(|end| end < offset) {
+                return Err(Impossible::at(offset, "the log never came so far"));
+            }
             self.reach(offset)?;
             all = sources(self);
         }

@@ -1,6 +1,7 @@
 //! The tables of one key.
 
 use super::NONE;
+use super::producers::Producers;
 use super::senders::Senders;
 use super::tables::NumberMap;
 use crate::observations::Message;
@@ -88,6 +89,7 @@ pub(crate) struct KeyIndex {
     /// Whether any value [was sent again](Self::was_sent_again).
     has_repeats: bool,
     pub(super) senders: Senders,
+    pub(crate) producers: Producers,
     /// Whether records with a repeated value are told apart by their offsets. The reference checker knows only values.
     pub(crate) is_by_place: bool,
     /// The lowest offset that any send was told, whatever became of its transaction. Nothing from there on is older than the history.

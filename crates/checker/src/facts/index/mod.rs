@@ -40,6 +40,7 @@ mod build;
 mod key;
 mod misnamed;
 mod older;
+mod producers;
 mod senders;
 mod tables;
 mod tombstones;
@@ -49,6 +50,7 @@ pub(crate) use build::is_partly_answered;
 pub(crate) use build::kept;
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
+pub(crate) use producers::mark_producers;
 pub(crate) use tombstones::mark_tombstones;
 pub(crate) use unplaced::mark_unplaced;
 

@@ -6,7 +6,7 @@ use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::questions::Question;
 use crate::observations::{Message, least};
-use perjury_history::IsolationLevel::ReadUncommitted;
+use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,7 @@ pub(crate) const DOUBTS: Question<Vec<u64>, Vec<(Option<u64>, Doubt)>> =
             events.iter().filter_map(|event| Some((*event, ctx.history.row_at(*event)?)))
         {
             let shows_open =
-                is_mixed && ctx.promises.isolation(ctx.history, row) == Some(ReadUncommitted);
+                is_mixed && ctx.promises.isolation(ctx.history, row) != Some(ReadCommitted);
             ctx.index.for_each_read(row, |id, slot, _| {
                 all.extend(shows_open.then_some((Some(event), Doubt::Uncommitted)));
                 all.extend(

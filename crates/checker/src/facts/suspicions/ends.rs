@@ -3,6 +3,7 @@
 use super::{Forms, explained};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
+use crate::facts::index::KeyIndex;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use perjury_history::Acks;
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
@@ -12,6 +13,7 @@ use perjury_spec::trace::{Ack, Leader, Outcome, Producer, Request};
 /// The operation of `row` read the record or had it acknowledged. `newest` is the highest leader epoch that any answer has.
 pub(crate) fn short_log(
     ctx: &Context<'_>,
+    key: &KeyIndex,
     (row, is_read): (usize, bool),
     ends: &Ends,
     newest: Option<i64>,
@@ -20,7 +22,7 @@ pub(crate) fn short_log(
     let is_replicated = is_read || ctx.promises.durable(ctx.acks(row));
     let acks = if is_replicated { Acks::All } else { Acks::Leader };
     before.sends(Producer { acks, ..Producer::IDEMPOTENT }, 1, Ack::At(1));
-    if ctx.promises.hides_uncommitted {
+    if ctx.hides_uncommitted(key) {
         // Any transaction may be open.
         open_transaction(&mut before);
     }

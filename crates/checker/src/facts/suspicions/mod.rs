@@ -1,7 +1,7 @@
 //! Puts single cases to the specification.
 //!
 //! A rule finds answers that seem to contradict each other. The functions here describe them as a [`Slice`], with what happened between
-//! them, and the specification says whether Kafka may do that and by which moves. They translate, and do not judge.
+//! them, and the specification says whether Kafka may do that and by which moves. They translate, and do not judge; only [`outside`] cannot ask.
 //!
 //! A slice is decided in constant time, and whatever else is wrong with its topic-partition. A case that it does not explain goes on to
 //! `judgement::confirm`, which searches the whole topic-partition.

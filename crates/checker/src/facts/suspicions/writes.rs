@@ -63,11 +63,22 @@ pub(crate) fn copy(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
 /// A batch of an idempotent producer was written twice.
 pub(crate) fn repetition(may_be_forgotten: bool) -> Option<Excuse> {
     static FORMS: Forms<2> = Forms::new();
-    FORMS.explained(may_be_forgotten.into(), |slice| {
-        let producer = Producer::IDEMPOTENT;
-        slice.sends(if may_be_forgotten { producer.forgotten() } else { producer }, 0, Ack::At(1));
-        poll(slice, ReadCommitted, None);
+    let producer = Producer::IDEMPOTENT;
+    let producer = if may_be_forgotten { producer.forgotten() } else { producer };
+    FORMS.explained(may_be_forgotten.into(), |slice| written_twice(slice, producer))
+}
+
+/// A record of a producer without idempotence was written twice.
+pub(crate) fn retry() -> Option<Excuse> {
+    static FORMS: Forms<1> = Forms::new();
+    FORMS.explained(0, |slice| {
+        written_twice(slice, Producer { repeats: true, ..Producer::IDEMPOTENT })
     })
+}
+
+fn written_twice(slice: &mut Slice, producer: Producer) {
+    slice.sends(producer, 0, Ack::At(1));
+    poll(slice, ReadCommitted, None);
 }
 
 /// Another record took the offset of one that was acknowledged.

@@ -50,6 +50,7 @@ pub(super) fn widen(
         lossy_from: may_lose.then_some(0),
         steady_from: partition.topic.steady_from.and(calm.map(|read| read.begin)),
         offsets_expire: may_expire(ctx),
+        ends_by: None,
     };
     let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx);
     partition.operations.iter_mut().for_each(|operation| loosen(ctx, operation, has_ages));

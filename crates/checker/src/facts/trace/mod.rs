@@ -54,7 +54,7 @@ pub(crate) fn traces(
     let empty = |id: KeyId| {
         let name = ctx.key(id);
         let partition =
-            Partition { topic: topic(ctx, &name), lacks: lacks(ctx), operations: Vec::new() };
+            Partition { topic: topic(ctx, id, &name), lacks: lacks(ctx), operations: Vec::new() };
         (id, (name, Trace { partitions: vec![partition] }))
     };
     let mut traces = Traces { ctx, reading, all: keys.filter(is_plain).map(empty).collect() };
@@ -80,7 +80,7 @@ pub(crate) fn traces(
     traces.all.into_iter().filter_map(finished).collect()
 }
 
-fn topic(ctx: &Context<'_>, name: &str) -> Topic {
+fn topic(ctx: &Context<'_>, id: KeyId, name: &str) -> Topic {
     let (promises, config) = (ctx.promises, &ctx.promises.config);
     let retention = promises.retention_of(|| (name.to_owned(), (0, usize::MAX)));
     let has_lasted = |ms: u64| ctx.around.end.is_some_and(|ns| ns / 1_000_000 >= ms.cast_signed());
@@ -94,6 +94,10 @@ fn topic(ctx: &Context<'_>, name: &str) -> Topic {
         offsets_expire: config.offsets_retention_ms.is_some_and(has_lasted)
             && !promises.subscribes()
             && ctx.observed().accepted.len() < 2,
+        // A consumer may seek beyond it.
+        ends_by: (ctx.unrecorded_sends().is_none() && !ctx.seeks().any(name, 0..usize::MAX))
+            .then(|| ctx.end_of(id))
+            .flatten(),
     }
 }
 
@@ -243,9 +247,7 @@ impl Traces<'_> {
         let ctx = self.ctx;
         for ends in &ctx.observed().ends {
             let rows = (ends.invoked, ends.row);
-            // A fault of an unknown name deposes no leader.
-            let may_be_former = ctx.around.first_opaque.is_none()
-                && ctx.around.may_have_moved(ctx.history, ends.invoked, ends.row);
+            let may_be_former = ctx.around.shows_moves(ctx.history, ends.invoked, ends.row);
             let leader = if may_be_former { Leader::Any } else { Leader::Current };
             let own = match ctx.promises.isolation(ctx.history, ends.row) {
                 Some(level) => (level, leader),

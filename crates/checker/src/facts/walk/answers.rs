@@ -22,6 +22,16 @@ pub(super) fn delta(table: &KeyIndex, from: At, to: At) -> i64 {
     }
 }
 
+/// The same for two records that were polled. The version order has a copy at its last offset, and must not hide a jump that the offsets
+/// show, nor turn it round.
+pub(super) fn read_delta(table: &KeyIndex, from: At, to: At) -> i64 {
+    let by_values = delta(table, from, to);
+    let offsets = from.1.zip(to.1).filter(|_| table.is_by_place && !table.is_plain());
+    let by_places =
+        offsets.map(|(a, b)| i64::from(table.index_from(b)) - i64::from(table.index_from(a)));
+    by_places.filter(|own| *own != 1 && own.cmp(&1) != by_values.cmp(&1)).unwrap_or(by_values)
+}
+
 /// The places strictly between two reads, if there are any. If some consumers can see aborted records, at least one of the places
 /// must hold a committed record.
 pub(super) fn passed_over(

@@ -21,16 +21,28 @@ fn lookalike(table: &KeyIndex, from: At, to: At) -> Excuse {
     .into()
 }
 
+/// A record that was polled without its offset may be a copy that nobody placed.
+fn unplaced_copy(table: &KeyIndex, from: At, to: At) -> Option<Excuse> {
+    writes::retry().filter(|_| table.producers.may_copy && from.1.and(to.1).is_none())
+}
+
 pub(super) fn skip(shows_uncommitted: bool, table: &KeyIndex, from: At, to: At) -> Option<Excuse> {
     match passed_over(false, table, from, to) {
         None => Some(lookalike(table, from, to)),
-        Some(_) => jumps::over_aborted()
-            .filter(|_| passed_over(shows_uncommitted, table, from, to).is_none()),
+        Some(_) if passed_over(shows_uncommitted, table, from, to).is_none() => {
+            jumps::over_aborted()
+        }
+        Some(_) => unplaced_copy(table, from, to),
     }
 }
 
 pub(super) fn step_back(table: &KeyIndex, from: At, to: At) -> Option<Excuse> {
     (!goes_back(table, from, to)).then(|| lookalike(table, from, to))
+}
+
+/// The same for two records that were polled.
+pub(super) fn read_back(table: &KeyIndex, from: At, to: At) -> Option<Excuse> {
+    step_back(table, from, to).or_else(|| unplaced_copy(table, from, to))
 }
 
 /// Why the second of two records that were sent together need not have overtaken the first. Without sequence numbers, a record that

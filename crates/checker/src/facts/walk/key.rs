@@ -1,6 +1,6 @@
 //! What the walk does with one key: it compares each record with the one before.
 
-use super::answers::{delta, goes_back, moved, passed_over, place, run};
+use super::answers::{delta, goes_back, moved, passed_over, place, read_delta, run};
 use super::excuses;
 use super::lag::{Lag, Reach};
 use super::{Gap, Jump, Keep, Start, Walk};
@@ -184,6 +184,7 @@ impl KeyState {
         let from = std::mem::replace(&mut self.polls.last, at);
         if let (Some(a), Some(b)) = (table.index_of(from), table.index_of(at))
             && a + 1 == b
+            && (table.is_plain() || read_delta(table, from, at) == 1)
         {
             if is_apart(from, at) && moved(history, self.polls.row as usize, self.id) == Moved::Not
             {
@@ -218,7 +219,7 @@ impl KeyState {
                 self.gaps.push(Gap { row, first, end });
             }
         }
-        let delta = delta(table, from, to);
+        let delta = read_delta(table, from, to);
         let jump = Jump::new(self.id, (row, row), pair, delta);
         if delta > 1 {
             self.walk.int_poll_skip.add(
@@ -229,7 +230,7 @@ impl KeyState {
             );
         } else if delta < 1 {
             self.walk.int_poll_back.add(
-                excuses::step_back(table, from, to),
+                excuses::read_back(table, from, to),
                 delta,
                 jump.at(),
                 jump,
@@ -251,7 +252,7 @@ impl KeyState {
         if to.0.0 == NONE {
             return;
         }
-        let delta = delta(table, from, to);
+        let delta = read_delta(table, from, to);
         let is_sure = stand.moved.is_empty() && (!is_silent || self.keep.has_all_members);
         if delta == 1 {
             if is_sure && is_apart(from, to) {
@@ -275,7 +276,7 @@ impl KeyState {
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
             self.walk.poll_back.add(
-                excuse(excuses::step_back(table, from, to)),
+                excuse(excuses::read_back(table, from, to)),
                 delta,
                 jump.at(),
                 jump,

@@ -11,9 +11,10 @@
 //!
 //! # Sound jumps
 //! The version order places a value that is at several offsets at the last of them, so a legal duplicate causes spurious jumps. A
-//! jump is *sound* if the offsets confirm it. For reads, a place lies strictly between the two offsets, or the second offset is not
-//! above the first; and nothing moved the consumer meanwhile (a seek, a rebalance). For sends, the acknowledged offsets decide, or
-//! every place of the later value is at or below every place of the earlier. Perjury's own contract judges only sound jumps.
+//! jump is *sound* if the offsets confirm it, and under the Kafka contract they show a jump between reads that the version order hides.
+//! For reads, a place lies strictly between the two offsets, or the second offset is not above the first; and nothing moved the consumer
+//! meanwhile (a seek, a rebalance). For sends, the acknowledged offsets decide, or every place of the later value is at or below every
+//! place of the earlier. Every other jump has an excuse.
 
 mod answers;
 mod excuses;
