@@ -102,3 +102,19 @@ pub(crate) fn over_aborted() -> Option<Excuse> {
         slice.polls(consumer(), LANDING);
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_moves_a_consumer_explains_a_jump_whatever_else_happened() {
+        let movers = [Between::Seek, Between::Reassignment, Between::Restart, Between::Abort];
+        for (bits, is_skip) in (0..=u8::MAX).flat_map(|bits| [(bits, false), (bits, true)]) {
+            let meanwhile = Meanwhile(bits);
+            let is_settled = jump(is_skip, meanwhile).is_some_and(|excuse| excuse.need.is_none());
+            assert!(is_settled || !movers.iter().any(|one| meanwhile.has(*one)), "{bits:08b}");
+        }
+        assert_eq!([false, true].map(|is_skip| jump(is_skip, Meanwhile::default())), [None, None]);
+    }
+}
