@@ -5,6 +5,7 @@ use perjury_history::{Event, History, HistoryBuilder, formats};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
 
 /// The model-labelled expectation next to a history.
 #[derive(Debug, Deserialize)]
@@ -63,7 +64,12 @@ impl Case {
     /// The history and its report under the Kafka contract, which must not depend on the number of threads.
     pub(crate) fn judged(&self) -> (History, Report) {
         let history = read(&self.path);
-        let report = with(&history, &self.options());
+        // Many tests go through the whole corpus.
+        static REPORTS: Mutex<BTreeMap<String, Arc<OnceLock<Report>>>> =
+            Mutex::new(BTreeMap::new());
+        let own =
+            Arc::clone(REPORTS.lock().expect("no panic").entry(self.name.clone()).or_default());
+        let report = own.get_or_init(|| with(&history, &self.options())).clone();
         (history, report)
     }
 }
