@@ -98,6 +98,7 @@ impl Trial {
         let asked = clusters.for_author(Author::User);
         let mut plan = settings.resolve(Some(name), self.seed, asked).map_err(wrong)?;
         plan.worker.schedule = self.cell.schedule(self.seed).map_err(wrong)?;
+        plan.cluster.placement.proxy |= plan.worker.triggers().any(|event| event.is_on_the_wire());
         Ok(plan)
     }
 }
@@ -216,6 +217,8 @@ mod tests {
             let plan = trial.plan().unwrap();
             assert_eq!(plan.worker.schedule.len(), trial.cell.faults_per_run());
             assert_eq!(plan.worker.seed, trial.seed);
+            let needs_proxy = plan.worker.triggers().any(|event| event.is_on_the_wire());
+            assert!(plan.cluster.placement.proxy || !needs_proxy, "{}", trial.key());
         }
     }
 
