@@ -281,7 +281,7 @@ fn kafka(
             let is_strict =
                 options.contract == Contract::Kafka && options.rules == Rules::default();
             let ledger =
-                report.ledger.as_ref().filter(|_| is_strict && would_be_valid(report, gate));
+                report.ledger.as_ref().filter(|_| is_strict && has_seen_no_loss(report, gate));
             let unexplained = ledger.and_then(|ledger| allowances.unexplained(&ledger.fates));
             unexplained.into_iter().for_each(|why| gate.reason("loss-unexplained", why));
             allowances
@@ -299,9 +299,11 @@ fn kafka(
     }
 }
 
-/// Whether nothing so far speaks against a valid verdict.
-fn would_be_valid(report: &Report, gate: &CoverageCheck) -> bool {
-    gate.reasons.is_empty() && report.analyses.values().all(|one| *one == Verdict::Valid)
+/// Whether nothing so far speaks against a valid verdict, and no anomaly of loss has been judged: that would have its own explanation.
+fn has_seen_no_loss(report: &Report, gate: &CoverageCheck) -> bool {
+    gate.reasons.is_empty()
+        && report.analyses.values().all(|one| *one == Verdict::Valid)
+        && !crate::phrases::OF_LOSS.into_iter().any(|name| report.anomalies.contains_key(name))
 }
 
 /// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.

@@ -95,6 +95,18 @@ fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
 }
 
 #[test]
+fn a_loss_in_the_ledger_that_the_specification_explains_leaves_a_history_valid() {
+    for seed in [16_026, 24_095, 30_242] {
+        assert_eq!(judge(&generate(seed).jsonl()).verdict, Verdict::Valid, "seed {seed}");
+        assert_eq!(
+            judge(&generate(seed).jsonl_with_claims()).verdict,
+            Verdict::Valid,
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();
     for (seed, legal) in legal_histories() {
