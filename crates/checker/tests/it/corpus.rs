@@ -4,6 +4,7 @@ use crate::support;
 
 use perjury_checker::{Contract, Judgement, Report, Verdict};
 use perjury_render as render;
+use perjury_report::catalogue::brief::brief;
 use std::collections::BTreeSet;
 
 #[test]
@@ -30,6 +31,7 @@ fn every_history_is_judged_as_labelled() {
             wrong.push(format!("{}: {:?}, expected {reasons:?}", case.name, report.reasons));
         }
         let causes: Vec<String> = report.findings.into_iter().filter_map(|f| f.cause).collect();
+        assert!(causes.iter().all(|cause| brief(cause).is_some()), "{}: {causes:?}", case.name);
         if let Some(expected) = case.expected.causes.filter(|expected| *expected != causes) {
             wrong.push(format!("{}: caused by {causes:?}, expected {expected:?}", case.name));
         }
@@ -200,9 +202,8 @@ fn story_and_order_of_severity_name_the_same_worst_anomaly() {
 #[test]
 fn allowed_anomalies_never_make_a_run_invalid() {
     for case in support::corpus() {
-        let history = support::read(&case.path);
-        for contract in [Contract::Kafka, Contract::Jepsen] {
-            let report = support::under(&history, contract);
+        let (history, report) = case.judged();
+        for report in [report, support::under(&history, Contract::Jepsen)] {
             let worst = report.anomalies.values().map(|a| a.judgement).min();
             let invalid = worst == Some(Judgement::Violation);
             assert_eq!(invalid, report.verdict == Verdict::Invalid, "{}", case.name);

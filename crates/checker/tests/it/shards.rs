@@ -54,8 +54,8 @@ fn shards(history: &History, of: u32) -> Vec<History> {
 /// Reports the first difference between the two.
 pub(crate) fn assert_same(report: &Report, expected: &str, name: &str) {
     let report = support::bytes(report);
-    let differing = report.lines().zip(expected.lines()).find(|(one, other)| one != other);
-    assert!(report == expected, "{name}: {differing:#?}");
+    let differing = || report.lines().zip(expected.lines()).find(|(one, other)| one != other);
+    assert!(report == expected, "{name}: {:#?}", differing());
 }
 
 /// Each of this many shards gives the report of the whole history.

@@ -93,7 +93,7 @@ fn sums(rows: &[Call<'_>], reads: &[&Call<'_>]) -> FxHashMap<(u64, u64), Sums> {
                 running.insert(id, (sums, call.is_final));
             }
             (_, true) => {
-                debug_assert_eq!(event, id.1, "a read ends where it is named");
+                assert_eq!(event, id.1, "a read ends where it is named");
                 done.extend(running.remove(&id).map(|(sums, _)| (id, sums)));
             }
         }

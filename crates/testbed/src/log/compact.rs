@@ -91,7 +91,7 @@ fn rewrite(
     if !is_changed {
         return Ok(false);
     }
-    debug_assert!(batch::check(&rewritten).is_ok());
+    assert!(batch::check(&rewritten).is_ok());
     super::replace_file(&segment.path, &rewritten)?;
     *segment = Segment::recover(segment.path.clone(), segment.base_offset, |_| {})?.0;
     Ok(true)
