@@ -242,7 +242,7 @@ fn as_text<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<String>, 
 impl RecordMeta {
     /// Whether nothing is known.
     pub fn is_empty(&self) -> bool {
-        *self == RecordMeta::default()
+        matches!(self, RecordMeta { ts: None, key: None, epoch: None, corrupt: None })
     }
 }
 

@@ -48,7 +48,7 @@ mod weight;
 pub use claims::{Claim, ClaimSource, Claims, UnknownClaim};
 pub use columns::{
     Extra, ExtraId, FunctionId, Heads, History, HistoryBuilder, MopRef, NO_TIME, PROCESS_MAX,
-    Place, PollRef, ProcessCode, RecordsRef, Row, Shard,
+    Place, PollRef, ProcessCode, RecordsRef, Row, SetAside, Shard,
 };
 pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
 pub use errors::ErrorMeaning;

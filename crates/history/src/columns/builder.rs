@@ -46,6 +46,8 @@ struct Polled {
     metas: Vec<(u32, RecordMeta)>,
     /// Records of the log that come before those of the first group.
     again: Option<Group>,
+    /// The memory of earlier records' keys. Most records were polled before, so their keys are only compared.
+    spare_keys: Vec<String>,
 }
 
 impl Polled {
@@ -53,7 +55,7 @@ impl Polled {
         self.groups.clear();
         self.offsets.clear();
         self.values.clear();
-        self.metas.clear();
+        self.spare_keys.extend(self.metas.drain(..).filter_map(|(_, meta)| meta.key));
         self.again = None;
     }
 }
@@ -71,6 +73,10 @@ struct Mark {
 /// An [`Extra`] that several rows of one history share: see [`HistoryBuilder::share`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ExtraId(pub(super) u32);
+
+/// Records of one key that a builder has [set aside](HistoryBuilder::set_aside).
+#[derive(Debug, Clone, Copy)]
+pub struct SetAside(Group);
 
 /// A row without its micro-operations.
 #[derive(Debug, Clone)]
@@ -244,7 +250,14 @@ impl HistoryBuilder {
         }
         if let Some(meta) = meta.filter(|m| !m.is_empty()) {
             let at = self.small(self.polled.values.len());
-            self.polled.metas.push((at, meta.clone()));
+            let key = meta.key.as_deref().map(|key| {
+                let mut copy = self.polled.spare_keys.pop().unwrap_or_default();
+                key.clone_into(&mut copy);
+                copy
+            });
+            self.polled
+                .metas
+                .push((at, RecordMeta { key, corrupt: meta.corrupt.clone(), ..*meta }));
         }
         self.polled.offsets.push(offset.unwrap_or(NONE));
         self.polled.values.push(value.0);
@@ -292,6 +305,22 @@ impl HistoryBuilder {
         })
     }
 
+    /// Stores the records of the group that was begun, for polls that [repeat](Self::repeat) some of them. They belong to no row so far.
+    /// Call it between rows, and for one group at a time.
+    pub fn set_aside(&mut self) -> Option<SetAside> {
+        self.polled.groups.first()?;
+        self.keep_records();
+        self.history.groups.pop().map(SetAside)
+    }
+
+    /// Appends `len` of these records to the current poll, after the first `skipped`. Returns nothing if there are fewer.
+    #[inline]
+    pub fn repeat(&mut self, SetAside(all): SetAside, skipped: usize, len: usize) -> Option<()> {
+        (skipped.checked_add(len)? <= all.len()).then(|| {
+            self.stored_group(all.rest(skipped).with_len(len, &self.history.stretches));
+        })
+    }
+
     /// Ends the current poll.
     #[inline]
     pub fn end_poll(&mut self) {
@@ -319,7 +348,7 @@ impl HistoryBuilder {
 
     #[inline(never)]
     fn keep_records(&mut self) {
-        let Polled { groups, offsets, values, metas, again } = &mut self.polled;
+        let Polled { groups, offsets, values, metas, again, .. } = &mut self.polled;
         let ends = groups.iter().skip(1).map(|(_, first)| *first).chain([values.len()]);
         let mut metas = metas.as_slice();
         for ((key, first), end) in groups.iter().zip(ends) {

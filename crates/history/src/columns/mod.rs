@@ -13,7 +13,7 @@ mod records;
 mod rows;
 mod shards;
 
-pub use builder::{ExtraId, HistoryBuilder, Row};
+pub use builder::{ExtraId, HistoryBuilder, Row, SetAside};
 pub use heads::{FunctionId, Heads, NO_TIME, ProcessCode};
 pub(crate) use pairs::is_answer;
 pub use pieces::EachPiece;
@@ -200,6 +200,19 @@ impl<'a> RecordsRef<'a> {
         RecordsRef { group: self.group.rest(n), ..self }
     }
 
+    /// The records of the stored log from the first of these to the last of others that have a [place](Self::place) in the same stretch.
+    ///
+    /// # Panics
+    /// When the others are elsewhere.
+    #[must_use]
+    pub fn through(self, last: RecordsRef<'_>) -> Self {
+        let places = self.place().zip(last.place()).filter(|(from, to)| from.stretch == to.stretch);
+        let len = places
+            .and_then(|(from, to)| (to.at as usize + last.len()).checked_sub(from.at as usize));
+        let group = self.group.with_len(len.expect("later records of one stretch"), self.stretches);
+        RecordsRef { group, ..self }
+    }
+
     /// The highest offset, when any is known.
     #[inline]
     pub fn highest(&self) -> Option<i64> {
@@ -331,6 +344,12 @@ impl History {
             MopRef::Send { .. } => None,
         });
         answered.flat_map(PollRef::groups)
+    }
+
+    /// What the polls of all rows returned, in order.
+    #[inline]
+    pub fn all_polled(&self) -> impl Iterator<Item = RecordsRef<'_>> {
+        (0..self.groups.len()).map(|at| self.group(at))
     }
 
     #[inline(always)]

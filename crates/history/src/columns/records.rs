@@ -44,6 +44,20 @@ impl Group {
         Group { at: self.at + n, len: self.len - n, ..self }
     }
 
+    /// This many records of its stretch, from its first on. The stretch must have them.
+    #[inline]
+    pub(super) fn with_len(self, len: usize, stretches: &[Stretch]) -> Group {
+        let (stretch, at) = (self.stretch(stretches), self.at as usize);
+        let (offsets, _) = stretch.plain(at, len);
+        let ascends = stretch.is_log || (self.head & CONSECUTIVE != 0 && len <= self.len());
+        let is_consecutive = ascends && len > 0 && matches!(offsets.short(), Offsets::From(_));
+        Group {
+            head: self.key().0 | if is_consecutive { CONSECUTIVE } else { 0 },
+            len: small(len),
+            ..self
+        }
+    }
+
     #[inline]
     fn stretch(self, stretches: &[Stretch]) -> &Stretch {
         &stretches[self.stretch as usize]
@@ -244,7 +258,12 @@ impl Stretch {
     fn records(&self, at: usize, len: usize) -> Records<'_> {
         let (offsets, values) = self.plain(at, len);
         let (base, end) = (small(at), small(at + len));
-        let place = |at: u32| self.metas.partition_point(|(here, _)| *here < at);
+        // In most histories either all records have metadata or none has.
+        let have_all = self.metas.len() == self.values.len();
+        let place = |at: u32| match have_all {
+            true => at as usize,
+            false => self.metas.partition_point(|(here, _)| *here < at),
+        };
         Records { offsets, values, metas: &self.metas[place(base)..place(end)], base }
     }
 

@@ -19,6 +19,9 @@ const THREADS_MAX: usize = 8;
 /// Few rows may have many records.
 const PIECE_CHUNKS_MAX: usize = 12;
 
+/// No event is shorter, so blank lines reserve no memory.
+const LINE_BYTES_MIN: usize = 16;
+
 /// The events of some lines, one for each.
 struct Parsed {
     events: History,
@@ -32,8 +35,11 @@ fn parse(chunk: &[u8], options: &ReadOptions) -> Option<Parsed> {
         .ok()
         .filter(|text| text.len() <= options.line_bytes_max && text.ends_with('\n'))?;
     let (mut builder, mut reader) = (HistoryBuilder::default(), RowReader::default());
-    let (mut times, mut processes, mut kinds) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut functions, mut extras) = (Vec::new(), Vec::new());
+    let rows = memchr::memchr_iter(b'\n', chunk).count().min(chunk.len() / LINE_BYTES_MIN);
+    builder.reserve(rows);
+    let (mut times, mut processes) = (Vec::with_capacity(rows), Vec::with_capacity(rows));
+    let (mut kinds, mut functions) = (Vec::with_capacity(rows), Vec::with_capacity(rows));
+    let mut extras = Vec::new();
     let (mut first, mut from) = (None, 0);
     for (row, end) in memchr::memchr_iter(b'\n', chunk).enumerate() {
         let event = reader.read(&text[from..end], &mut builder).ok()?;

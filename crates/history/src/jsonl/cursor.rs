@@ -116,32 +116,49 @@ impl<'a> Cursor<'a> {
         found
     }
 
+    /// The position of the first quote, backslash or control character from this one on, or else the end.
+    #[inline(always)]
+    fn plain_until(&self, mut at: usize) -> usize {
+        while let Some(eight) = self.bytes.get(at..).and_then(<[u8]>::first_chunk) {
+            match first_plain(*eight) {
+                8 => at += 8,
+                len => return at + len,
+            }
+        }
+        while self.bytes.get(at).is_some_and(|b| !matches!(b, b'"' | b'\\' | 0..0x20)) {
+            at += 1;
+        }
+        at
+    }
+
+    /// Consumes a string without escapes if that is next.
+    #[inline(always)]
+    pub(super) fn plain_string(&mut self) -> Option<&'a str> {
+        (self.bytes.get(self.at) == Some(&b'"')).then_some(())?;
+        let (start, end) = (self.at + 1, self.plain_until(self.at + 1));
+        (self.bytes.get(end) == Some(&b'"')).then(|| self.at = end + 1)?;
+        Some(self.slice(start, end))
+    }
+
     /// A string; borrowed unless it has escapes.
-    #[inline]
+    #[inline(always)]
     pub(super) fn string(&mut self) -> Result<Cow<'a, str>, Fault> {
+        self.peek();
+        self.plain_string().map_or_else(|| self.other_string().map(Cow::Owned), |it| Ok(it.into()))
+    }
+
+    fn other_string(&mut self) -> Result<String, Fault> {
         if self.peek() != b'"' {
             return Err(self.unexpected("a string"));
         }
-        let start = self.at + 1;
-        let mut end = start;
-        while let Some(b) = self.bytes.get(end) {
-            match b {
-                b'"' => {
-                    self.at = end + 1;
-                    return Ok(Cow::Borrowed(self.slice(start, end)));
-                }
-                b'\\' => return self.escaped_string().map(Cow::Owned),
-                0..0x20 => return Err(Fault::json(end, "a string contains a control character")),
-                _ => end += 1,
+        let (start, end) = (self.at, self.plain_until(self.at + 1));
+        match self.bytes.get(end) {
+            Some(b'\\') => {
+                self.skip_string().and_then(|()| decode(self.slice(start, self.at), start))
             }
+            Some(_) => Err(Fault::json(end, "a string contains a control character")),
+            None => Err(Fault::json(end, "the line ends inside a string")),
         }
-        Err(Fault::json(end, "the line ends inside a string"))
-    }
-
-    fn escaped_string(&mut self) -> Result<String, Fault> {
-        let start = self.at;
-        self.skip_string()?;
-        decode(self.slice(start, self.at), start)
     }
 
     /// An integer of at most 64 bits written without fraction and exponent; `None`, and nothing consumed, when the
@@ -206,6 +223,9 @@ impl<'a> Cursor<'a> {
     }
 
     fn skip_string(&mut self) -> Result<(), Fault> {
+        if self.plain_string().is_some() {
+            return Ok(());
+        }
         let mut at = self.at + 1;
         while let Some(n) = self.bytes.get(at..).and_then(|b| memchr::memchr2(b'"', b'\\', b)) {
             if self.bytes[at + n] == b'"' {
@@ -229,10 +249,22 @@ impl<'a> Cursor<'a> {
     }
 }
 
+/// A one in each of eight bytes.
+const EACH: u64 = 0x0101_0101_0101_0101;
+
+/// How many of eight bytes come before the first quote, backslash or control character.
+#[inline(always)]
+fn first_plain(bytes: [u8; 8]) -> usize {
+    // A byte below the bound gets its upper bit. A borrow spoils only the bytes after it.
+    let below = |word: u64, bound: u64| word.wrapping_sub(EACH * bound) & !word & (EACH * 0x80);
+    let word = u64::from_le_bytes(bytes);
+    let ends = below(word ^ (EACH * 0x22), 1) | below(word ^ (EACH * 0x5c), 1) | below(word, 0x20);
+    ends.trailing_zeros() as usize / 8
+}
+
 /// The number with which eight bytes begin, and how many digits it has. All are handled at once: a loop would mispredict where it ends.
 #[inline(always)]
 fn first_digits(bytes: [u8; 8]) -> (u64, usize) {
-    const EACH: u64 = 0x0101_0101_0101_0101;
     let digits = u64::from_le_bytes(bytes) ^ (EACH * 0x30);
     // A byte above 9 gets its upper bit. A carry spoils only the bytes after it.
     let len = ((digits.wrapping_add(EACH * 0x76) | digits) & (EACH * 0x80)).trailing_zeros() / 8;
@@ -258,6 +290,20 @@ pub(super) fn decode<T: serde::de::DeserializeOwned>(text: &str, start: usize) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn strings_are_read_as_json_has_them() {
+        for odd in ["", "é", "\\\"", "\\\\", "\\u00e9", "\t", "\u{7f}", "\"", "\\"] {
+            for (before, after) in (0..18).flat_map(|before| [0, 1, 9].map(|after| (before, after)))
+            {
+                let text = format!("\"{}{odd}{}\"", "#".repeat(before), "!".repeat(after));
+                let expected =
+                    serde_json::Deserializer::from_str(&text).into_iter::<String>().next();
+                let read = Cursor::new(&text).string().ok().map(Cow::into_owned);
+                assert_eq!(read, expected.and_then(Result::ok), "{text}");
+            }
+        }
+    }
 
     #[test]
     fn digits_are_read_as_integers_are() {

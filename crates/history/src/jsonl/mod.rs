@@ -8,6 +8,7 @@ mod chunks;
 mod cursor;
 mod row;
 pub(crate) mod spread;
+mod usual;
 mod write;
 
 pub use spread::is_spread;

@@ -1,6 +1,7 @@
 //! Parses one line into one row, without allocating unless the row has extra fields.
 
 use super::cursor::{Cursor, decode};
+use super::usual;
 use crate::columns::{Extra, ExtraId, HistoryBuilder, PROCESS_MAX};
 use crate::event::{F, Kind, Process, RecordMeta};
 use crate::event_json;
@@ -62,39 +63,20 @@ impl Fields {
     }
 }
 
-/// The fields before the value of a send or a poll as Perjury's recorder writes them, which need no names to be compared.
-#[inline(always)]
-fn usual_head(c: &mut Cursor<'_>) -> Option<Fields> {
-    c.literal(br#"{"index":"#)?;
-    let (index_at, index) = (c.at, c.digits()?);
-    c.literal(br#","time":"#)?;
-    let (time_at, time) = (c.at, c.digits()?);
-    c.literal(br#","process":"#)?;
-    let process = u32::try_from(c.digits()?).ok().filter(|number| *number <= PROCESS_MAX)?;
-    let kind = c.literal(br#","type":"invoke","f":"#).map(|()| Kind::Invoke);
-    let kind = kind.or_else(|| c.literal(br#","type":"ok","f":"#).map(|()| Kind::Ok))?;
-    let f = c.literal(br#""send","value":"#).map(|()| F::Send);
-    let f = f.or_else(|| c.literal(br#""poll","value":"#).map(|()| F::Poll))?;
-    Some(Fields {
-        index: Some((index.cast_unsigned(), index_at)),
-        time: Some((time, time_at)),
-        process: Some(Process::Client(process)),
-        kind: Some(kind),
-        f: Some(f),
-        // These five and the value.
-        seen: 0b11_1111,
-        ..Fields::default()
-    })
-}
-
-/// `[offset,value]` of two plain numbers.
-#[inline(always)]
-fn usual_record(c: &mut Cursor<'_>) -> Option<(i64, i64)> {
-    c.literal(b"[")?;
-    let offset = c.digits()?;
-    c.literal(b",")?;
-    let value = c.digits()?;
-    c.literal(b"]").map(|()| (offset, value))
+impl From<usual::Head> for Fields {
+    #[inline(always)]
+    fn from(usual::Head { index, time, process, kind, f }: usual::Head) -> Self {
+        Fields {
+            index: Some(index),
+            time: Some(time),
+            process: Some(Process::Client(process)),
+            kind: Some(kind),
+            f: Some(f),
+            // These five and the value.
+            seen: 0b11_1111,
+            ..Fields::default()
+        }
+    }
 }
 
 impl RowReader {
@@ -114,7 +96,7 @@ impl RowReader {
     fn read_inner(&mut self, line: &str, builder: &mut HistoryBuilder) -> Result<Parsed, Fault> {
         let mut c = Cursor::new(line);
         self.others.clear();
-        let head = c.attempt(usual_head);
+        let head = c.attempt(usual::head).map(Fields::from);
         let is_usual = head.is_some();
         let mut fields = head.unwrap_or_default();
         let mut goes_on = if is_usual {
@@ -338,7 +320,12 @@ fn mop(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault> {
     }
     let start = c.at;
     c.at += 1;
-    let name = if c.peek() == b'"' { c.string()? } else { "".into() };
+    let name = match c.literal(br#""send""#) {
+        Some(()) => "send".into(),
+        None if c.literal(br#""poll""#).is_some() => "poll".into(),
+        None if c.peek() == b'"' => c.string()?,
+        None => "".into(),
+    };
     match name.as_ref() {
         "send" => send(c, builder).map_err(|f| f.within("in a send"))?,
         "poll" if c.eat(b']') => {
@@ -361,7 +348,7 @@ fn send(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault> {
     c.expect(b',')?;
     let key = key(c, builder)?;
     c.expect(b',')?;
-    if let Some((offset, value)) = c.attempt(usual_record) {
+    if let Some((offset, value)) = c.attempt(usual::record) {
         builder.mop_send_done(key, ValueId(value), Some(offset));
         return Ok(());
     }
@@ -395,15 +382,7 @@ fn polled(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault>
             }
             c.at += 1;
             if !c.eat(b']') {
-                loop {
-                    match c.attempt(usual_record) {
-                        Some((offset, value)) => builder.plain_record(offset, value),
-                        None => record(c, builder).map_err(|f| f.within("in a record"))?,
-                    }
-                    if c.literal(b",").is_none() && !c.more(b']')? {
-                        break;
-                    }
-                }
+                records(c, builder)?;
             }
             if !c.more(b'}')? {
                 break;
@@ -412,6 +391,24 @@ fn polled(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault>
     }
     builder.end_poll();
     Ok(())
+}
+
+/// The records of one key, at least one, and the bracket after them.
+fn records(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault> {
+    let mut meta = RecordMeta::default();
+    loop {
+        let plain = if meta.ts.is_none() { c.attempt(usual::record) } else { None };
+        if let Some((offset, value)) = plain {
+            builder.plain_record(offset, value);
+        } else if let Some((offset, value)) = c.attempt(|c| usual::detailed(c, &mut meta)) {
+            builder.record(Some(offset), ValueId(value), Some(&meta));
+        } else {
+            record(c, builder).map_err(|f| f.within("in a record"))?;
+        }
+        if c.literal(b",").is_none() && !c.more(b']')? {
+            return Ok(());
+        }
+    }
 }
 
 fn record(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<(), Fault> {
@@ -450,11 +447,11 @@ fn named_key(name: &str, builder: &mut HistoryBuilder) -> KeyId {
 }
 
 fn key(c: &mut Cursor<'_>, builder: &mut HistoryBuilder) -> Result<KeyId, Fault> {
-    if let Some(i) = c.integer() {
-        return Ok(builder.int_key(i));
-    }
     if c.peek() == b'"' {
         return Ok(named_key(&c.string()?, builder));
+    }
+    if let Some(i) = c.integer() {
+        return Ok(builder.int_key(i));
     }
     let scalar = event_json::scalar(&other_scalar(c)?.1).map_err(|m| Fault::field(c.at, m))?;
     Ok(builder.key(&scalar))
