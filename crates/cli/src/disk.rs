@@ -38,12 +38,11 @@ impl Means {
         self.shards.is_some() || self.memory.is_some_and(is_large)
     }
 
-    /// The shards of which this many can be checked at a time. Half of the memory is for what their estimates leave out.
-    pub(crate) fn shards_for(self, at_a_time: usize) -> Shards {
-        self.shards.map_or(
-            Shards::Within(self.memory.unwrap_or(u64::MAX) / 2 / at_a_time as u64),
-            Shards::UpTo,
-        )
+    /// The shards of which this many can be checked at a time, unless their number is given. Half of the memory is for what their
+    /// estimates leave out.
+    pub(crate) fn shards_for(self, at_a_time: usize, of_size: fn(u64) -> Shards) -> Shards {
+        let bytes = self.memory.unwrap_or(u64::MAX) / 2 / at_a_time as u64;
+        self.shards.map_or(of_size(bytes), Shards::UpTo)
     }
 
     fn workers(self) -> usize {
@@ -90,6 +89,13 @@ pub(crate) struct Projected {
     workers: usize,
 }
 
+/// Says why a history is checked whole.
+fn note(why: &dyn std::error::Error, quiet: bool) {
+    if !quiet {
+        crate::output::to_stderr(&format!("note    {why}"));
+    }
+}
+
 /// Projects a history into this file. Returns nothing if it has to be checked whole, which also reports what is wrong with its files.
 pub(crate) fn project(
     pieces: &Pieces,
@@ -100,9 +106,7 @@ pub(crate) fn project(
     let (plan, workers) = match progress::during("reading", quiet, || plan(pieces, config, means)) {
         Ok(planned) => planned,
         Err(why) => {
-            if why.is::<Undivided>() && !quiet {
-                crate::output::to_stderr(&format!("note    {why}"));
-            }
+            why.downcast_ref::<Undivided>().into_iter().for_each(|why| note(why, quiet));
             return Ok(None);
         }
     };
@@ -136,7 +140,7 @@ fn plan(pieces: &Pieces, config: &CheckConfig, means: Means) -> Result<(Plan, us
     pieces.each(workers, Outline::of, |outline| anyhow::Ok(planner.add(outline)?))?;
     let options = config.options_for(planner.header().unwrap_or(&Header::default()));
     loop {
-        match planner.plan(&options, means.shards_for(workers)) {
+        match planner.plan(&options, means.shards_for(workers, Shards::Within)) {
             Err(_) if workers > 1 => workers /= 2,
             planned => return Ok((planned?, workers)),
         }
@@ -152,8 +156,8 @@ impl Projected {
         self.places.iter().map(move |piece| self.shelf.get(piece[shard as usize]))
     }
 
-    /// Checks the shards and joins them, round after round.
-    pub(crate) fn check(&self, config: &CheckConfig, quiet: bool) -> Result<Report> {
+    /// Checks the shards and joins them, round after round. Returns nothing if the history turns out to need a whole check.
+    pub(crate) fn check(&self, config: &CheckConfig, quiet: bool) -> Result<Option<Report>> {
         let (plan, options) = (
             &self.plan,
             perjury_checker::Options { threads: 1, ..config.options_for(self.header()) },
@@ -174,9 +178,14 @@ impl Projected {
                     &mut config.budget(),
                 )
             });
-            match joined? {
-                Joined::Report(report) => return Ok(*report),
-                Joined::Tasks(next) => tasks = next,
+            match joined {
+                Ok(Joined::Report(report)) => return Ok(Some(*report)),
+                Ok(Joined::Tasks(next)) => tasks = next,
+                Err(why @ StageError::NotInWindows(_)) => {
+                    note(&why, quiet);
+                    return Ok(None);
+                }
+                Err(why) => return Err(why.into()),
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::disk::Means;
 use crate::exit::usage;
 use anyhow::{Context, Result};
 use perjury_checker::Report;
-use perjury_checker::stages::{Joined, Outline, Plan, Planner, Task};
+use perjury_checker::stages::{Joined, Outline, Plan, Planner, Shards, StageError, Task};
 use perjury_history::{Header, History};
 use perjury_intake::{IntakeError, Pieces};
 use perjury_run::CheckConfig;
@@ -78,7 +78,9 @@ impl Stage {
                 read("outlines")?
                     .try_for_each(|outline| planner.add(outline?).map_err(undivided))?;
                 let options = config.options_for(planner.header().unwrap_or(&Header::default()));
-                let plan = planner.plan(&options, means.shards_for(1)).map_err(undivided)?;
+                // Each task has a limit of its own, so only those that exceed it page.
+                let shards = means.shards_for(1, Shards::WithinOrAlone);
+                let plan = planner.plan(&options, shards).map_err(undivided)?;
                 append("plan", &plan)?;
                 (0..plan.shards()).try_for_each(|shard| append("tasks", &Task::first(shard)))?;
             }
@@ -108,12 +110,12 @@ impl Stage {
             Stage::Join => {
                 let (plan, summaries) = (plan()?, read("summaries")?.collect::<Result<Vec<_>>>()?);
                 let options = config.options_for(plan.header());
-                match plan.join(
-                    &summaries,
-                    &mut slices(plan.shards())?,
-                    &options,
-                    &mut config.budget(),
-                )? {
+                let (own, budget) = (&mut slices(plan.shards())?, &mut config.budget());
+                let refused = |why| match why {
+                    StageError::NotInWindows(_) => usage(why.to_string()),
+                    other => other.into(),
+                };
+                match plan.join(&summaries, own, &options, budget).map_err(refused)? {
                     Joined::Report(report) => return Ok(Some((*report, plan.header().clone()))),
                     Joined::Tasks(tasks) => {
                         tasks.iter().try_for_each(|task| append("tasks", task))?

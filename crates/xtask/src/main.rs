@@ -80,7 +80,7 @@ enum Command {
     Applications,
     /// Check what real tools and applications print of Apache Kafka under a kill, in every combination.
     Tools,
-    /// Check a history from S3 on a local Spark cluster that loses an executor.
+    /// Check the corpus and 1,000 random histories on Spark, and one from S3 on a local cluster that loses an executor.
     Spark,
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),

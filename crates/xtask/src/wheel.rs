@@ -44,7 +44,7 @@ const S3_JARS: [&str; 3] = [
     "software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1",
 ];
 
-/// Tests the package on Spark with separate executors and an S3 server.
+/// Tests the package on Spark: with separate executors and an S3 server, and on the corpus and a thousand random histories.
 pub(crate) fn test_on_cluster(program: &Path) -> Result<()> {
     let (place, jars) = (tempfile::tempdir()?, target("s3-jars"));
     for jar in S3_JARS {
@@ -55,12 +55,15 @@ pub(crate) fn test_on_cluster(program: &Path) -> Result<()> {
     let wheel = pack(Some(program), &place.path().join("wheel"))?;
     let packages =
         [&wheel.to_string_lossy(), SPARK, "pytest", "psutil", "moto[s3]", "flask", "flask-cors"];
-    let mut tests =
-        Command::new(environment(&place.path().join("python"), &packages)?.join("pytest"));
-    tests
-        .args(["-p", "no:cacheprovider", "tests/test_spark_cluster.py"])
-        .current_dir(root().join(PACKAGE));
-    step(tests.env("PYTHONDONTWRITEBYTECODE", "1").env("PERJURY_TEST_S3_JARS", jars))
+    let pytest = environment(&place.path().join("python"), &packages)?.join("pytest");
+    // A process can have only one kind of Spark.
+    for file in ["tests/test_spark_cluster.py", "tests/test_spark.py"] {
+        let mut tests = Command::new(&pytest);
+        tests.args(["-p", "no:cacheprovider", file]).current_dir(root().join(PACKAGE));
+        tests.env("PERJURY_TEST_S3_JARS", &jars).env("PERJURY_TEST_HISTORIES", "1000");
+        step(tests.env("PYTHONDONTWRITEBYTECODE", "1"))?;
+    }
+    Ok(())
 }
 
 /// Packs a program, or the one that the package compiles for itself, into a wheel: the only file in the folder `out`. The wheel's name

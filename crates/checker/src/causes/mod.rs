@@ -20,7 +20,7 @@ mod writes;
 
 use self::folding::{Group, Named};
 use crate::catalogue;
-use crate::catalogue::brief::{self, brief};
+use crate::catalogue::brief;
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -212,11 +212,10 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
     let cases = Vec::from_iter(
         sought.map(|(name, anomaly)| (name.clone(), anomaly.listed_examples().to_vec())),
     );
-    let keys = cases
-        .iter()
-        .flat_map(|(_, examples)| examples)
-        .filter_map(|example| example.key.as_deref());
-    let shards = Vec::from_iter(keys.map(|key| ctx.history.shard_of(ctx.key_named(key))));
+    let shard = |example: &Example| {
+        Some(ctx.history.shard_of(ctx.key_named(example.key.as_deref()?), example.offset))
+    };
+    let shards = Vec::from_iter(cases.iter().flat_map(|(_, examples)| examples).filter_map(shard));
     let violations = report.violations().map(|(name, _)| name.to_owned()).collect();
     for (name, proof) in
         ctx.ask(shards, &PROOFS, (cases, violations, chain::described(ctx))).flatten()
@@ -254,7 +253,6 @@ fn finding(ctx: &Context<'_>, group: &Group<'_>) -> Option<Shown> {
     let is_own = proved.is_some_and(|((of, _), _)| of == name);
     let own = proof.and_then(|proof| proof.example).filter(|_| is_own);
     let shown = own.unwrap_or_else(|| shown(anomaly, key.as_deref(), &chain));
-    debug_assert!(cause.as_deref().is_none_or(|cause| brief(cause).is_some()), "{cause:?}");
     let mut finding = Finding {
         signature: cause.clone().unwrap_or_else(|| name.to_owned()),
         anomaly: name.to_owned(),

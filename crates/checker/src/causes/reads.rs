@@ -76,7 +76,8 @@ pub(super) const SKIPS: Question<(), (Option<Case>, Option<Case>, bool)> =
 /// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let (old, new, scattered): (Vec<_>, Vec<_>, Vec<_>) = ctx.gather(&SKIPS).collect();
-    let [old, new] = [old, new].map(|all| all.into_iter().flatten().min_by_key(|case| case.key));
+    let [old, new] =
+        [old, new].map(|all| all.into_iter().flatten().min_by_key(|case| (case.key, case.poll)));
     let is_scattered = scattered.contains(&true);
     if let Some(case) = old {
         if is_scattered {
@@ -117,8 +118,8 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
 /// The first skipped record whose send and poll satisfy the predicate.
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
-    let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
-    ranges.find_map(|(key, range)| {
+    let ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
+    ranges.filter(|(_, range)| ctx.history.is_home(range.row as usize)).find_map(|(key, range)| {
         let end = range.end.min(range.first.saturating_add(PLACES_MAX));
         (range.first..end).find_map(|place| case(ctx, (key, place), range, &is_meant))
     })
@@ -156,7 +157,8 @@ fn case(
 /// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
 fn is_scattered(ctx: &Context<'_>) -> bool {
     ctx.walk.passages.iter().any(|passages| {
-        let mut ends: Vec<u32> = passages.iter().map(|passage| passage.end).collect();
+        let near = passages.iter().filter(|passage| ctx.history.is_within(passage.row as usize, 1));
+        let mut ends: Vec<u32> = near.map(|passage| passage.end).collect();
         ends.sort_unstable();
         ends.dedup();
         ends.windows(2).any(|pair| pair[1] - pair[0] < INDEX_RECORDS)

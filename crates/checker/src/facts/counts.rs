@@ -1,5 +1,6 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
+use super::fates::Offsets;
 use super::walk::Lag;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Totals};
@@ -89,6 +90,7 @@ pub(crate) fn with_open(history: &Recording<'_>, mut counts: Counts) -> Counts {
 
 impl Message for KeyCounts {}
 impl Message for PartitionLedger {}
+impl Message for Offsets {}
 
 /// The counts of each topic-partition, and the [`changes`] in all of them.
 type Values = (Vec<(KeyId, KeyCounts)>, Vec<i64>);
@@ -98,10 +100,10 @@ pub(crate) const VALUES: Question<(), Values> = Question::new("values", |ctx, ()
     (own.collect(), changes(ctx))
 });
 
-pub(crate) const LEDGERS: Question<(), Vec<PartitionLedger>> =
+pub(crate) const LEDGERS: Question<(), Vec<(PartitionLedger, Option<Offsets>)>> =
     Question::new("ledgers", |ctx, ()| {
-        let own = ctx.fates().iter().map(|one| &one.ledger);
-        own.filter(|one| one.fates.acknowledged > 0).cloned().collect()
+        let own = ctx.fates().iter().filter(|one| one.ledger.fates.acknowledged > 0);
+        own.map(|one| (one.ledger.clone(), one.offsets.clone())).collect()
     });
 
 pub(crate) const LAG: Question<(), Option<Lag>> = Question::new("lag", |ctx, ()| ctx.walk.lag);
@@ -110,8 +112,13 @@ pub(crate) const LAG: Question<(), Option<Lag>> = Question::new("lag", |ctx, ()|
 pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     let (mut keys, mut change) = (BTreeMap::new(), vec![0; POINTS_MAX]);
     for shard in ctx.gather(&VALUES) {
-        keys.extend(shard.0);
-
+        for (id, one) in shard.0 {
+            let counts = match keys.remove(&id) {
+                Some(of_windows) => both(of_windows, &one),
+                None => one,
+            };
+            keys.insert(id, counts);
+        }
         change.iter_mut().zip(shard.1).for_each(|(all, one)| *all += one);
     }
     let mut keys: Vec<KeyCounts> = keys.into_values().collect();
@@ -128,6 +135,18 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     counts.unseen_series = series(ctx, change);
 }
 
+/// The counts of two windows of one topic-partition.
+fn both(one: KeyCounts, other: &KeyCounts) -> KeyCounts {
+    KeyCounts {
+        acknowledged: one.acknowledged + other.acknowledged,
+        read: one.read + other.read,
+        unseen: one.unseen + other.unseen,
+        lost: one.lost + other.lost,
+        highest_offset: one.highest_offset.max(other.highest_offset),
+        key: one.key,
+    }
+}
+
 fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
     let Totals { acknowledged, read, unseen } = key.totals;
     let (name, lost) = (ledger.key.clone(), ledger.fates.lost);
@@ -136,7 +155,23 @@ fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
 
 /// The ledger of all shards.
 pub(crate) fn ledger(ctx: &Context<'_>) -> Ledger {
-    let mut partitions: Vec<PartitionLedger> = ctx.gather(&LEDGERS).flatten().collect();
+    let (mut partitions, mut of_windows) =
+        (Vec::new(), BTreeMap::<String, (Fates, Offsets)>::new());
+    for (page, offsets) in ctx.gather(&LEDGERS).flatten() {
+        let Some(offsets) = offsets else {
+            partitions.push(page);
+            continue;
+        };
+        let all = of_windows.entry(page.key).or_default();
+        all.0 += page.fates;
+        all.1.merge(offsets);
+    }
+    let page = |(key, (fates, offsets)): (String, (Fates, Offsets))| PartitionLedger {
+        key,
+        fates,
+        offsets: offsets.into(),
+    };
+    partitions.extend(of_windows.into_iter().map(page));
     partitions
         .sort_by_cached_key(|one| (natural(&one.key), one.key.clone(), one.fates.acknowledged));
     let mut fates = Fates::default();
@@ -150,7 +185,9 @@ fn changes(ctx: &Context<'_>) -> Vec<i64> {
     let mut change = vec![0i64; POINTS_MAX];
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|s| key.was_sent(*s, Kind::Ok)) {
-            let Some(sent) = key.writer(slot) else { continue };
+            let Some(sent) = key.writer(slot).filter(|row| ctx.history.is_home(*row)) else {
+                continue;
+            };
             let read = key.first_read(slot);
             if read.is_some_and(|r| r <= sent) {
                 continue;

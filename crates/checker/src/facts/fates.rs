@@ -21,6 +21,7 @@ use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
 use perjury_history::{KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -66,7 +67,44 @@ pub(crate) struct KeyFates {
     /// The duplicated records.
     pub(crate) duplicated: Vec<Damaged>,
     /// The values that nobody read and that are lost or removed, so that nobody ever will.
-    pub(crate) gone_unread: FxHashSet<Slot>,
+    gone_unread: FxHashSet<Slot>,
+    /// In a window, the offsets that its page lists only in part.
+    pub(super) offsets: Option<Offsets>,
+}
+
+impl KeyFates {
+    /// The acknowledged values that are still to be read.
+    pub(crate) fn unseen<'a>(&'a self, ctx: &'a Context<'_>) -> impl Iterator<Item = Slot> + 'a {
+        let key = ctx.index.key(self.id);
+        let counts_all = ctx.options.contract == Contract::Jepsen;
+        key.slots_with(Sign::Unread).filter(move |slot| {
+            key.was_sent(*slot, Kind::Ok)
+                && key.writer(*slot).is_none_or(|row| ctx.history.is_home(row))
+                && (counts_all || !self.gone_unread.contains(slot))
+        })
+    }
+}
+
+/// The offsets of a topic-partition's records.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Offsets {
+    /// By [`Fate`].
+    by_fate: [Spans; 4],
+    copies: Spans,
+}
+
+impl Offsets {
+    pub(super) fn merge(&mut self, other: Offsets) {
+        self.by_fate.iter_mut().zip(other.by_fate).for_each(|(own, other)| own.merge(other));
+        self.copies.merge(other.copies);
+    }
+}
+
+impl From<Offsets> for FateOffsets {
+    fn from(Offsets { by_fate, copies }: Offsets) -> Self {
+        let [present, lost, removed, undetermined] = by_fate.map(OffsetRanges::from);
+        FateOffsets { present, lost, removed, undetermined, duplicated: copies.into() }
+    }
 }
 
 /// The sends that the tables do not tell apart: those of repeated values, and those to a recreated topic.
@@ -177,7 +215,8 @@ impl Log<'_> {
         let mut page = Page::default();
         page.fates.acknowledged = irregular.recreated;
         page.fates.undetermined = irregular.recreated;
-        for record in self.unique_records() {
+        let history = self.ctx.history;
+        for record in self.unique_records().filter(|record| history.is_home(record.writer)) {
             let fate = self.fate(record, self.is_there(record));
             self.enter(&mut page, record, fate, self.key.was_polled(record.slot));
             if fate == Fate::Present && self.seen.is_ambiguous(record.slot) {
@@ -195,7 +234,7 @@ impl Log<'_> {
             let attempts = irregular.attempts.get(&records[0].slot).copied().unwrap_or(0);
             self.account_shared(&mut page, records, attempts);
         }
-        page.close(self.id, self.name.clone())
+        page.close(self.id, self.name.clone(), history.window().is_some())
     }
 
     /// The acknowledged records whose value identifies them: in the order of offsets, and then those without one.
@@ -422,9 +461,7 @@ impl Log<'_> {
 #[derive(Default)]
 struct Page {
     fates: Fates,
-    /// By [`Fate`].
-    offsets: [Spans; 4],
-    copies: Spans,
+    offsets: Offsets,
     lost: Vec<Damaged>,
     duplicated: Vec<Damaged>,
     gone_unread: FxHashSet<Slot>,
@@ -444,7 +481,7 @@ impl Page {
             }
         }
         if let Some(offset) = record.offset {
-            self.offsets[fate as usize].add(offset);
+            self.offsets.by_fate[fate as usize].add(offset);
         }
     }
 
@@ -456,20 +493,13 @@ impl Page {
         self.fates.duplicated += records.len() as u64;
         let damaged = records.iter().map(|one| Damaged { writer: one.writer, was_read: true });
         self.duplicated.extend(damaged);
-        offsets.iter().for_each(|offset| self.copies.add(*offset));
+        offsets.iter().for_each(|offset| self.offsets.copies.add(*offset));
     }
 
-    fn close(self, id: KeyId, key: String) -> KeyFates {
-        let Page { fates, offsets, copies, lost, duplicated, gone_unread } = self;
-        let [present, lost_at, removed, undetermined] = offsets.map(OffsetRanges::from);
-        let offsets = FateOffsets {
-            present,
-            lost: lost_at,
-            removed,
-            undetermined,
-            duplicated: copies.into(),
-        };
-        let ledger = PartitionLedger { key, fates, offsets };
-        KeyFates { id, ledger, lost, duplicated, gone_unread }
+    fn close(self, id: KeyId, key: String, is_of_window: bool) -> KeyFates {
+        let Page { fates, offsets, lost, duplicated, gone_unread } = self;
+        let all = is_of_window.then(|| offsets.clone());
+        let ledger = PartitionLedger { key, fates, offsets: offsets.into() };
+        KeyFates { id, ledger, lost, duplicated, gone_unread, offsets: all }
     }
 }

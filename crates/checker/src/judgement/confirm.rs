@@ -9,6 +9,7 @@ use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need, Ruling};
+use crate::facts::index::KeyIndex;
 use crate::facts::questions::Question;
 use crate::facts::trace::{Reading, traces};
 use crate::names;
@@ -54,6 +55,8 @@ const SPECIFIED: [&str; 23] = [
 /// How many records the topic-partitions that are searched together may have. A trace takes several times the memory of its rows, and holds a
 /// record once for its send and once for each poll of it.
 const RECORDS_MAX: u64 = 6_000_000;
+/// There are fewer if the memory of a search is limited to less than this many bytes for each.
+const RECORD_BYTES: u64 = 350;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record of its topic-partition.
 pub(super) const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
@@ -146,13 +149,20 @@ impl Message for Opinion {}
 /// How many values each topic-partition has, and how many records were polled there.
 pub(crate) const SIZES: Question<(), Vec<(KeyId, u64)>> = Question::new("sizes", |ctx, ()| {
     let mut polled = vec![0; ctx.index.keys_len()];
-    for row in ctx.history.client_rows(reads_count, Kind::is_completion) {
+    let history = ctx.history;
+    for row in
+        history.client_rows(reads_count, Kind::is_completion).filter(|row| history.is_home(*row))
+    {
         ctx.history.polled(row).for_each(|group| polled[group.key.index()] += group.len());
     }
-    ctx.index
-        .keys()
-        .map(|(id, key)| (id, (key.slots().len() + polled[id.index()]) as u64))
-        .collect()
+    let values = |key: &KeyIndex| match history.window() {
+        None => key.slots().len(),
+        Some(_) => {
+            let sends = key.slots().filter_map(|slot| key.writer(slot).or(key.open_writer(slot)));
+            sends.filter(|row| history.is_home(*row)).count()
+        }
+    };
+    ctx.index.keys().map(|(id, key)| (id, (values(key) + polled[id.index()]) as u64)).collect()
 });
 
 pub(crate) const OPINIONS: Question<Vec<KeyId>, Vec<(u32, Opinion)>> =
@@ -172,7 +182,7 @@ fn of_owners<A: Message>(
     question: &Question<Vec<KeyId>, Vec<A>>,
     keys: &[KeyId],
 ) -> Vec<A> {
-    ctx.ask(keys.iter().map(|id| ctx.history.shard_of(Some(*id))), question, keys.to_vec())
+    ctx.ask(keys.iter().map(|id| ctx.history.shard_of(Some(*id), None)), question, keys.to_vec())
         .flatten()
         .collect()
 }
@@ -183,12 +193,17 @@ fn within_limit(ctx: &Context<'_>, keys: &BTreeSet<KeyId>) -> Vec<KeyId> {
     // These are part of every trace.
     let is_common = |op: Op| matches!(op, Op::Subscribe | Op::Crash | Op::Restart);
     let common = history.client_ops(is_common, Kind::is_completion).count() as u64;
-    let mut all = Vec::from_iter(ctx.gather(&SIZES).flatten().filter(|(id, _)| keys.contains(id)));
+    let mut sizes = BTreeMap::<KeyId, u64>::new();
+    for (id, size) in ctx.gather(&SIZES).flatten().filter(|(id, _)| keys.contains(id)) {
+        *sizes.entry(id).or_default() += size;
+    }
+    let (mut all, most) =
+        (Vec::from_iter(sizes), RECORDS_MAX.min(ctx.options.search_bytes / RECORD_BYTES));
     all.sort_unstable_by_key(|(id, size)| (*size, *id));
     let mut total = 0;
     let fit = all.into_iter().take_while(|(_, size)| {
         total += common + size;
-        total <= RECORDS_MAX
+        total <= most
     });
     fit.map(|(id, _)| id).collect()
 }

@@ -27,6 +27,7 @@ mod replicas;
 mod share;
 mod values;
 mod when;
+mod window;
 
 pub(crate) use bearing::{Bearing, ByExtra, Traits};
 pub(crate) use clients::{Levels, Settings, configuration};
@@ -54,3 +55,4 @@ pub(crate) use recording::{Recording, read, read_share};
 pub(crate) use replicas::{Happened, Replicas, Term};
 pub(crate) use share::{Asked, Details, Division, Reply, Share, each_key, hull, locked};
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};
+pub(crate) use window::{MARGIN, Window, Windows, Zones, offsets_shown};

@@ -90,7 +90,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let repeated = LazyCell::new(|| last_repeated(ctx, key));
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
-            let row = sender.or(key.first_read(slot)).unwrap_or_default();
+            let row = sender.or(key.first_read(slot));
             let excuse = sender.and_then(|row| writes::copy(ctx, row));
             // What explains a sequence number in a dump explains the copies from there on.
             let excuse = excuse.or_else(|| {
@@ -118,7 +118,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
-            tally.add_at(excuse, weight, (ctx.at(row, id), first), (id, slot));
+            tally.add_at(excuse, weight, (ctx.at_offset(row, id, first), first), (id, slot));
         }
     }
     let seen = Observations::collect(ctx, tally.cases().flat_map(|case| offsets(ctx, *case)));

@@ -57,10 +57,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         };
         let excuse = lost().next().filter(|_| slots.len() - lost().count() < 2);
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
+        let at = Some(offset(id, index));
         tally.add_at(
             excuse,
             0,
-            (ctx.at(row.unwrap_or_default(), id), Some(offset(id, index))),
+            (ctx.at_offset(row, id, at), at),
             Case { key: id, index, slots: slots.to_vec() },
         );
     }

@@ -61,7 +61,7 @@ fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
             let (Ok(before), Ok(row)) = (u32::try_from(before), u32::try_from(row)) else { return };
             let jump =
                 Jump::new(key, (before, row), ((from, Some(at)), (slot, Some(offset))), delta);
-            tally.add(excuse, delta, jump.at(), jump);
+            tally.add(excuse, delta, ctx.at(row as usize, key), jump);
         });
     }
 }

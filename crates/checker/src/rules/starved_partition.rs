@@ -253,6 +253,9 @@ impl Walk<'_, '_> {
     fn row(&mut self, row: usize) {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
+        if history.is_after_gap(row) {
+            self.leave(&Reader::Alone(process), |_| true);
+        }
         match history.f(row) {
             F::Assign | F::Subscribe => self.come(process, row, time),
             F::Poll | F::Txn if history.kind(row) == Kind::Ok => {

@@ -11,7 +11,7 @@
 use super::Found;
 use crate::facts::Context;
 use crate::facts::fates::KeyFates;
-use crate::facts::index::{Sign, Slot};
+use crate::facts::index::Slot;
 use crate::facts::tally::Tally;
 use crate::options::Contract;
 use crate::report::Example;
@@ -20,23 +20,14 @@ use perjury_history::{KeyId, Kind};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// The acknowledged values of a key that are still to be read.
-fn unseen<'a>(ctx: &'a Context<'_>, fates: &'a KeyFates) -> impl Iterator<Item = Slot> + 'a {
-    let key = ctx.index.key(fates.id);
-    let counts_all = ctx.options.contract == Contract::Jepsen;
-    key.slots_with(Sign::Unread).filter(move |slot| {
-        key.was_sent(*slot, Kind::Ok) && (counts_all || !fates.gone_unread.contains(slot))
-    })
-}
-
 pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut count = 0;
     for fates in ctx.fates() {
-        let unseen = unseen(ctx, fates).count() as u64 + never_sent(ctx, fates.id);
+        let unseen = fates.unseen(ctx).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(None, -weight, ctx.at(0, fates.id), (fates, unseen));
+            tally.add(None, -weight, Some((0, Some(fates.id))), (fates, unseen));
             count += unseen;
         }
     }
@@ -67,7 +58,7 @@ fn never_sent(ctx: &Context<'_>, id: KeyId) -> u64 {
 fn example(ctx: &Context<'_>, fates: &KeyFates, unseen: u64) -> Example {
     const VALUES_MAX: usize = 32;
     let (id, key) = (fates.id, ctx.index.key(fates.id));
-    let slots: Vec<Slot> = self::unseen(ctx, fates).take(VALUES_MAX).collect();
+    let slots: Vec<Slot> = fates.unseen(ctx).take(VALUES_MAX).collect();
     let values: Vec<_> = slots.iter().map(|s| ctx.value(key, *s)).collect();
     let ops: Vec<usize> = slots.iter().filter_map(|s| key.writer(*s)).take(4).collect();
     let name = ctx.key(id);

@@ -1,6 +1,7 @@
 //! The first look at a piece of a history: all that the plan needs of it.
 
 use super::project::operation;
+use super::runs::Runs;
 use crate::facts::availability::Backlog;
 use crate::observations::{
     self, Bearing, ByExtra, Details, Op, Recorder, Recording, Traits, each_key, has_data,
@@ -66,6 +67,8 @@ pub(super) struct Partition {
     /// The memory for its records and its plain sends.
     pub(super) bytes: u64,
     pub(super) backlog: Backlog,
+    /// The lowest and the highest offset that a send was told.
+    pub(super) offsets: Option<(i64, i64)>,
 }
 
 /// What a [`Planner`](super::Planner) needs of one piece of a history.
@@ -214,34 +217,28 @@ impl Outline {
     /// Counts the sends and the records of each key.
     fn tally(&mut self, history: &Recording<'_>) -> Vec<Tally> {
         let mut all = vec![Tally::default(); history.keys_len()];
-        let has_details = history.record_metas().next().is_some();
         for row in 0..history.len() {
             for mop in history.mops(row) {
-                match mop {
-                    MopRef::Send { key, done, .. } => {
-                        let tally = &mut all[key.index()];
-                        (tally.bytes, tally.sent) =
-                            (tally.bytes + SEND_BYTES / 2, tally.sent + u64::from(done));
-                        if writes_count(history.f(row)) && observations::is_client(history, row) {
-                            tally.backlog.note(row, history.kind(row));
-                            self.backlog.note(row, history.kind(row));
-                        }
-                    }
-                    MopRef::Poll(Some(poll)) => {
-                        for group in poll.groups() {
-                            let tally = &mut all[group.key.index()];
-                            tally.bytes += GROUP_BYTES;
-                            if has_details {
-                                let details = group
-                                    .with_metas()
-                                    .filter_map(|(.., meta)| meta.map(Details::from));
-                                self.details = details.fold(self.details, Details::and);
-                                tally.has_details = true;
-                            }
-                        }
-                    }
-                    MopRef::Poll(None) => {}
+                let MopRef::Send { key, done, offset, .. } = mop else { continue };
+                let tally = &mut all[key.index()];
+                if let Some(offset) = offset {
+                    let (lowest, highest) = tally.offsets.get_or_insert((offset, offset));
+                    (*lowest, *highest) = (offset.min(*lowest), offset.max(*highest));
                 }
+                (tally.bytes, tally.sent) =
+                    (tally.bytes + SEND_BYTES / 2, tally.sent + u64::from(done));
+                if writes_count(history.f(row)) && observations::is_client(history, row) {
+                    tally.backlog.note(row, history.kind(row));
+                    self.backlog.note(row, history.kind(row));
+                }
+            }
+        }
+        history.all_polled().for_each(|group| all[group.key.index()].bytes += GROUP_BYTES);
+        if history.record_metas().next().is_some() {
+            for records in Runs::of(history.all_polled()).with_others() {
+                let details = records.with_metas().filter_map(|(.., meta)| meta.map(Details::from));
+                self.details = details.fold(self.details, Details::and);
+                all[records.key.index()].has_details = true;
             }
         }
         all
@@ -256,11 +253,17 @@ struct Tally {
     sent: u64,
     has_details: bool,
     backlog: Backlog,
+    offsets: Option<(i64, i64)>,
 }
 
 impl Tally {
     fn partition(self, key: &Scalar) -> Partition {
         let each = RECORD_BYTES + DETAILS_BYTES * u64::from(self.has_details);
-        Partition { key: key.clone(), bytes: self.bytes + each * self.sent, backlog: self.backlog }
+        Partition {
+            key: key.clone(),
+            bytes: self.bytes + each * self.sent,
+            backlog: self.backlog,
+            offsets: self.offsets,
+        }
     }
 }

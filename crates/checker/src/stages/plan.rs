@@ -2,11 +2,14 @@
 
 use super::Undivided;
 use super::outline::{Client, Conduct, MALFORMED, Outline, UNTIMED};
+use super::zoning::Zoning;
+use crate::facts::locality::suits_windows;
+use crate::facts::promises::Promises;
 use crate::judgement::refute;
-use crate::observations::{self, Bearing, Details, Division, FaultTimeline, hull};
+use crate::observations::{self, Bearing, Details, Division, FaultTimeline, Windows, hull};
 use crate::options::{Model, Options};
 use indexmap::IndexSet;
-use perjury_history::{Event, Header, HistoryBuilder, Part, Scalar};
+use perjury_history::{Event, Header, HistoryBuilder, KeyId, Part, Scalar};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,13 +24,16 @@ const OVERLAP_MAX: u64 = 4;
 /// About how many bytes each shard takes for every topic-partition, its own or not.
 const KEY_BYTES: u64 = 1_200;
 
-/// How many shards a history gets. There are never more than topic-partitions.
+/// How many shards a history gets.
 #[derive(Debug, Clone, Copy)]
 pub enum Shards {
-    /// This many, or fewer where topic-partitions differ in size.
+    /// This many, or fewer where topic-partitions are few or differ in size.
     UpTo(NonZeroU32),
-    /// As many as it takes for each to be checked in about this many bytes.
+    /// As many as it takes for each to be checked in about this many bytes. A topic-partition that is too large for that is
+    /// divided into windows of offsets, if the history is of a kind that has them.
     Within(u64),
+    /// The same, but a topic-partition that is too large and has no windows gets a shard of its own, if this is much smaller than the whole.
+    WithinOrAlone(u64),
 }
 
 /// How a history is checked in stages. All its tasks need it.
@@ -81,6 +87,11 @@ impl Plan {
         self.division.shards
     }
 
+    /// How many [groups](Division) there are. The join has this number.
+    pub(super) fn groups(&self) -> u32 {
+        self.division.groups
+    }
+
     /// The id of each key, and when faults were.
     pub(super) fn tables(&self) -> &(FxHashMap<Scalar, u32>, FaultTimeline) {
         self.tables.get_or_init(|| {
@@ -108,7 +119,7 @@ impl Plan {
             && refute::is_small(self.division.events, self.keys.len());
         let is_everywhere = has_sends || is_adrift || conduct.bearing >= Bearing::Anything;
         Reach {
-            shards: if is_everywhere { 0..self.shards() + 1 } else { self.owners(ids) },
+            shards: if is_everywhere { 0..self.groups() + 1 } else { self.owners(ids) },
             has_sends,
         }
     }
@@ -154,6 +165,7 @@ pub struct Planner {
     keys: IndexSet<Scalar>,
     /// For each key, its memory and its open sends.
     partitions: Vec<(u64, u64)>,
+    zonings: Vec<Zoning>,
     open_sends: u64,
     pieces: BTreeMap<usize, Piece<usize>>,
     /// The ids of the keys of each piece, and the memory for its operations.
@@ -202,9 +214,16 @@ impl Planner {
         let Some((from, to)) = outline.times else { return Ok(()) };
         require(self.end.replace(to) <= Some(from), UNTIMED)?;
         let (mut ids, mut open) = (0..0, BTreeMap::new());
+        let all = outline.partitions.iter().map(|partition| partition.bytes).sum();
         for partition in std::mem::take(&mut outline.partitions) {
             let (id, _) = self.keys.insert_full(partition.key);
             self.partitions.resize(self.keys.len(), (0, 0));
+            self.zonings.resize_with(self.keys.len(), Zoning::default);
+            self.zonings[id].add(
+                partition.offsets,
+                (partition.bytes, all),
+                self.events + outline.events,
+            );
             let (bytes, sends) = self.partitions[id];
             self.partitions[id] = (bytes + partition.bytes, partition.backlog.after(sends));
             open.extend((sends > 0).then_some((id, sends)));
@@ -301,7 +320,8 @@ impl Planner {
         };
         match shards {
             Shards::UpTo(count) => drop(self.divide(&mut plan, count.get().into())),
-            Shards::Within(bytes) => self.fit(&mut plan, bytes.max(1))?,
+            Shards::Within(bytes) => self.fit(&mut plan, options, (bytes.max(1), false))?,
+            Shards::WithinOrAlone(bytes) => self.fit(&mut plan, options, (bytes.max(1), true))?,
         }
         let lasting = self.clients.iter().filter(|(_, known)| known.spans_pieces);
         plan.lasting =
@@ -322,7 +342,13 @@ impl Planner {
     }
 
     /// Divides the history into ever more shards, until each is small enough.
-    fn fit(&self, plan: &mut Plan, bytes: u64) -> Result<(), Undivided> {
+    fn fit(
+        &self,
+        plan: &mut Plan,
+        options: &Options,
+        (bytes, may_exceed): (u64, bool),
+    ) -> Result<(), Undivided> {
+        let has_windows = self.suits_windows(options);
         let whole: u64 = self.divide(plan, 1).iter().sum();
         let mut count = whole.div_ceil(bytes);
         loop {
@@ -331,7 +357,22 @@ impl Planner {
                 loads.iter().sum::<u64>() <= OVERLAP_MAX * whole,
                 "its topic-partitions share too many operations",
             )?;
-            if loads.iter().all(|load| *load <= bytes) {
+            let (mut windows, mut next, mut shards) = (Vec::new(), 0, 0);
+            let fits = |(load, keys): (&u64, &[u32])| {
+                let (id, is_alone) = (next, keys.len() == 1);
+                let cut = || self.zonings[id].windows(KeyId(id.try_into().ok()?), *load, bytes);
+                let own = (*load > bytes && is_alone && has_windows).then(cut).flatten();
+                let own = own.map(|own| Windows { first_shard: shards, ..own });
+                (next, shards) =
+                    (next + keys.len(), own.as_ref().map_or(shards + 1, |own| own.shards().end));
+                let fits = own.is_some()
+                    || *load <= bytes
+                    || (may_exceed && is_alone && *load <= whole / 4 * 3);
+                windows.extend(own);
+                fits
+            };
+            if loads.iter().zip(plan.division.owners.chunk_by(u32::eq)).all(fits) {
+                (plan.division.windows, plan.division.shards) = (windows, shards);
                 return Ok(());
             }
             require(
@@ -342,12 +383,22 @@ impl Planner {
         }
     }
 
+    fn suits_windows(&self, options: &Options) -> bool {
+        let bare = HistoryBuilder::new(self.header.clone().unwrap_or_default()).finish();
+        let (history, mut around) = observations::read(&bare, options);
+        around.end = self.end;
+        let promises = Promises::new(&history, &around, options).strongest();
+        self.bearing <= Bearing::Client
+            && !refute::is_small(self.events, self.keys.len())
+            && suits_windows(&history, &around, &promises, options)
+    }
+
     /// Gives each shard a range of ids, so that topic-partitions that are used at the same time stay together. Returns about how much
     /// memory each shard takes.
     fn divide(&self, plan: &mut Plan, count: u64) -> Vec<u64> {
         let total: u64 = self.partitions.iter().map(|(bytes, _)| bytes).sum();
         let (mut loads, mut before, mut last) = (Vec::<u64>::new(), 0, None);
-        let Division { shards, owners, .. } = &mut plan.division;
+        let Division { groups: shards, owners, .. } = &mut plan.division;
         (*shards, *owners) = (0, Vec::new());
         for (bytes, _) in &self.partitions {
             let place = u128::from(before + bytes / 2) * u128::from(count) / u128::from(total);
@@ -359,6 +410,7 @@ impl Planner {
             loads[*shards as usize - 1] += bytes;
             before += bytes;
         }
+        plan.division.shards = plan.division.groups;
         let consumer = Conduct { bearing: Bearing::Client, has_failed: false };
         let mut used = vec![0; loads.len()];
         for (ids, bytes) in &self.passing {

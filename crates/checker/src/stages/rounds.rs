@@ -5,9 +5,9 @@ use crate::catalogue::Rules;
 use crate::check;
 use crate::facts::questions::Answerable;
 use crate::facts::survey::Survey;
-use crate::facts::{Context, counts, dependencies, overall, suspicions};
+use crate::facts::{Context, counts, dependencies, locality, overall, suspicions};
 use crate::judgement::{answer, clocks, confidence, confirm, coverage, open, refute};
-use crate::observations::{Asked, Division, Fact, Reply, Share, give_up, locked};
+use crate::observations::{Asked, Division, Fact, Reply, Share, Window, give_up, locked};
 use crate::options::Options;
 use crate::par::attempt;
 use crate::{causes, rules};
@@ -74,6 +74,8 @@ pub struct Summary {
     /// Unless it adds to an earlier one: the facts for other shards, and a digest of all facts that its answers rest on.
     basis: Option<(BTreeSet<Fact>, u64)>,
     replies: Vec<(Asked, Reply)>,
+    /// Why the replies of a window do not hold.
+    refusal: Option<String>,
     pub(super) rows: Cited,
 }
 
@@ -129,14 +131,17 @@ pub(crate) struct Holding<'a> {
     pub(crate) history: &'a History,
     /// For each of them, its row in the whole history.
     pub(crate) numbers: &'a [u32],
+    pub(crate) window: Option<&'a Window<'a>>,
 }
 
 impl<'a> Holding<'a> {
     fn share(self, own: u32, heard: Vec<&'a Fact>) -> Share<'a> {
-        let Holding { division, numbers, .. } = self;
+        let Holding { division, numbers, window, .. } = self;
         Share {
             division,
             own,
+            group: division.group_of(own),
+            window,
             numbers,
             heard,
             told: Mutex::default(),
@@ -156,6 +161,9 @@ impl<'a> Holding<'a> {
                 is_own_enough = has_all_rules
                     || ctx.history.is_shrunk()
                     || !refute::is_small(self.division.events, self.history.keys_len());
+                if !task.adds {
+                    locality::verify(ctx);
+                }
                 replies = task.answer(ctx, has_all_rules);
             });
             // The specification accuses only of what no rule finds, even one that the options leave out.
@@ -176,6 +184,10 @@ impl<'a> Holding<'a> {
             round: task.round,
             basis: (!task.adds).then_some((told, digest)),
             replies,
+            refusal: self
+                .window
+                .and_then(|window| window.refusal.get())
+                .map(|why| (*why).to_owned()),
             rows: Cited::new(),
         }
     }
@@ -188,6 +200,9 @@ impl<'a> Holding<'a> {
         budget: &mut dyn Budget,
     ) -> Result<Joined, StageError> {
         let shards = self.division.shards;
+        if let Some(why) = summaries.iter().filter_map(|summary| summary.refusal.as_ref()).min() {
+            return Err(StageError::NotInWindows(why.clone()));
+        }
         let (mut bases, mut replies) =
             (vec![None; shards as usize], vec![BTreeMap::new(); shards as usize]);
         let mut in_order = Vec::from_iter(summaries);

@@ -4,11 +4,12 @@
 //! keys have the ids of the whole history. Of the records of other shards only the *shape* of an operation is kept: that it sent several,
 //! which kinds of answers it got, that it received something, and its lowest and highest topic-partition.
 
+use super::runs::Runs;
 use crate::observations::{Field, RecordKey, Recording};
 use perjury_history::{
     Extra, ExtraCache, ExtraId, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, MopRef,
     NO_TIME, OpError, Payload, PollRef, Process, ProcessCode, RecordMeta, RecordsRef, Scalar,
-    ValueId,
+    SetAside, ValueId,
 };
 use serde_json::{Map, Value};
 
@@ -28,6 +29,8 @@ const POLL_DONE: u8 = 4;
 const PLAIN_RECORDS: u8 = 5;
 const RECORDS: u8 = 6;
 const FOREIGN_RECORDS: u8 = 7;
+/// A part of one of the [runs](Runs) with which the slice begins.
+const OF_RUN: u8 = 8;
 
 /// How many rows are finished at a time.
 const BATCH: usize = 4096;
@@ -51,10 +54,10 @@ fn extra_of(text: &[u8]) -> serde_json::Result<Extra> {
 /// The rows that are written, and whose topic-partitions they name.
 pub(super) struct Source<'a> {
     pub(super) history: &'a Recording<'a>,
-    /// By the id that each key has there, its id in the whole history and its shard.
+    /// By the id that each key has there, its id in the whole history and its group.
     pub(super) keys: &'a [(u32, u32)],
-    /// Whether any record has details.
-    pub(super) has_details: bool,
+    /// Those of the slice.
+    pub(super) runs: &'a Runs<'a>,
 }
 
 /// A slice while it is written.
@@ -67,7 +70,7 @@ pub(super) struct Writer {
 
 impl Writer {
     #[inline(always)]
-    fn int(&mut self, int: i64) {
+    pub(super) fn int(&mut self, int: i64) {
         let mut rest = ((int << 1) ^ (int >> 63)).cast_unsigned();
         while rest >= 0x80 {
             self.bytes.push(rest.to_le_bytes()[0] | 0x80);
@@ -100,13 +103,20 @@ impl Writer {
         }
     }
 
-    /// Appends a row, which has this number in the whole history and this [extra](text_of), as a shard sees it.
+    pub(super) fn runs(&mut self, from: &Source<'_>) {
+        from.runs
+            .iter()
+            .for_each(|run| self.records(from.history, from.keys[run.key.index()].0, run));
+        self.bytes.push(END);
+    }
+
+    /// Appends a row, which has this number in the whole history and this [extra](text_of), as the shards of the group `owner` see it.
     pub(super) fn row(
         &mut self,
         from: &Source<'_>,
         (row, number): (usize, usize),
         extra: &[u8],
-        shard: u32,
+        owner: u32,
     ) {
         let history = from.history;
         let process = match history.process(row) {
@@ -125,11 +135,11 @@ impl Writer {
             self.text(history.spelling(row).as_bytes());
         }
         let dropped =
-            if history.mops(row).len() > 2 { dropped(from, row, shard) } else { Vec::new() };
+            if history.mops(row).len() > 2 { dropped(from, row, owner) } else { Vec::new() };
         for (_, mop) in
             history.mops(row).enumerate().filter(|(at, _)| dropped.get(*at) != Some(&true))
         {
-            self.mop(from, mop, shard);
+            self.mop(from, mop, owner);
         }
         self.bytes.push(END);
         let answered = history
@@ -142,7 +152,7 @@ impl Writer {
         self.text(fewer.flatten().as_ref().map(text_of).as_deref().unwrap_or(extra));
     }
 
-    fn mop(&mut self, from: &Source<'_>, mop: MopRef<'_>, shard: u32) {
+    fn mop(&mut self, from: &Source<'_>, mop: MopRef<'_>, owner: u32) {
         match mop {
             MopRef::Send { key, value, done, offset } => {
                 self.bytes.push(if done { SEND_DONE } else { SEND_OPEN });
@@ -153,17 +163,21 @@ impl Writer {
                 }
             }
             MopRef::Poll(None) => self.bytes.push(POLL_OPEN),
-            MopRef::Poll(Some(poll)) => self.poll(from, poll, shard),
+            MopRef::Poll(Some(poll)) => self.poll(from, poll, owner),
         }
     }
 
-    fn poll(&mut self, from: &Source<'_>, poll: PollRef<'_>, shard: u32) {
+    fn poll(&mut self, from: &Source<'_>, poll: PollRef<'_>, owner: u32) {
         self.bytes.push(POLL_DONE);
         let mut foreign: Option<[u32; 2]> = None;
         for (at, group) in poll.groups().enumerate() {
-            let (id, owner) = from.keys[group.key.index()];
-            if owner == shard || (at == 0 && group.is_empty()) {
-                self.records(from, id, group);
+            let (id, of) = from.keys[group.key.index()];
+            let run = (of == owner).then(|| from.runs.find(group)).flatten();
+            if let Some((run, skipped)) = run {
+                self.bytes.push(OF_RUN);
+                [run, skipped, group.len()].into_iter().for_each(|n| self.count(n));
+            } else if of == owner || (at == 0 && group.is_empty()) {
+                self.records(from.history, id, group);
             } else if !group.is_empty() {
                 foreign = Some(foreign.map_or([id, id], |[low, high]| [low.min(id), high.max(id)]));
             }
@@ -177,9 +191,10 @@ impl Writer {
         self.bytes.push(END);
     }
 
-    fn records(&mut self, from: &Source<'_>, id: u32, group: RecordsRef<'_>) {
+    fn records(&mut self, history: &History, id: u32, group: RecordsRef<'_>) {
         // The id of a number that is not negative is that number.
-        let is_plain = |_: &i64| !from.has_details && group.iter().all(|(_, value)| value.0 >= 0);
+        let is_plain =
+            |_: &i64| group.with_metas().all(|(_, value, meta)| value.0 >= 0 && meta.is_none());
         let first = group.consecutive_from().filter(is_plain);
         self.bytes.push(if first.is_some() { PLAIN_RECORDS } else { RECORDS });
         self.int(id.into());
@@ -193,7 +208,7 @@ impl Writer {
         }
         for (offset, value, meta) in group.with_metas() {
             self.maybe(offset);
-            self.value(from.history, value);
+            self.value(history, value);
             self.bytes.push(meta.is_some().into());
             let Some(RecordMeta { ts, key, epoch, corrupt }) = meta else { continue };
             self.maybe(ts.map(|ts| ts.wrapping_sub(std::mem::replace(&mut last, ts))));
@@ -207,7 +222,7 @@ impl Writer {
 }
 
 /// For each micro-operation of a row, whether it is a send that neither belongs to the shard nor to the shape.
-fn dropped(from: &Source<'_>, row: usize, shard: u32) -> Vec<bool> {
+fn dropped(from: &Source<'_>, row: usize, owner: u32) -> Vec<bool> {
     let history = from.history;
     let mut all = vec![false; history.mops(row).len()];
     // A list of record keys goes by position.
@@ -219,8 +234,8 @@ fn dropped(from: &Source<'_>, row: usize, shard: u32) -> Vec<bool> {
     let (mut lowest, mut highest, mut last_by_answer) = ((u32::MAX, 0), (0, 0), [0; 3]);
     for (at, mop) in history.mops(row).enumerate() {
         let MopRef::Send { key, done, offset, .. } = mop else { continue };
-        let (id, owner) = from.keys[key.index()];
-        all[at] = owner != shard;
+        let (id, of) = from.keys[key.index()];
+        all[at] = of != owner;
         (lowest, highest) = (lowest.min((id, at)), highest.max((id, at)));
         last_by_answer[usize::from(done) + usize::from(offset.is_some())] = at;
     }
@@ -250,7 +265,7 @@ impl<'a> Reader<'a> {
     }
 
     #[inline(always)]
-    fn int(&mut self) -> Option<i64> {
+    pub(super) fn int(&mut self) -> Option<i64> {
         let signed = |all: u64| (all >> 1).cast_signed() ^ -(all & 1).cast_signed();
         let first = self.byte()?;
         if first < 0x80 {
@@ -300,6 +315,10 @@ pub(super) struct Rows {
     builder: HistoryBuilder,
     cache: ExtraCache,
     numbers: Vec<u32>,
+    /// Those of the current slice.
+    runs: Vec<SetAside>,
+    /// The topic-partition whose records are left out of the rows that follow.
+    pub(super) without: Option<KeyId>,
     /// The heads of the rows that are not finished.
     times: Vec<i64>,
     processes: Vec<ProcessCode>,
@@ -312,6 +331,21 @@ impl Rows {
     /// The builder must know all keys.
     pub(super) fn new(builder: HistoryBuilder) -> Self {
         Rows { builder, ..Rows::default() }
+    }
+
+    /// How many rows have been read.
+    pub(super) fn len(&self) -> usize {
+        self.numbers.len()
+    }
+
+    /// Stores the runs with which a slice begins.
+    pub(super) fn read_runs(&mut self, slice: &mut Reader<'_>) -> Option<()> {
+        self.runs.clear();
+        while let what @ 1.. = slice.byte()? {
+            self.group(slice, what)?;
+            self.runs.push(self.builder.set_aside()?);
+        }
+        Some(())
     }
 
     /// Appends the next row of a slice.
@@ -365,9 +399,11 @@ impl Rows {
                 POLL_DONE => self.poll(slice)?,
                 what => {
                     let (key, value) = (self.key(slice)?, self.value(slice)?);
+                    let offset = if what == SEND_OPEN { None } else { slice.maybe(Reader::int)? };
                     match what {
+                        _ if Some(key) == self.without => {}
                         SEND_OPEN => self.builder.mop_send_open(key, value),
-                        _ => self.builder.mop_send_done(key, value, slice.maybe(Reader::int)?),
+                        _ => self.builder.mop_send_done(key, value, offset),
                     }
                 }
             }
@@ -379,21 +415,33 @@ impl Rows {
     fn poll(&mut self, slice: &mut Reader<'_>) -> Option<()> {
         self.builder.begin_poll();
         while let what @ 1.. = slice.byte()? {
-            self.builder.begin_group(self.key(slice)?);
-            match what {
-                FOREIGN_RECORDS => self.builder.record(None, ValueId(0), None),
-                PLAIN_RECORDS => {
-                    let (len, mut offset, mut value) = (slice.count()?, slice.int()?, 0i64);
-                    for _ in 0..len {
-                        value = value.checked_add(slice.int()?).filter(|value| *value >= 0)?;
-                        self.builder.plain_record(offset, value);
-                        offset = offset.wrapping_add(1);
-                    }
-                }
-                _ => self.records(slice)?,
+            if what == OF_RUN {
+                let run = *self.runs.get(slice.count()?)?;
+                self.builder.repeat(run, slice.count()?, slice.count()?)?;
+            } else {
+                self.group(slice, what)?;
             }
         }
         self.builder.end_poll();
+        Some(())
+    }
+
+    fn group(&mut self, slice: &mut Reader<'_>, what: u8) -> Option<()> {
+        let key = self.key(slice)?;
+        self.builder.begin_group(key);
+        match what {
+            FOREIGN_RECORDS if Some(key) == self.without => {}
+            FOREIGN_RECORDS => self.builder.record(None, ValueId(0), None),
+            PLAIN_RECORDS => {
+                let (len, mut offset, mut value) = (slice.count()?, slice.int()?, 0i64);
+                for _ in 0..len {
+                    value = value.checked_add(slice.int()?).filter(|value| *value >= 0)?;
+                    self.builder.plain_record(offset, value);
+                    offset = offset.wrapping_add(1);
+                }
+            }
+            _ => self.records(slice)?,
+        }
         Some(())
     }
 

@@ -25,3 +25,4 @@ mod stream;
 mod support;
 mod tickets;
 mod values;
+mod windows;

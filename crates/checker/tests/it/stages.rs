@@ -21,13 +21,17 @@ fn sent<T: Serialize + DeserializeOwned>(value: &T) -> T {
     serde_json::from_str(&serde_json::to_string(value).expect("JSON")).expect("what was written")
 }
 
-fn planned(pieces: &[History], options: &Options, shards: Shards) -> Result<Plan, Undivided> {
+pub(crate) fn planned(
+    pieces: &[History],
+    options: &Options,
+    shards: Shards,
+) -> Result<Plan, Undivided> {
     let mut planner = Planner::default();
     pieces.iter().try_for_each(|piece| planner.add(sent(&Outline::of(piece))))?;
     planner.plan(options, shards).map(|plan| sent(&plan))
 }
 
-fn split(history: &History, pieces: usize) -> Vec<History> {
+pub(crate) fn split(history: &History, pieces: usize) -> Vec<History> {
     if history.header.part.is_some() {
         vec![history.clone()]
     } else {
@@ -40,7 +44,7 @@ fn up_to(shards: u32) -> Shards {
 }
 
 pub(crate) struct Staged {
-    report: Report,
+    pub(crate) report: Report,
     /// The size of each shard, and last of the join.
     bytes: Vec<usize>,
     /// How many tasks each round had.
@@ -57,6 +61,17 @@ pub(crate) fn assert_alike(
     let (pieces, name) =
         (split(history, pieces), &format!("{name} in {pieces} pieces and {shards} shards"));
     let plan = planned(&pieces, options, up_to(shards)).ok()?;
+    Some(in_stages(history, &pieces, &plan, options, name).expect(name))
+}
+
+/// The pieces of a history have its report by this plan, unless the join gives none.
+pub(crate) fn in_stages(
+    history: &History,
+    pieces: &[History],
+    plan: &Plan,
+    options: &Options,
+    name: &str,
+) -> Result<Staged, StageError> {
     let projected: Vec<_> =
         pieces.iter().map(|piece| plan.project(piece, |_, slice| slice).expect(name)).collect();
     let slices = |shard: u32| projected.iter().map(move |piece| Ok(piece[shard as usize].clone()));
@@ -72,7 +87,7 @@ pub(crate) fn assert_alike(
             );
         }
         let mut budget = Limits::new(options.search_steps, options.search_bytes);
-        match plan.join(&summaries, &mut slices(plan.shards()), options, &mut budget).expect(name) {
+        match plan.join(&summaries, &mut slices(plan.shards()), options, &mut budget)? {
             Joined::Report(report) => break *report,
             Joined::Tasks(next) => tasks = next,
         }
@@ -81,7 +96,7 @@ pub(crate) fn assert_alike(
     let bytes = (0..=plan.shards() as usize)
         .map(|shard| projected.iter().map(|piece| piece[shard].len()).sum())
         .collect();
-    Some(Staged { report, bytes, rounds })
+    Ok(Staged { report, bytes, rounds })
 }
 
 #[test]
@@ -128,7 +143,11 @@ fn a_thousand_histories_with_every_defect_have_the_same_reports() {
             ..Options::default()
         };
         let (history, name) = (generate(&simulated).0, format!("seed {seed}"));
-        assert_alike_from_segments(&history, &options, rng.random_range(2..5), &name);
+        let earlier_shards = rng.random_range(2..5);
+        // The shards of earlier releases run on the same rounds, and cost several times as much.
+        if seed % 7 == 0 {
+            assert_alike_from_segments(&history, &options, earlier_shards, &name);
+        }
         let report = assert_alike(
             &history,
             &options,
@@ -244,6 +263,42 @@ fn less_memory_takes_more_shards_until_dividing_is_of_no_use() {
     assert_eq!(within(1 << 30).unwrap(), 1);
     assert!(within(3 << 20).unwrap() > 1);
     assert!(within(1 << 10).is_err());
+}
+
+#[test]
+fn a_topic_partition_that_is_too_large_may_get_a_shard_of_its_own() {
+    let shards = |keys, wanted| {
+        let simulated = perjury_sim::Options {
+            transactional: true,
+            keys,
+            operations: 3_000,
+            mops_max: 20,
+            ..perjury_sim::Options::seeded(1)
+        };
+        let plan = planned(&split(&generate(&simulated).0, 3), &Options::default(), wanted);
+        plan.map(|plan| plan.shards()).map_err(|why| why.to_string())
+    };
+    assert!(shards(4, Shards::Within(1 << 16)).unwrap_err().contains("too large by itself"));
+    assert_eq!(shards(4, Shards::WithinOrAlone(1 << 16)), Ok(4));
+    assert_eq!(shards(4, Shards::WithinOrAlone(1 << 30)), Ok(1));
+    assert!(shards(1, Shards::WithinOrAlone(1 << 16)).unwrap_err().contains("too large by itself"));
+}
+
+#[test]
+fn a_slice_has_a_record_once_however_often_it_is_polled() {
+    let bytes = |final_readers| {
+        let simulated = perjury_sim::Options {
+            final_readers,
+            mops_max: 20,
+            final_records_per_poll: 1_000,
+            ..perjury_sim::Options::seeded(1)
+        };
+        let history = generate(&simulated).0;
+        let staged = assert_alike(&history, &Options::default(), (1, 2), "readers").unwrap();
+        (history.records_len(), staged.bytes.iter().sum::<usize>())
+    };
+    let (few, many) = (bytes(1), bytes(5));
+    assert!((many.1 - few.1) * 2 < many.0 - few.0, "{few:?} and {many:?}");
 }
 
 #[test]

@@ -46,7 +46,9 @@ def test_spark_gives_the_reports_of_one_machine(spark):
             with pytest.raises(perjury.InputError):
                 perjury.check(path.removeprefix("file:"))
         else:
-            assert without_place(report) == without_place(perjury.check(path.removeprefix("file:"))), path
+            on_spark = without_place(report)
+            assert on_spark == without_place(perjury.check(path.removeprefix("file:"))), path
+            assert on_spark == without_place(perjury.check(path.removeprefix("file:"), shards=3)), path
 
 
 def test_a_run_in_segments_has_one_report_in_memory_on_disk_and_on_spark(spark, tmp_path):
@@ -97,6 +99,21 @@ def test_more_shards_than_cores_give_the_same_reports(spark, tmp_path, monkeypat
         expected[f"file:{in_segments(whole, tmp_path / 'store' / str(seed))}"] = without_place(perjury.check(whole))
     reports = perjury.spark.check_all(spark, str(tmp_path / "store"), shards=3)
     assert {run: without_place(report) for run, report in reports.items()} == expected
+
+
+def test_one_large_partition_is_shared_among_tasks_unless_its_windows_refuse(spark, tmp_path, monkeypatch):
+    monkeypatch.setattr(perjury.spark, "_SHARD_BYTES", 0)
+    for name, more in {"valid": [], "phantom": ["--defect=phantom-read"]}.items():
+        options = ["--keys=1", "--operations=40000", "--segments=6000", *more]
+        subprocess.run([perjury.PROGRAM, "generate", *options, "--out", tmp_path / name], check=True)
+
+    def assert_alike(name):
+        report = perjury.spark.check(spark, str(tmp_path / name), memory="8MiB")
+        assert without_place(report) == without_place(perjury.check(tmp_path / name))
+
+    assert_alike("phantom")
+    monkeypatch.delattr(perjury._tasks, "judge")
+    assert_alike("valid")
 
 
 def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spark, tmp_path):

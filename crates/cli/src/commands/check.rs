@@ -323,8 +323,10 @@ fn in_shards(
         };
         let (header, read) = (projected.header().clone(), Instant::now());
         admit(&header, reading)?;
+        let Some(report) = projected.check(config, quiet)? else {
+            return args.memory.begin_again().map(|()| None);
+        };
         note_options(&header);
-        let report = projected.check(config, quiet)?;
         Ok(Some(Checked {
             report,
             header,

@@ -61,6 +61,9 @@ struct Load {
     /// Number of topic-partitions in use at a time.
     #[arg(long)]
     keys: Option<u32>,
+    /// Number of writes after which a new topic-partition replaces one, or 0 for never.
+    #[arg(long)]
+    writes_per_key: Option<u64>,
     /// Share of operations with an unknown outcome, from 0 to 1.
     #[arg(long, value_parser = rate)]
     info_rate: Option<f64>,
@@ -101,6 +104,7 @@ impl Load {
         Options {
             processes: self.concurrency.unwrap_or(base.processes),
             keys: self.keys.unwrap_or(base.keys),
+            writes_per_key: self.writes_per_key.unwrap_or(base.writes_per_key),
             info_rate: self.info_rate.unwrap_or(base.info_rate),
             fail_rate: self.fail_rate.unwrap_or(base.fail_rate),
             lost_rate: self.crash_rate.unwrap_or(base.lost_rate),

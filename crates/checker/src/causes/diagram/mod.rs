@@ -78,7 +78,9 @@ pub(super) fn draw(
         transactions::find(ctx, &finding.anomaly, example)
     };
     let order = ((finding.clone(), example.clone(), is_proved), transaction, chain::described(ctx));
-    ctx.ask([ctx.history.shard_of(ctx.key_named(key))], &DRAWN, order).flatten().next()
+    ctx.ask([ctx.history.shard_of(ctx.key_named(key), example.offset)], &DRAWN, order)
+        .flatten()
+        .next()
 }
 
 fn is_failover(finding: &Finding) -> bool {
@@ -87,7 +89,7 @@ fn is_failover(finding: &Finding) -> bool {
 
 /// The example's topic-partition, if this shard has it.
 pub(super) fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
-    example.key.as_deref().filter(|key| ctx.at_named(0, key).is_some())
+    example.key.as_deref().filter(|key| ctx.history.owns_offset(ctx.key_named(key), example.offset))
 }
 
 impl Message for Diagram {}

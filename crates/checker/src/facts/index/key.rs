@@ -55,6 +55,15 @@ pub(crate) struct Totals {
     pub(crate) unseen: u64,
 }
 
+impl Totals {
+    #[inline]
+    fn add(&mut self, is_acknowledged: bool, is_read: bool) {
+        self.acknowledged += u64::from(is_acknowledged);
+        self.read += u64::from(is_read);
+        self.unseen += u64::from(is_acknowledged & !is_read);
+    }
+}
+
 /// What is known of one key.
 #[derive(Debug, Default)]
 pub(crate) struct KeyIndex {
@@ -531,9 +540,7 @@ impl KeyIndex {
         let rows = self.writers.iter().zip(&self.invocations).zip(&self.first_reads);
         for (slot, (((&writer, &invoked), &read), &flags)) in (0..).zip(rows.zip(&self.flags)) {
             let (is_acknowledged, is_read) = (flags & SENT_OK != 0, read != NONE);
-            self.totals.acknowledged += u64::from(is_acknowledged);
-            self.totals.read += u64::from(is_read);
-            self.totals.unseen += u64::from(is_acknowledged & !is_read);
+            self.totals.add(is_acknowledged, is_read);
             let is_proved = flags & SENT_INFO != 0 && committed(writer);
             if is_proved && flags & SENT_AGAIN == 0 {
                 self.senders.proved.insert(Slot(slot));
@@ -550,6 +557,19 @@ impl KeyIndex {
                 }
             }
         }
+    }
+
+    /// In a window only the values of these sends count. At its edges are records whose sends it lacks.
+    pub(super) fn keep_to(&mut self, is_home: impl Fn(usize) -> bool) {
+        let mut totals = Totals::default();
+        for slot in self
+            .slots()
+            .filter(|slot| some(self.writers[slot.at()]).is_some_and(|row| is_home(row as usize)))
+        {
+            totals.add(self.was_sent(slot, Kind::Ok), self.first_read(slot).is_some());
+        }
+        self.totals = totals;
+        self.signs[Sign::Unsent as usize].clear();
     }
 
     /// Records that a value is at a place. Places come in ascending order.

@@ -12,12 +12,16 @@ pub(super) struct NumberMap {
     /// The numbers that were outside the array when they arrived.
     sparse: BTreeMap<i64, u32>,
     count: usize,
+    /// The first of the latest numbers that went into the tree close to one another, and how many these are.
+    streak: (i64, usize),
 }
 
 /// The array grows as long as one in this many of its entries is used.
 const ENTRIES_PER_NUMBER_MAX: usize = 16;
 /// The array begins this far below the first number, because numbers arrive slightly out of order.
 const ENTRIES_BELOW: u8 = 64;
+/// The array moves to a streak of this many numbers, or of as many as it has entries.
+const STREAK_MIN: usize = 256;
 
 impl NumberMap {
     #[inline]
@@ -46,7 +50,21 @@ impl NumberMap {
         }
         match self.direct.get_mut(at) {
             Some(entry) if !self.sparse.contains_key(&n) => *entry = slot,
-            _ => drop(self.sparse.insert(n, slot)),
+            _ => self.set_apart(n, slot),
+        }
+    }
+
+    /// A few stray numbers may come first, far from all others.
+    fn set_apart(&mut self, n: i64, slot: u32) {
+        self.sparse.insert(n, slot);
+        let (first, len) = self.streak;
+        let is_near = n.abs_diff(first)
+            < ((len + usize::from(ENTRIES_BELOW)) * ENTRIES_PER_NUMBER_MAX) as u64;
+        self.streak = if is_near { (first, len + 1) } else { (n, 1) };
+        if self.streak.1 >= STREAK_MIN.max(self.direct.len()) {
+            let direct = (self.base..=i64::MAX).zip(std::mem::take(&mut self.direct));
+            self.sparse.extend(direct.filter(|(_, slot)| *slot != NONE));
+            (self.base, self.count, self.streak) = (first, self.streak.1, (first, 0));
         }
     }
 
@@ -67,5 +85,22 @@ impl NumberMap {
             all.sort_unstable();
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stray_numbers_that_come_first_do_not_keep_the_array() {
+        let numbers =
+            [0, 5, 900_000_000].into_iter().chain(20_000_000..20_010_000).chain([3, 19_999_999]);
+        let (mut map, mut expected) = (NumberMap::default(), Vec::from_iter(numbers.zip(0..)));
+        expected.iter().for_each(|(n, slot)| map.set(*n, *slot));
+        assert!(expected.iter().all(|(n, slot)| map.get(*n) == *slot));
+        assert!(map.sparse.len() < 2 * STREAK_MIN && map.direct.len() < 11_000);
+        expected.sort_unstable();
+        assert_eq!(map.sorted(), expected);
     }
 }

@@ -8,6 +8,7 @@ use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, NONE, Slot};
 use crate::facts::suspicions::jumps::{self, Meanwhile};
 use crate::facts::suspicions::writes;
+use crate::facts::tally;
 use crate::observations::Recording;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Kind, RecordsRef};
@@ -66,6 +67,8 @@ pub(super) struct KeyState {
     pub(super) reach: Reach,
     /// The last operation that showed an offset, and the highest offset that it showed.
     pub(super) shown: (u32, i64),
+    /// Whether the operation in progress [counts here](Recording::is_home).
+    pub(super) is_home: bool,
 }
 
 impl KeyState {
@@ -84,7 +87,13 @@ impl KeyState {
             disordered: NONE,
             reach: Reach::default(),
             shown: (NONE, 0),
+            is_home: true,
         }
+    }
+
+    /// Where a jump of the operation in progress is.
+    fn counts_at(&self, row: u32) -> tally::At {
+        self.is_home.then_some((row as usize, Some(self.id)))
     }
 
     pub(super) fn finish(self, lag: Option<Lag>) -> Walk {
@@ -112,12 +121,12 @@ impl KeyState {
         }
         let jump = Jump::new(self.id, (row, row), (from, at), delta);
         if delta > 1 {
-            self.walk.int_send_skip.add(None, -delta, jump.at(), jump);
+            self.walk.int_send_skip.add(None, -delta, self.counts_at(row), jump);
         } else {
             self.walk.int_send_back.add(
                 excuses::overtaken(&self.keep, table, from, at),
                 delta,
-                jump.at(),
+                self.counts_at(row),
                 jump,
             );
         }
@@ -225,14 +234,14 @@ impl KeyState {
             self.walk.int_poll_skip.add(
                 excuses::skip(self.shows_uncommitted, table, from, to),
                 -delta,
-                jump.at(),
+                self.counts_at(row),
                 jump,
             );
         } else if delta < 1 {
             self.walk.int_poll_back.add(
                 excuses::read_back(table, from, to),
                 delta,
-                jump.at(),
+                self.counts_at(row),
                 jump,
             );
         }
@@ -271,14 +280,14 @@ impl KeyState {
         };
         if delta > 1 {
             let own = excuses::skip(self.shows_uncommitted, table, from, to);
-            self.walk.poll_skip.add(excuse(own), -delta, jump.at(), jump);
+            self.walk.poll_skip.add(excuse(own), -delta, self.counts_at(row), jump);
             let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| is_sure);
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
             self.walk.poll_back.add(
                 excuse(excuses::read_back(table, from, to)),
                 delta,
-                jump.at(),
+                self.counts_at(row),
                 jump,
             );
         }
@@ -324,7 +333,7 @@ impl KeyState {
             let has_ended = history.kind(before.row as usize) == Kind::Ok;
             let excuse =
                 if has_ended { excuses::step_back(table, from, to) } else { writes::late() };
-            self.walk.send_back.add(excuse, delta, jump.at(), jump);
+            self.walk.send_back.add(excuse, delta, self.counts_at(row), jump);
         }
     }
 }

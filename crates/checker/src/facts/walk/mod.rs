@@ -27,7 +27,7 @@ pub(crate) use lag::Lag;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{Index, Slot};
 use crate::facts::suspicions::jumps::Meanwhile;
-use crate::facts::tally::{At, Tally};
+use crate::facts::tally::Tally;
 use crate::par;
 use perjury_history::KeyId;
 
@@ -59,11 +59,6 @@ impl Jump {
         delta: i64,
     ) -> Self {
         Jump { key, before, row, from, to, delta, meanwhile: Meanwhile::default() }
-    }
-
-    /// Where the jump is.
-    pub(crate) fn at(&self) -> At {
-        Some((self.row as usize, Some(self.key)))
     }
 }
 

@@ -180,6 +180,8 @@ def _in_stages(spark: SparkSession, files: list[str], arguments: list[str]) -> _
             summaries += b"".join(row.lines for row in found)
             join = functools.partial(_tasks.join, files[-1], plan, summaries, arguments)
             [said] = slices.where(shard == shards).mapInArrow(join, _tasks.SAID).collect()
+            if said.code == _tasks.REFUSED:
+                raise _UndividedError(said.stderr)
             tasks = _tasks.by_shard(bytes(said.tasks))
         return said.code, said.stdout, said.stderr
     finally:
