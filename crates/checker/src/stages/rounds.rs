@@ -174,6 +174,8 @@ impl<'a> Holding<'a> {
             }
         });
         if let Err(panic) = answered {
+            // A later round would answer without having verified the window.
+            self.window.into_iter().for_each(|window| window.refuse("the check of one failed"));
             replies =
                 task.questions.iter().map(|asked| (asked.clone(), Err(panic.clone()))).collect();
         }
