@@ -23,19 +23,23 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     web::build()?;
     step(&mut npm(&["run", "check"]))?;
     step(&mut npm(&["run", "test"]))?;
-    rust()?;
-    let program = target("debug").join("perjury");
-    // The browser's tests run one at a time, which leaves a core free.
-    std::thread::scope(|scope| {
-        let python = scope.spawn(|| wheel::test(&program));
-        let walked = chromium.map_or(Ok(()), |chromium| pages(&program, &chromium));
-        python.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(walked)
-    })?;
+    rust(|| others(chromium.as_deref()))?;
     println!(
         "all tests passed: Rust, web, Python, {}",
         if args.skip_browser { "without the browser" } else { "browser" }
     );
     Ok(())
+}
+
+/// Runs the tests of the Python package, and those in this browser.
+fn others(chromium: Option<&Path>) -> Result<()> {
+    let program = target("debug").join("perjury");
+    // The browser's tests run one at a time, which leaves a core free.
+    std::thread::scope(|scope| {
+        let python = scope.spawn(|| wheel::test(&program));
+        let walked = chromium.map_or(Ok(()), |chromium| pages(&program, chromium));
+        python.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(walked)
+    })
 }
 
 /// Runs all tests on a secured Apache Kafka, also those that CI leaves out.
@@ -110,9 +114,9 @@ pub(crate) fn containers() -> Result<()> {
     step(all.env("ACT", tools.join("bin/act")).env("XTASK", std::env::current_exe()?))
 }
 
-/// Runs Rust's tests. Those of the pure crates only compute and the others mostly wait for clusters, so the first run beside the second,
-/// at a low priority. Their output follows at the end.
-fn rust() -> Result<()> {
+/// Runs Rust's tests, and `then` more. Those of the pure crates only compute and all others often wait, so the first run beside the
+/// second, at a low priority. Their output follows at the end.
+fn rust(then: impl FnOnce() -> Result<()>) -> Result<()> {
     let all = ["test", "--workspace", "--no-fail-fast"];
     sh(&cargo(), &["test", "--workspace", "--no-run"])?;
     let pure = PURE.map(|folder| format!("perjury-{folder}")).join("|");
@@ -127,10 +131,15 @@ fn rust() -> Result<()> {
     computing.stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
     let mut computing = Ended(computing.spawn()?);
     let waiting = code(&mut lane(format!(r#"{pure}) ;; *) exec "$@";;"#)))?;
+    let rest = if waiting == 0 {
+        sh(&cargo(), &[&all[..], &["--doc"]].concat()).and_then(|()| then())
+    } else {
+        Ok(())
+    };
     let computed = computing.0.wait()?;
     print!("{}", String::from_utf8_lossy(&std::fs::read(log.path())?));
     ensure!(waiting == 0 && computed.success(), "Rust's tests failed: see above");
-    sh(&cargo(), &[&all[..], &["--doc"]].concat())
+    rest
 }
 
 /// `cargo xtask spark`.
