@@ -67,7 +67,9 @@ impl MemoryArgs {
         if self.memory.is_none() {
             return Ok(());
         }
-        Err(Command::new(std::env::current_exe()?)
+        // The program's file may have been replaced meanwhile.
+        Err(Command::new("/proc/self/exe")
+            .arg0("perjury")
             .args(std::env::args_os().skip(1))
             .env(PAGED, "1")
             .exec()

@@ -2,7 +2,6 @@
 
 use crate::application;
 use crate::attached;
-use crate::check_memory;
 use crate::clusters::Clusters;
 use crate::command_line::command_line;
 use crate::console::{Console, Phase, showing};
@@ -11,8 +10,8 @@ use crate::forming;
 use crate::hidden_bugs::hidden_bugs;
 use crate::in_force::InForce;
 use crate::judge::{CheckConfig, with_reason};
+use crate::judge_run::{JudgeError, judge_run, memory_limit};
 use crate::live_verdict::{self, First};
-use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 use crate::plan::{RunPlan, Scenario};
 use crate::preflight::prepare;
 use crate::stop::Stop;
@@ -22,7 +21,6 @@ use perjury_checker::{Report, Verdict};
 use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::Header;
 use perjury_history::note::{Observation, RunNote, RunPhase};
-use perjury_intake::IntakeError;
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::recorder::{Draft, Recorder, RecorderError, SEGMENT_BYTES};
@@ -55,7 +53,7 @@ pub enum RunError {
     Recorder(#[from] RecorderError),
     /// The recorded history could not be judged.
     #[error(transparent)]
-    Judge(#[from] IntakeError),
+    Judge(#[from] JudgeError),
     /// A task of the run panicked.
     #[error("a part of the run panicked: {0}")]
     Panic(#[from] tokio::task::JoinError),
@@ -215,7 +213,8 @@ async fn test_cluster(
     }
     let cut = cut.or(recorder.sync().err().map(Interruption::Recorder));
     let recorded_ms = origin.elapsed().as_millis();
-    close(&recorder, console).await?;
+    let packing = recorder.clone();
+    tokio::task::spawn_blocking(move || packing.finish()).await?;
     let finished = finish(plan, dir, cut, check_config, recorded_ms, console).await?;
     topics::clear(
         plan,
@@ -236,14 +235,14 @@ async fn finish(
     recorded_ms: u128,
     console: &dyn Console,
 ) -> Result<Finished, RunError> {
+    let limit = memory_limit(&dir);
+    if let Some(limit) = limit {
+        console.print(&format!("the check may use {limit} of memory, and keeps the rest on disk"));
+    }
     console.progress(&Phase::named("checking the history"));
     let checking = Instant::now();
     let (place, judge) = (dir.clone(), check_config.clone());
-    let judged = tokio::task::spawn_blocking(move || {
-        let (history, report) = judge.check_file(&place.history_path())?;
-        keep_first_screen(&place, &history, &report, LONG_HISTORY_BYTES);
-        Ok::<_, IntakeError>(report)
-    });
+    let judged = tokio::task::spawn_blocking(move || judge_run(&place, &judge, limit));
     let mut report = judged.await??;
     if let Some(cut) = &cut {
         report = with_reason(report, cut.code(), &cut.to_string());
@@ -266,14 +265,6 @@ async fn finish(
         "check_ms": checking.elapsed().as_millis(),
     });
     Ok(Finished { dir, report, unsaved: saved.err(), timings })
-}
-
-/// Finishes the recorder's background work, and limits the memory for checking its history.
-async fn close(recorder: &Arc<Recorder>, console: &dyn Console) -> Result<(), RunError> {
-    let packing = recorder.clone();
-    tokio::task::spawn_blocking(move || packing.finish()).await?;
-    check_memory::limit(recorder.len(), console);
-    Ok(())
 }
 
 /// From how many bytes on the history continues in a new file. Tests want small ones.

@@ -1,9 +1,8 @@
 //! Salvages a run whose writer has died.
 
 use crate::judge::{CheckConfig, with_reason};
-use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
+use crate::judge_run::{judge_run, memory_limit};
 use chrono::Utc;
-use perjury_intake::IntakeError;
 use perjury_store::{ReportView, RunDir, StoreError, WriterState};
 
 /// How a run ended.
@@ -39,9 +38,8 @@ pub fn salvage(dir: &RunDir, check_config: &CheckConfig, why: &str) -> Result<Ru
         dir.mark_interrupted(Utc::now(), &why)?;
         return Ok(RunEnd { complete: false, verdict: None, problem: Some(why) });
     }
-    match check_config.check_file(&dir.history_path()) {
-        Ok((history, report)) => {
-            keep_first_screen(dir, &history, &report, LONG_HISTORY_BYTES);
+    match judge_run(dir, check_config, memory_limit(dir)) {
+        Ok(report) => {
             let report = with_reason(report, "interrupted", &why);
             dir.write_report(&report)?;
             dir.mark_interrupted(Utc::now(), &why)?;
@@ -50,13 +48,9 @@ pub fn salvage(dir: &RunDir, check_config: &CheckConfig, why: &str) -> Result<Ru
             Ok(RunEnd { complete: false, verdict, problem: Some(why) })
         }
         Err(error) => {
-            let problem = format!("{why}; {}", describe(&error));
+            let problem = format!("{why}; cannot check what it recorded: {error}");
             dir.mark_interrupted(Utc::now(), &problem)?;
             Ok(RunEnd { complete: false, verdict: None, problem: Some(problem) })
         }
     }
-}
-
-fn describe(error: &IntakeError) -> String {
-    format!("cannot check what it recorded: {error}")
 }

@@ -19,6 +19,7 @@ use perjury_intake::Pieces;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
+use perjury_store::RunDir;
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroU32;
@@ -89,7 +90,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "MASTER", conflicts_with_all = ["save", "keep"])]
     spark: Option<String>,
     /// Check the topic-partitions in at most this many groups, from disk or as Spark tasks [default: as many as --memory needs].
-    #[arg(long, conflicts_with_all = ["explain", "save", "keep", "broker_log", "sent", "received"])]
+    #[arg(long, conflicts_with_all = ["explain", "keep", "broker_log", "sent", "received"])]
     shards: Option<NonZeroU32>,
     /// Do one task of a check on Spark.
     #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain", "sent", "received"])]
@@ -294,11 +295,8 @@ fn in_shards(
     (config, means): (&CheckConfig, Means),
     quiet: bool,
 ) -> Result<Option<Checked>> {
-    let needs_events = args.explain
-        || args.save
-        || args.keep.is_some()
-        || args.exchange
-        || !args.broker_log.is_empty();
+    let needs_events =
+        args.explain || args.keep.is_some() || args.exchange || !args.broker_log.is_empty();
     let is_asked = !needs_events && (means.memory.is_some() || means.shards.is_some());
     let pieces = match (&args.paths[..], &args.sides.sent[..]) {
         ([path], []) if is_asked => Pieces::at(path, reading),
@@ -315,7 +313,8 @@ fn in_shards(
     if crate::memory::has_begun_again() {
         return Ok(None);
     }
-    args.memory.within(|| {
+    let run = args.save.then(|| to_save(&args.paths[0])).transpose()?;
+    let checked = args.memory.within(|| {
         let file = perjury_spill::file_in(&perjury_spill::folder())
             .map_err(|error| usage(error.to_string()))?;
         let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
@@ -326,16 +325,15 @@ fn in_shards(
         let Some(report) = projected.check(config, quiet)? else {
             return args.memory.begin_again().map(|()| None);
         };
+        let checked = Instant::now();
         note_options(&header);
-        Ok(Some(Checked {
-            report,
-            header,
-            given: args.paths[0].clone(),
-            path: pieces.path,
-            read,
-            checked: Instant::now(),
-        }))
-    })
+        let (given, path) = (args.paths[0].clone(), pieces.path);
+        Ok(Some(Checked { report, header, given, path, read, checked }))
+    })?;
+    if let Some((run, checked)) = run.as_ref().zip(checked.as_ref()) {
+        progress::during("saving", quiet, || save(run, 0, &checked.report))?;
+    }
+    Ok(checked)
 }
 
 /// Reads all of the history, checks it, and does what else needs its events.
@@ -376,7 +374,7 @@ fn whole(
     };
     let checked = Instant::now();
     if args.save || args.keep.is_some() {
-        save(&paths[0], &history, &report)?;
+        save(&to_save(&paths[0])?, history.extras_weight(), &report)?;
     }
     if args.explain {
         output::explain(&report, &history)?;
@@ -492,8 +490,8 @@ fn native(file: &File) -> std::io::Result<Option<File>> {
     Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
 }
 
-/// Writes the report, and what the pages keep of a long history, into the run directory.
-fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
+/// The run at this path, if it may get a new report.
+fn to_save(path: &Path) -> Result<RunDir> {
     let (_, run) = stores::run_at(path).ok_or_else(|| {
         usage(format!(
             "--save: {} is not a run directory; give STORE/NAME/TIME with a history.jsonl inside",
@@ -504,7 +502,12 @@ fn save(path: &Path, history: &History, report: &Report) -> Result<()> {
     if run.status()?.is_some_and(|s| s.is_running()) {
         return Err(usage(format!("--save: {id} is in progress and writes its own report")));
     }
-    keep_first_screen(&run, history, report, LONG_HISTORY_BYTES);
+    Ok(run)
+}
+
+/// Writes the report, and what the pages keep of a long history, into the run directory.
+fn save(run: &RunDir, extras: usize, report: &Report) -> Result<()> {
+    keep_first_screen(run, extras, report, LONG_HISTORY_BYTES);
     run.write_report(report)?;
     Ok(())
 }

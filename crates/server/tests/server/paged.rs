@@ -110,7 +110,7 @@ async fn the_first_screen_of_a_long_history_comes_without_the_history() {
     let history = jsonl::read(&*text, "h", &jsonl::ReadOptions::default()).unwrap();
     let report = check(&history, &Options::default());
     run.write_report(&report).unwrap();
-    keep_first_screen(&run, &history, &report, 0);
+    keep_first_screen(&run, 0, &report, 0);
     run.mark_complete(chrono::Utc::now()).unwrap();
     let base = format!("/api/v1/runs/{}", run.id());
     let wanted = served.ok(&format!("{base}/timeline?from=0")).await;
