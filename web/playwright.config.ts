@@ -2,12 +2,19 @@ import { defineConfig } from "@playwright/test";
 
 import { ENTRANCE, SIGNED_IN } from "./e2e/support/sign-in";
 
+/** The files that answer all their requests themselves. The others share the server's store, and add runs to it. */
+const MOCKED = ["kinds.spec.ts", "pages.spec.ts"];
+
 export default defineConfig({
   testDir: "e2e",
   globalSetup: "./e2e/support/sign-in",
   outputDir: "test-results",
   reporter: [["list"]],
-  workers: 1,
+  workers: 2,
+  projects: [
+    { name: "server", testIgnore: MOCKED, workers: 1 },
+    { name: "mocked", testMatch: MOCKED, workers: 1 },
+  ],
   // Once more for what a starved machine broke; the list then calls it flaky. A defect fails twice.
   retries: 1,
   // Screenshots of long pages and accessibility checks take their time on a busy machine.

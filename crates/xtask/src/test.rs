@@ -34,7 +34,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 /// Runs the tests of the Python package, and those in this browser.
 fn others(chromium: Option<&Path>) -> Result<()> {
     let program = target("debug").join("perjury");
-    // The browser's tests run one at a time, which leaves a core free.
+    // Both often wait: for downloads, for clusters and for pages.
     std::thread::scope(|scope| {
         let python = scope.spawn(|| wheel::test(&program));
         let walked = chromium.map_or(Ok(()), |chromium| pages(&program, chromium));
