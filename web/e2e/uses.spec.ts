@@ -142,6 +142,25 @@ test("an anomaly is found by search and followed to its operations, its fault an
   expect(errors).toEqual([]);
 });
 
+test("one choice of redaction governs the main download and the ticket", async ({ page, context }) => {
+  await context.grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.goto(`/runs/${(await invalidRun(page)).id}`);
+  const hero = page.locator(".hero");
+  await expect(hero).toContainText("perjury-queue");
+  await hero.getByRole("button", { name: "Redact" }).click();
+  await hero.getByLabel("keys", { exact: true }).check();
+  await expect(hero.getByRole("button", { name: "Share" })).toHaveCount(0);
+  await hero.getByRole("button", { name: "Copy for GitHub" }).click();
+  const copied = () => page.evaluate(() => navigator.clipboard.readText());
+  await expect.poll(copied).toContain("topic-a");
+  expect(await copied()).not.toContain("perjury-queue");
+  const waiting = page.waitForEvent("download", { timeout: 100_000 });
+  await hero.getByRole("button", { name: "Download the evidence" }).click();
+  const members = unzipSync(new Uint8Array(await readFile(await (await waiting).path())));
+  const history = new TextDecoder().decode(members["history.jsonl"]);
+  expect([history.includes("topic-a"), history.includes("perjury-queue")]).toEqual([true, false]);
+});
+
 test("the evidence shows the same verdict from the disk with the network cut", async ({ page, context }) => {
   const errors = complaints(page);
   const run = await invalidRun(page);

@@ -1,4 +1,6 @@
 //! Why a trial could not come to its end, in words for the application's author and with its own output.
+//!
+//! The first sentence of a message quotes nothing of the application: exports keep only that.
 
 use crate::stage::Stage;
 use perjury_history::wire::{Request, topic_of};

@@ -24,6 +24,7 @@ mod strike;
 mod sweep;
 mod watch;
 
+pub use perjury_effects::private::LEFT_OUT;
 pub use perjury_effects::{Application, Point, Source};
 pub use plan::{AppPlan, promise};
 pub use sweep::{Host, SweepError, sweep};

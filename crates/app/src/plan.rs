@@ -177,6 +177,15 @@ impl AppPlan {
         all
     }
 
+    /// Its commands and its template of values: the texts into which the user's shell may have put a secret.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let commands = self.effects.iter_mut().filter_map(|source| match source {
+            Source::Command(command) => Some(command),
+            Source::Topic(_) | Source::File(_) => None,
+        });
+        commands.chain([&mut self.run]).chain(&mut self.reset).chain(&mut self.value)
+    }
+
     /// Whether nothing says that trials share state.
     pub(crate) fn is_isolated(&self) -> bool {
         let places = self.effects.iter().filter_map(|source| match source {

@@ -3,6 +3,7 @@
 use crate::ids::Ids;
 use crate::plan::AppPlan;
 use crate::shell::{self, Places};
+use perjury_cluster::inherited;
 use perjury_cluster::probe::Connection;
 use perjury_effects::{Effects, Source, Stream};
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -100,9 +101,10 @@ impl<'a> Reader<'a> {
             self.read_at.insert(at, Instant::now());
             match read {
                 Ok(text) => self.take_lines(at, &text),
-                Err(why) => drop(
-                    self.oddities.failures.insert(at, format!("{source} cannot be read: {why}")),
-                ),
+                Err(why) => {
+                    let source = inherited().mask(&source.to_string());
+                    self.oddities.failures.insert(at, format!("{source} cannot be read: {why}"));
+                }
             }
         }
     }
@@ -167,7 +169,7 @@ impl<'a> Reader<'a> {
 
 impl Oddities {
     fn note(&mut self, finder: &Ids, ids: &[i64], effect: &[u8]) {
-        let example = || String::from_utf8_lossy(&effect[..effect.len().min(200)]).into_owned();
+        let example = || inherited().mask(&String::from_utf8_lossy(effect)).chars().take(200).collect();
         if ids.is_empty() {
             self.without_id.get_or_insert_with(example);
         } else if !finder.are_clear(ids) {

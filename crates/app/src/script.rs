@@ -257,7 +257,8 @@ async fn conduct(
             () = cx.stop.cancelled() => return Err(diagnosis::interrupted()),
         };
         let staged = async {
-            let mut stage = Stage::set(cx, &cluster, scratch.path(), &board).await?;
+            let dir = scratch.plain_path().map_err(harness)?;
+            let mut stage = Stage::set(cx, &cluster, &dir, &board).await?;
             let trouble = script(&mut stage).await.err();
             let end = ending(&mut stage, trouble).await;
             stage.clear().await;

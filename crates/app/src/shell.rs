@@ -1,12 +1,12 @@
 //! The user's commands and paths, with the places of one trial filled in.
 
 use crate::plan::AppPlan;
-use perjury_cluster::{ProcessSpec, Program};
+use perjury_cluster::{ProcessSpec, Program, inherited};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What differs between trials.
+/// What differs between trials. None of it needs quoting, so it is one word wherever a command has its placeholder.
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub(crate) bootstrap: String,
@@ -59,7 +59,7 @@ impl Places {
         if output.status.success() {
             return Ok(output.stdout);
         }
-        let said = String::from_utf8_lossy(&output.stderr);
+        let said = inherited().mask(&String::from_utf8_lossy(&output.stderr));
         let lines: Vec<&str> = said.lines().collect();
         Err(format!("{}: {}", output.status, lines[lines.len().saturating_sub(3)..].join(" ")))
     }

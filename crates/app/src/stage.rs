@@ -120,7 +120,7 @@ impl<'a> Stage<'a> {
                 .connect(&places.bootstrap, deadline())
                 .await
                 .map_err(harness)?,
-            output: LogCapture::new(node, logs, driver.events().clone()),
+            output: LogCapture::new(node, logs, driver.events().clone()).masking_environment(),
             producer: input::producer(&places.bootstrap).map_err(harness)?,
             reader: Reader::start(plan, &cx.ids, places.clone()).await.map_err(harness)?,
             lives: Vec::new(),

@@ -1,4 +1,4 @@
-//! Asks for consent before a plan from a file starts anything, since its author is unknown.
+//! Asks for consent before a plan from a file starts anything, since its author is unknown, and before anything private is exported.
 
 use crate::exit::usage;
 use anyhow::Result;
@@ -62,6 +62,22 @@ pub(crate) fn to_break_containers(plan: &mut RunPlan) -> Result<()> {
     ask(&question)?;
     plan.cluster.own = true;
     Ok(())
+}
+
+/// Shows the private lines that an export would hold, and lets the user allow them.
+///
+/// # Errors
+/// When the user does not agree, or cannot be asked.
+pub(crate) fn to_include(lines: &[String]) -> Result<()> {
+    if lines.is_empty() {
+        return Ok(());
+    }
+    eprintln!("  {}", perjury_render::inert(&lines.join("\n  ")));
+    let question = "The evidence would hold the command line and the output above.";
+    if !std::io::stdin().is_terminal() {
+        return Err(usage(format!("{question}\nNothing was written. Give --yes if others may read them.")));
+    }
+    ask(question)
 }
 
 fn ask(question: &str) -> Result<()> {

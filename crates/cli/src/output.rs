@@ -6,10 +6,12 @@ use anstream::adapter::strip_str;
 use anstream::{AutoStream, ColorChoice};
 use anyhow::{Context, Result};
 use perjury_checker::Report;
+use perjury_effects::private;
 use perjury_history::jsonl::{self, ReadOptions};
 use perjury_history::{Header, History};
 use perjury_render::{self as render, Origin};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
 use std::path::Path;
@@ -42,6 +44,12 @@ pub(crate) fn print(
     next: &[summary::Next],
     timings: Value,
 ) -> Result<()> {
+    // All forms but these two are made to be passed on.
+    let mut report = Cow::Borrowed(report);
+    if report.is_of_application() && !matches!(output, Output::Text | Output::Json) {
+        private::report(report.to_mut());
+    }
+    let report = report.as_ref();
     let text = match output {
         Output::Text => return write_styled(&summary::of(report, next)),
         Output::Markdown => render::markdown_from(report, &origin(path, header)),
@@ -103,7 +111,8 @@ fn origin(path: &Path, header: Option<&Header>) -> Origin {
         let name = path.display().to_string();
         jsonl::read_header(BufReader::new(file), &name, &ReadOptions::default()).ok()
     });
-    let Some(header) = header else { return Origin::default() };
+    let Some(mut header) = header else { return Origin::default() };
+    private::header(&mut header);
     let folder = path.canonicalize().ok().and_then(|p| Some(p.parent()?.to_owned()));
     let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
     let run = part(folder.as_deref().and_then(Path::parent)).zip(part(folder.as_deref()));

@@ -269,7 +269,7 @@ impl Cluster {
                     if let Some(metadata) = metadata {
                         let events = driver.events();
                         let at_ns = events.clock().now_ns();
-                        view.update(events, Some(node), |v| v.observe(at_ns, node, &metadata));
+                        view.observe(events, at_ns, node, metadata);
                     }
                     board.lock().insert(node, progress);
                     tokio::time::sleep(FORMATION_POLL).await;

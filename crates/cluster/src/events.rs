@@ -2,9 +2,10 @@
 
 use crate::clock::Clock;
 use crate::node::NodeId;
+use crate::own_topics::OwnTopics;
 use parking_lot::Mutex;
 pub use perjury_history::note::{ClusterNote, Observation};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
@@ -22,6 +23,7 @@ struct Subscriber {
 struct Shared {
     clock: Clock,
     subscribers: Mutex<Vec<Subscriber>>,
+    own_topics: OnceLock<OwnTopics>,
 }
 
 /// Carries events from the observers to every subscriber. Clones share the subscribers.
@@ -34,7 +36,16 @@ impl EventBus {
     /// A bus without subscribers that stamps events with `clock`.
     #[must_use]
     pub fn new(clock: Clock) -> Self {
-        Self { shared: Arc::new(Shared { clock, subscribers: Mutex::new(Vec::new()) }) }
+        Self { shared: Arc::new(Shared { clock, subscribers: Mutex::new(Vec::new()), own_topics: OnceLock::new() }) }
+    }
+
+    /// From now on, only Kafka's internal topics and those with this prefix are observed or named. Only the first call counts.
+    pub fn keep_to_topics(&self, prefix: &str) {
+        self.shared.own_topics.get_or_init(|| OwnTopics::new(prefix));
+    }
+
+    pub(crate) fn own_topics(&self) -> Option<&OwnTopics> {
+        self.shared.own_topics.get()
     }
 
     /// A receiver of all events from now on. When it lags 65,536 events behind, later ones are
@@ -48,6 +59,9 @@ impl EventBus {
 
     /// Emits an event that is observed now.
     pub fn emit(&self, node: Option<NodeId>, seen: Observation) {
+        if self.own_topics().is_some_and(|own| !own.admits(&seen)) {
+            return;
+        }
         let mut subscribers = self.shared.subscribers.lock();
         // The time is read under the lock, so that every subscriber sees it ascend.
         let at = Some(self.shared.clock.now_ns());

@@ -195,6 +195,7 @@ pub type LineReader = fn(&str) -> Option<LogFact>;
 #[derive(Clone, Debug)]
 pub struct LogCapture {
     reader: Option<LineReader>,
+    masks_environment: bool,
     node: NodeId,
     dir: PathBuf,
     ring: Arc<LogRing>,
@@ -208,13 +209,19 @@ impl LogCapture {
     pub fn new(node: NodeId, dir: PathBuf, events: EventBus) -> Self {
         let limiter = Limiter::new(Instant::now());
         let limiter = Arc::new(Mutex::new(limiter));
-        Self { reader: None, node, dir, ring: Arc::default(), events, limiter }
+        Self { reader: None, masks_environment: false, node, dir, ring: Arc::default(), events, limiter }
     }
 
     /// Also reports the facts that this reader finds.
     #[must_use]
     pub fn with_reader(self, reader: Option<LineReader>) -> Self {
         Self { reader, ..self }
+    }
+
+    /// The same without the values of this process's environment, for a program of the user's that inherits it.
+    #[must_use]
+    pub fn masking_environment(self) -> Self {
+        Self { masks_environment: true, ..self }
     }
 
     /// The last lines of this node.
@@ -266,16 +273,25 @@ impl LogCapture {
                     break;
                 }
             }
-            let text = String::from_utf8_lossy(&line);
+            let mut text = String::from_utf8_lossy(&line);
+            if self.masks_environment {
+                text = crate::shell::inherited().mask(&text).into();
+            }
             // Servers print their configuration at their start.
-            let text = secrets.text(&text).into_owned();
+            let text = secrets.text(&text);
+            // The fact is read first: another topic may have the name of a word in the line.
+            let fact = self.reader.and_then(|read| read(&without_colour(&text)));
+            let text = match self.events.own_topics() {
+                Some(own) => own.mask(&without_colour(&text)),
+                None => text.into_owned(),
+            };
             // A full disk must not block the node on a full pipe, so reading continues.
             if let Err(error) = file.write_all(prefixed(Utc::now(), &text).as_bytes())
                 && !std::mem::replace(&mut write_failed, true)
             {
                 tracing::error!(node = %self.node, %error, "cannot write a node's log file");
             }
-            self.keep(stream, &text);
+            self.keep(stream, &text, fact);
         }
     }
 
@@ -291,12 +307,12 @@ impl LogCapture {
         Ok(())
     }
 
-    fn keep(&self, stream: LogStream, text: &str) {
+    fn keep(&self, stream: LogStream, text: &str, fact: Option<LogFact>) {
         let plain = without_colour(text);
         if let Some(level) = log_level(&plain) {
             self.emit(level, stream, &plain);
         }
-        if let Some(fact) = self.reader.and_then(|read| read(&plain)) {
+        if let Some(fact) = fact {
             self.announce(fact.seen_in(&plain));
         }
         self.ring.push(plain);

@@ -4,7 +4,7 @@ use crate::clock::saturating_ns;
 use crate::driver::Driver;
 use crate::events::{EventBus, Observation};
 use crate::node::NodeId;
-use crate::probe::MetadataProbe;
+use crate::probe::{ClusterMetadata, MetadataProbe};
 use crate::procfs::ProcessIdentity;
 use crate::view::ClusterView;
 use parking_lot::Mutex;
@@ -24,6 +24,14 @@ impl SharedView {
     /// Reads or changes the view.
     pub(crate) fn with<T>(&self, f: impl FnOnce(&mut ClusterView) -> T) -> T {
         f(&mut self.0.lock())
+    }
+
+    /// Takes in what a node answered.
+    pub(crate) fn observe(&self, events: &EventBus, at_ns: u64, node: NodeId, mut metadata: ClusterMetadata) {
+        if let Some(own) = events.own_topics() {
+            own.narrow(&mut metadata);
+        }
+        self.update(events, Some(node), |view| view.observe(at_ns, node, &metadata));
     }
 
     /// Changes the view and emits what follows. Both happen under one lock, so that events come in the order of the
@@ -126,9 +134,7 @@ impl NodeWatch {
                 }
                 self.answered_ns = Some(at_ns);
                 self.reported_silent = false;
-                self.view.update(events, Some(self.node), |view| {
-                    view.observe(at_ns, self.node, &metadata)
-                });
+                self.view.observe(events, at_ns, self.node, metadata);
             }
             Err(error) => {
                 tracing::debug!(node = %self.node, %error, "no metadata from a node");

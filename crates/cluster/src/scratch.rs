@@ -32,10 +32,7 @@ impl Scratch {
     /// If it cannot be recorded in the journal; then no folder is created.
     pub fn new(what: &str) -> io::Result<Self> {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
-        // An attacker who could guess the name could create the folder first, with links to files that would then be
-        // overwritten.
-        let random = RandomState::new().hash_one(number);
-        let path = std::env::temp_dir().join(format!("perjury-{what}-{random:016x}"));
+        let path = std::env::temp_dir().join(random_name(what));
         let failed = about(path.display().to_string());
         let this = ProcessIdentity::of(std::process::id());
         let this =
@@ -54,11 +51,32 @@ impl Scratch {
         &self.path
     }
 
+    /// An absolute path to it that needs no quoting in a shell: its own, or else that of a link in `/tmp`, which goes with it.
+    ///
+    /// # Errors
+    /// If the link cannot be made.
+    pub fn plain_path(&self) -> io::Result<PathBuf> {
+        let path = std::path::absolute(&self.path)?;
+        if path.to_str().is_some_and(crate::shell::is_plain) {
+            return Ok(path);
+        }
+        let link = Path::new("/tmp").join(random_name("link"));
+        self.undo_log.note(UndoAction::File { path: link.clone() }, None)?;
+        let failed = about("TMPDIR needs quoting in a shell, and /tmp takes no link to it".to_owned());
+        std::os::unix::fs::symlink(path, &link).map_err(failed)?;
+        Ok(link)
+    }
+
     /// Its undo journal, for changes made on its behalf.
     #[must_use]
     pub fn journal(&self) -> Arc<UndoJournal> {
         Arc::clone(&self.journal)
     }
+}
+
+/// An attacker who could guess the name could create the folder first, with links to files that would then be overwritten.
+fn random_name(what: &str) -> String {
+    format!("perjury-{what}-{:016x}", RandomState::new().hash_one(what))
 }
 
 impl Drop for Scratch {

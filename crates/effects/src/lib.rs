@@ -11,6 +11,7 @@ mod chain;
 mod entry;
 mod outcome;
 mod point;
+pub mod private;
 mod report;
 mod sides;
 mod sweep;

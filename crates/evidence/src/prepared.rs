@@ -10,6 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
 use perjury_checker::ledger::Fates;
 use perjury_checker::report::Anomaly;
+use perjury_effects::private;
 use perjury_history::{History, jsonl};
 use perjury_render::inert;
 use perjury_secrets::Secrets;
@@ -36,6 +37,8 @@ pub struct EvidenceOptions {
     pub anomaly: Option<String>,
     /// What is redacted.
     pub redaction: Redaction,
+    /// Whether an application's command line and output are included. [`Source::private`] shows them.
+    pub include_application: bool,
 }
 
 /// The anomaly that a bundle is about.
@@ -68,6 +71,8 @@ pub(crate) struct Prepared {
     pub(crate) header: Value,
     pub(crate) nodes: Vec<String>,
     pub(crate) redaction: Redaction,
+    /// Whether an application's command line and output are left out.
+    pub(crate) is_withheld: bool,
     pub(crate) focus: Option<Focus>,
     pub(crate) shrunk: Option<Shrunk>,
     pub(crate) lines: Vec<Line>,
@@ -77,6 +82,8 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     pub(crate) fn new(source: Source, wanted: &EvidenceOptions) -> Result<Prepared, EvidenceError> {
+        let is_withheld = private::applies(&source.history.header) && !wanted.include_application;
+        let source = if is_withheld { source.without_private()? } else { source };
         let Source { id, text, history, mut summary, mut plan, judged, dir } = source;
         let before = judged.check(&history);
         if before.is_of_application() && (wanted.redaction.keys || wanted.redaction.values) {
@@ -84,6 +91,7 @@ impl Prepared {
         }
         let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
         let lines = match &dir {
+            Some(dir) if before.is_of_application() => whole_output(dir, &history)?,
             Some(dir) => lines(dir, &history, &windows(&history, &before, focus.as_ref()))?,
             None => Vec::new(),
         };
@@ -102,6 +110,7 @@ impl Prepared {
             configs: configs.into_iter().map(|(p, c)| (p, clean_config(&cleaner, &c))).collect(),
             nodes: dir.map(|dir| dir.nodes()).unwrap_or_default(),
             redaction: wanted.redaction,
+            is_withheld,
             id,
             text,
             history,
@@ -168,6 +177,12 @@ fn windows(history: &History, report: &Report, focus: Option<&Focus>) -> Vec<(i6
         }
     }
     windows
+}
+
+/// What an application printed. Its trials overlap, so no window of time belongs to one of them.
+pub(crate) fn whole_output(dir: &RunDir, history: &History) -> Result<Vec<Line>, EvidenceError> {
+    let last = (0..history.len()).rev().find_map(|row| history.time(row)).unwrap_or_default();
+    lines(dir, history, &[(0, last.saturating_add(AROUND_NS))])
 }
 
 /// The nodes' lines within the windows.

@@ -3,6 +3,7 @@
 use crate::CheckArguments;
 use crate::container::MEMBER_BYTES_MAX;
 use crate::error::EvidenceError;
+use perjury_effects::private;
 use perjury_history::{History, formats, jsonl};
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use serde_json::{Value, json};
@@ -81,6 +82,35 @@ impl Source {
         let plan = history.header.plan.clone();
         let judged = CheckArguments::of_header(&history.header);
         Ok(Source { id: name, text, history, summary, plan, judged, dir: None })
+    }
+
+    /// What evidence holds only on request, each line once: an application's command line and output. Empty for other runs.
+    ///
+    /// # Errors
+    /// When the output cannot be read.
+    pub fn private(&self) -> Result<Vec<String>, EvidenceError> {
+        if !private::applies(&self.history.header) {
+            return Ok(Vec::new());
+        }
+        let mut lines = private::quoted(&self.history);
+        if let Some(dir) = &self.dir {
+            let output = crate::prepared::whole_output(dir, &self.history)?;
+            lines.extend(output.into_iter().map(|one| one.line.text));
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        lines.retain(|line| seen.insert(line.clone()));
+        Ok(lines)
+    }
+
+    /// The run of an application without that.
+    pub(crate) fn without_private(mut self) -> Result<Source, EvidenceError> {
+        (self.text, self.history) = native(private::history(&self.history), Path::new(&self.id))?;
+        private::plan(&mut self.plan);
+        if self.dir.take().is_none() {
+            self.plan = self.history.header.plan.clone();
+        }
+        self.summary["problem"] = Value::Null;
+        Ok(self)
     }
 
     /// The driver of its cluster, under which a store knows its findings; empty if the history does not say.

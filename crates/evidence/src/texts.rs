@@ -96,7 +96,7 @@ fn reproduce(prepared: &Prepared) -> String {
     if prepared.shrunk.is_some() {
         let _ = writeln!(out, "perjury check shrunk.jsonl{options}");
     }
-    if !prepared.plan.is_null() {
+    if !prepared.plan.is_null() && !prepared.is_withheld {
         out.push_str(
             "\n# Run the same plan again: the same operations and faults under the same seed.\n",
         );
@@ -127,7 +127,7 @@ fn readme(prepared: &Prepared) -> String {
     for (i, sentence) in prepared.report.story.iter().enumerate() {
         let _ = writeln!(out, "{}. {}", i + 1, sentence.text);
     }
-    let redacted = if prepared.redaction.is_none() {
+    let mut redacted = if prepared.redaction.is_none() {
         "Only passwords and other secrets are redacted.".to_owned()
     } else {
         format!(
@@ -135,6 +135,9 @@ fn readme(prepared: &Prepared) -> String {
             prepared.redaction.names().join(", ")
         )
     };
+    if prepared.is_withheld {
+        redacted.push_str("\nThe application's command line and output are left out.");
+    }
     let shrunk = match (&prepared.shrunk, &prepared.focus) {
         (Some(shrunk), Some(focus)) => format!(
             "shrunk.jsonl     {} of {} events that still show {}\n",

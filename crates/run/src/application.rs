@@ -71,8 +71,9 @@ pub(crate) async fn record(
     let machine = Machine { plan, this, console };
     drivers::fetch(&plan.cluster, console).await?;
     let version = machine.unformed(dir.path()).await?.driver().version();
-    let mut header = header(plan, app, started, &version);
-    let described = app.with_program().map_err(RunError::Preflight)?;
+    let stored = crate::masked::masked(app);
+    let mut header = header(plan, &stored, started, &version);
+    let described = stored.with_program().map_err(RunError::Preflight)?;
     header.other.insert(Application::FIELD.into(), json!(described));
     let recorder = Arc::new(Recorder::create(&dir.history_path(), &header, origin)?);
     let swept = perjury_app::sweep(

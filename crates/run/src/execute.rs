@@ -145,7 +145,8 @@ async fn execute(
         Some(id) => store.claim(id, started)?,
         None => store.create_run(&plan.name, started)?,
     };
-    dir.write_plan(&plan)?;
+    let application = plan.application.as_ref().map(crate::masked::masked);
+    dir.write_plan(&RunPlan { application, ..plan.clone() })?;
     console.print(&format!("run     {}", dir.path().display()));
     console.print(&format!("seed    {}", plan.worker.seed));
     let Some(app) = &plan.application else {
@@ -187,6 +188,9 @@ async fn test_cluster(
         }
     };
     let plan = &plan;
+    if plan.cluster.outlives_runs() || plan.cluster.is_found() {
+        driver.events().keep_to_topics(&plan.worker.topic.topic);
+    }
     topics::note(plan, &dir)?;
     let header = header(plan, started, driver.as_ref());
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;

@@ -11,6 +11,11 @@
 //! Each removed secret is replaced by [`REMOVED`], so a reader knows that something was there. Pure: no I/O.
 #![warn(clippy::disallowed_methods)]
 
+mod environment;
+
+pub use environment::{Environment, unmask};
+
+use base64::Engine as _;
 use regex::{Captures, Regex};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -101,6 +106,22 @@ static SHAPES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 #[must_use]
 pub fn is_reference(value: &str) -> bool {
     ["env:", "file:", "config:", "jaas:"].iter().any(|prefix| value.starts_with(prefix))
+}
+
+/// Whether a shell puts something else here: `$NAME`, `${…}` or `$(…)`. A name in lower case could as well be a password.
+fn is_expansion(value: &str) -> bool {
+    let Some(name) = value.strip_prefix('$') else { return false };
+    let name = name.strip_prefix('{').map_or(name, |name| name.trim_end_matches('}'));
+    let is_of_name = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+    name.starts_with('(')
+        || name.starts_with(|c: char| c.is_ascii_uppercase()) && name.chars().all(is_of_name)
+}
+
+/// Whether this is `user:password` in Base64, as in HTTP's basic authentication.
+fn is_login(value: &str) -> bool {
+    let digits = value.split(['=', '.']).next().unwrap_or_default();
+    let decoded = base64::engine::general_purpose::STANDARD_NO_PAD.decode(digits);
+    decoded.is_ok_and(|login| login.contains(&b':'))
 }
 
 /// Whether this is what Kafka's protocol calls an api key: the number of a kind of request, or its name.
@@ -233,7 +254,9 @@ fn blank(found: &Captures<'_>) -> String {
     // The brackets may be cut off by a shape that ends at one.
     let text = secret.as_str();
     let names_api = whole.to_ascii_lowercase().starts_with("api") && is_kafka_api(text);
-    if text.starts_with("[removed") || is_reference(text) || names_api {
+    let is_prose = whole.to_ascii_lowercase().starts_with("basic") && !is_login(text);
+    let points_to_one = is_reference(text) || is_expansion(text);
+    if text.starts_with("[removed") || points_to_one || names_api || is_prose {
         return whole.to_owned();
     }
     let from = found.get(0).map_or(0, |m| m.start());

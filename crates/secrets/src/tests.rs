@@ -52,6 +52,8 @@ fn secrets_in_running_text_go() {
         (r#"{"line":"password=\"x1y2\" done"}"#, r#"{"line":"password=\"[removed]\" done"}"#),
         (r#"{"sasl.password":"hunter2"}"#, r#"{"sasl.password":"[removed]"}"#),
         ("Authorization: Bearer abc.def-123456", "Authorization: Bearer [removed]"),
+        ("sent Basic dXNlcjpwdw==.", "sent Basic [removed]"),
+        ("password=$ecret1", "password=[removed]"),
         ("see http://u:pw@host/x", "see http://u:[removed]@host/x"),
         ("remote ghp_0123456789abcdef0123", "remote [removed]"),
         (
@@ -72,6 +74,8 @@ fn innocent_text_is_borrowed() {
         "2026-11-23T17:09:38Z WARN node 3 lost its leader, epoch 7: secret sauce not involved",
         "passwords are never logged",
         "the token bucket is empty",
+        r#"PGPASSWORD=$PW psql postgres://u:${PW}@host/db --password="$(cat file)""#,
+        r#"{"id":{id},"plan":"basic subscription"}"#,
     ] {
         assert!(matches!(secrets.text(text), Cow::Borrowed(_)), "{text}");
     }
@@ -111,4 +115,18 @@ fn an_api_key_of_kafkas_protocol_is_no_secret_and_one_of_a_service_is() {
     for line in ["api_key: ProduceXy", "api-key=4471", "password: Produce"] {
         assert!(secrets.text(line).ends_with("[removed]"), "{line}");
     }
+}
+
+#[test]
+fn values_of_the_environment_are_masked_whatever_their_names_and_can_be_put_back() {
+    let all = [("A", "made-up"), ("B", "made-up-2"), ("CI", "true"), ("MY_TOKEN", "a\"cd"), ("PEM", "line one\nline two")];
+    let environment = Environment::new(all.map(|(name, value)| (name.into(), value.into())));
+    let text = "true -pmade-up-2 password=made-up a\"cd";
+    let masked = environment.mask(text);
+    assert_eq!(masked, "true -p[removed: $B] password=[removed: $A] [removed: $MY_TOKEN]");
+    assert_eq!(Secrets::new().text(&masked), masked);
+    let value_of = |name: &str| all.iter().find(|one| one.0 == name).map(|one| one.1.into()).ok_or(());
+    assert_eq!(unmask(&masked, value_of).as_deref(), Ok(text));
+    assert_eq!(unmask("[removed: $C]", value_of), Err(()));
+    assert_eq!(environment.mask(r#"line two, "a\"cd""#), r#"[removed], "[removed]""#);
 }

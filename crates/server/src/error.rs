@@ -164,6 +164,16 @@ impl ApiError {
         )
     }
 
+    /// A share link that was made without an application's command line and output.
+    pub(crate) fn withheld() -> ApiError {
+        ApiError::new(
+            StatusCode::FORBIDDEN,
+            "only-shared",
+            "the link that you opened leaves out the application's command line and output",
+            "Ask for a link that includes them, or sign in with a token.",
+        )
+    }
+
     /// A share link that has ended, or that this server did not make.
     pub(crate) fn bad_share() -> ApiError {
         ApiError::new(

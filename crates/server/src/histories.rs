@@ -84,6 +84,13 @@ impl Histories {
         self.long.windows(run, stamp).await.map(Windows::Paged)
     }
 
+    /// The history of an application without its command line and output.
+    pub(crate) async fn withheld(&self, run: &RunDir) -> Result<History, LoadError> {
+        let whole = self.get(run).await?;
+        let without = tokio::task::spawn_blocking(move || perjury_effects::private::history(&whole));
+        without.await.map_err(|error| LoadError::Broken(error.to_string()))
+    }
+
     fn at(&self, run: &RunDir) -> Result<(PathBuf, Stamp), LoadError> {
         let broken = |e: StoreError| LoadError::Broken(e.to_string());
         let path = run.file("history.jsonl").map_err(broken)?.ok_or(LoadError::Missing)?;

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { service, type Params } from "../api/client";
+import { privacyParams } from "../lib/privacy";
 import { save } from "../lib/save";
 import { useAction } from "../lib/use-fetch";
 import { Problem } from "./basics";
@@ -10,7 +11,7 @@ import { useRun } from "./run-context";
 
 interface Props {
   what: "evidence" | "report.html";
-  /** What the file shows and hides. */
+  /** What the file shows. */
   params?: Params;
   primary?: boolean;
   children: ComponentChildren;
@@ -18,7 +19,7 @@ interface Props {
 
 export function Download({ what, params = {}, primary = false, children }: Props) {
   const { id } = useRun();
-  const made = useAction(async (signal) => save(await service.evidence(id, what, params, signal)));
+  const made = useAction(async (signal) => save(await service.evidence(id, what, { ...params, ...privacyParams(id) }, signal)));
   return (
     <>
       <button type="button" class={primary ? "button primary" : "button"} aria-busy={made.busy} onClick={made.run}>

@@ -6,11 +6,13 @@ import type { FileEntry, Report } from "../api/types";
 import { isOfApplication } from "../lib/application";
 import { bytes } from "../lib/format";
 import { bootstrap, damage, kcat, rerun } from "../lib/kcat";
+import { privacyOf } from "../lib/privacy";
 import { may, session } from "../lib/session";
 import { go, permalink, place } from "../lib/state";
 import { useAction } from "../lib/use-fetch";
 import { CopyButton, Link, Problem } from "./basics";
 import { Download } from "./download";
+import { PrivacyChoice } from "./privacy";
 import { useRun } from "./run-context";
 import { ShareLinks } from "./share-links";
 import { TicketActions } from "./ticket";
@@ -24,7 +26,7 @@ const WHAT: Record<string, string> = {
 
 /** What a reader does next, on the first screen. */
 export function Actions() {
-  const { detail, report } = useRun();
+  const { id, detail, report } = useRun();
   return (
     <div class="take-tools">
       {report && <TicketActions />}
@@ -33,9 +35,10 @@ export function Actions() {
           Download the evidence
         </Download>
       )}
+      {!alone && report && <PrivacyChoice />}
       {report === null && detail.summary.status !== "running" && may("run") && <Judge />}
       {detail.plan !== null && may("run") && <Again />}
-      {may("admin") ? <Share /> : <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>}
+      {may("admin") ? <Share key={`${id} ${privacyOf(id).application}`} /> : <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>}
     </div>
   );
 }
@@ -79,8 +82,10 @@ const HOURS = 24 * 7;
 function Share() {
   const { id } = useRun();
   const [url, setUrl] = useState<string | null>(null);
+  const { redact, application } = privacyOf(id);
+  if (redact.length > 0) return null;
   const share = async () => {
-    const made = new URL((await service.share(id, HOURS)).url, location.href).href;
+    const made = new URL((await service.share(id, HOURS, application)).url, location.href).href;
     setUrl(made);
     return made;
   };
@@ -167,16 +172,11 @@ function Seal() {
   );
 }
 
-const REDACTIONS = ["values", "hosts", "keys"] as const;
-
-/** The bundle and the one-file report, whole or for the anomaly that is open, redacted or not. */
+/** The bundle and the one-file report, whole or for the anomaly that is open. */
 function Evidence() {
-  const [hidden, setHidden] = useState<string[]>([]);
   const [only, setOnly] = useState(false);
   const open = place.value.anomaly;
-  const params = { anomaly: only && open ? `${open.name}:${open.example + 1}` : null, redact: hidden.join() };
-  const toggle = (what: string) =>
-    setHidden(hidden.includes(what) ? hidden.filter((h) => h !== what) : [...hidden, what]);
+  const params = { anomaly: only && open ? `${open.name}:${open.example + 1}` : null };
   return (
     <div class="evidence">
       <div class="take-tools">
@@ -187,20 +187,12 @@ function Evidence() {
           The report as one file (HTML)
         </Download>
       </div>
-      <fieldset>
-        <legend>Replace by pseudonyms</legend>
-        {REDACTIONS.map((what) => (
-          <label key={what}>
-            <input type="checkbox" checked={hidden.includes(what)} onChange={() => toggle(what)} /> {what}
-          </label>
-        ))}
         {open && (
           <label>
             <input type="checkbox" checked={only} onChange={() => setOnly(!only)} /> only {open.name}, case{" "}
             {open.example + 1}
           </label>
         )}
-      </fieldset>
       <p class="quiet">
         The zip holds the report, the shrunk and the full history, plan, seed, schedule, configuration, log slices and a
         manifest with hashes. <code>perjury verify FILE</code> checks it on any machine.
@@ -260,6 +252,7 @@ function Files({ id, files }: { id: string; files: FileEntry[] }) {
   const node = files.filter((f) => f.path.includes("/"));
   return (
     <>
+      <p class="quiet">The run’s own files, which are never redacted:</p>
       <FileList id={id} files={top} />
       {node.length > 0 && (
         <details>

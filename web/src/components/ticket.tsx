@@ -2,6 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { alone, api, service } from "../api/client";
+import { privacyParams } from "../lib/privacy";
 import { session } from "../lib/session";
 import { formUrl, type TrackerName, TRACKERS } from "../lib/tracker";
 import { useFetch } from "../lib/use-fetch";
@@ -15,14 +16,14 @@ export function TicketActions() {
   const [open, setOpen] = useState(false);
   return (
     <>
-      <CopyButton text={() => api.ticket(id, "github").then((t) => t.text)}>Copy for GitHub</CopyButton>
-      <CopyButton text={() => api.ticket(id, "jira").then((t) => t.text)}>Copy for Jira</CopyButton>
+      <CopyButton text={() => api.ticket(id, "github", privacyParams(id)).then((t) => t.text)}>Copy for GitHub</CopyButton>
+      <CopyButton text={() => api.ticket(id, "jira", privacyParams(id)).then((t) => t.text)}>Copy for Jira</CopyButton>
       {!alone && (detail.summary.violations > 0 || isDamaged) && (
         <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
           Create an issue
         </button>
       )}
-      {open && <Form />}
+      {open && <Form key={JSON.stringify(privacyParams(id))} />}
     </>
   );
 }
@@ -59,7 +60,8 @@ function Form() {
   const filed = finding?.status === "open" ? null : finding?.ticket;
   const [{ tracker: name, project }, setPlace] = useState(last);
   const tracker = TRACKERS[name];
-  const ticket = useFetch(`${id} ${tracker.flavor}`, () => api.ticket(id, tracker.flavor));
+  const hidden = privacyParams(id);
+  const ticket = useFetch(`${id} ${tracker.flavor}`, () => api.ticket(id, tracker.flavor, hidden));
   const url = ticket.data && formUrl(tracker, project, ticket.data);
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => field.current?.focus(), []);

@@ -35,9 +35,15 @@ pub(crate) struct EvidenceArgs {
     /// Anomaly to show, such as lost-write, or lost-write:2 for its second case [default: the worst one].
     #[arg(long)]
     anomaly: Option<String>,
-    /// What to replace by pseudonyms, comma-separated: values, hosts, keys. Secrets are always removed.
+    /// What to replace by pseudonyms, comma-separated: values, hosts, keys. Recognised secrets are always removed.
     #[arg(long, default_value = "")]
     redact: Redaction,
+    /// Include an application's command line and output, which may hold secrets. They are shown first.
+    #[arg(long)]
+    include_application: bool,
+    /// Include them without showing them and asking.
+    #[arg(short, long, requires = "include_application")]
+    yes: bool,
     /// Sign with the key in this file. `perjury keygen` makes one.
     #[arg(long, value_name = "KEYFILE")]
     sign: Option<PathBuf>,
@@ -51,7 +57,10 @@ impl EvidenceArgs {
             None => Source::history(Path::new(&self.run)),
         };
         let source = source.map_err(mended)?;
-        let wanted = EvidenceOptions { anomaly: self.anomaly.clone(), redaction: self.redact };
+        if self.include_application && !self.yes {
+            crate::consent::to_include(&source.private().map_err(mended)?)?;
+        }
+        let wanted = EvidenceOptions { anomaly: self.anomaly.clone(), redaction: self.redact, include_application: self.include_application };
         let key = self.sign.as_deref().map(key).transpose()?;
         Ok((source, wanted, key))
     }

@@ -160,9 +160,28 @@ fn from_file(path: &Path, args: &Args, clusters: &Clusters) -> Result<RunPlan> {
     }
     plan.fail_fast |= args.settings.fail_fast == Some(true);
     // The service's runs were admitted on submission, and again by the process that started this one.
-    let yes = args.yes || args.into.is_some() || args.dry_run;
-    accept(&mut plan, args.settings.binary.as_deref(), clusters, yes)?;
+    let consent = Consent::of(args.yes || args.into.is_some(), args.dry_run);
+    accept(&mut plan, args.settings.binary.as_deref(), clusters, consent)?;
     Ok(plan)
+}
+
+/// Whether a plan from a file may start what it names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consent {
+    Ask,
+    Given,
+    /// It is only printed, so its secrets stay out.
+    DryRun,
+}
+
+impl Consent {
+    pub(super) fn of(yes: bool, dry_run: bool) -> Consent {
+        match (yes, dry_run) {
+            (_, true) => Consent::DryRun,
+            (true, _) => Consent::Given,
+            _ => Consent::Ask,
+        }
+    }
 }
 
 /// Checks a plan that was written elsewhere, with the program of this machine in the place of its own, and asks the user
@@ -171,15 +190,25 @@ pub(super) fn accept(
     plan: &mut RunPlan,
     binary: Option<&Path>,
     clusters: &Clusters,
-    yes: bool,
+    consent: Consent,
 ) -> Result<()> {
     let mut named = BTreeSet::new();
     if let Some(path) = binary {
         plan.cluster.binary = Some(path.to_owned());
         named.insert(Access::program(path));
     }
-    plan.validate().map_err(usage)?;
-    consent::agreed(std::iter::once(&*plan), clusters, &named, yes)?;
+    let unmasked = plan.unmasked();
+    if consent == Consent::DryRun {
+        unmasked.err().inspect(|why| eprintln!("note    {why}"));
+        return plan.validate().map_err(usage);
+    }
+    let (unmasked, variables) = unmasked.map_err(|why| usage(why.to_string()))?;
+    unmasked.validate().map_err(usage)?;
+    consent::agreed(std::iter::once(&*plan), clusters, &named, consent == Consent::Given)?;
+    for name in variables {
+        eprintln!("note    the plan was stored without the value of ${name}, and takes the one that it has now");
+    }
+    *plan = unmasked;
     Ok(())
 }
 

@@ -4,6 +4,7 @@ use crate::support::{
     alone, binary, ended, ended_if_started, latest, left_out, perjury, processes_of, run, stderr,
     stdout, turn,
 };
+use perjury_cluster::probe::{KafkaProbe, MetadataProbe, NewTopic};
 use rdkafka::admin::{AdminClient, AdminOptions, AlterConfig, ResourceSpecifier};
 use serde_json::{Value, json};
 use std::net::TcpListener;
@@ -148,7 +149,15 @@ fn attached(store: &Path, foreign: &Foreign, args: &[&str]) -> (Value, String) {
 fn a_running_cluster_is_attached_to_and_left_as_it_was() {
     let _turn = turn();
     let (store, foreign) = (tempfile::tempdir().unwrap(), foreign());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let (limit, name) = (Duration::from_secs(20), "payroll".into());
+    let theirs = NewTopic { name, partitions: 2, replication_factor: 1, configs: [].into() };
+    let is_created = (0..600).any(|_| {
+        std::thread::sleep(Duration::from_millis(100));
+        runtime.block_on(KafkaProbe::new(limit).create_topic(&foreign.address, &theirs, limit)).is_ok()
+    });
     let (report, history) = attached(store.path(), &foreign, &["-b", &foreign.address]);
+    assert!(is_created && !history.contains("payroll"), "other people's topics are not recorded");
     assert_eq!(report["verdict"], "unknown", "no fault was witnessed");
     assert_eq!(report["coverage"]["final_read"], "completed", "{:#}", report["reason_details"]);
     assert!(report["counts"]["acknowledged"].as_u64().unwrap() > 50);

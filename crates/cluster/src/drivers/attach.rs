@@ -214,6 +214,16 @@ impl ExternalDriver {
         Ok(FaultWitness { sights: sights.await?, ..witness }.judge())
     }
 
+    /// Their names must be known before the first line of a log is stored.
+    async fn learn_other_topics(&self) {
+        let Some(own) = self.events().own_topics() else { return };
+        for node in &self.nodes {
+            if let Ok(mut metadata) = self.context.probe.metadata(&node.address).await {
+                return own.narrow(&mut metadata);
+            }
+        }
+    }
+
     /// Begins to capture the log of each node that has a container or a command for it.
     fn follow_logs(&self) -> Result<(), DriverError> {
         let has_command = self.nodes.iter().any(|node| node.commands.get(Action::Logs).is_ok());
@@ -410,6 +420,7 @@ impl Driver for ExternalDriver {
                 proxy.remote_link(node.id, &node.address, tls.clone())?;
             }
         }
+        self.learn_other_topics().await;
         self.follow_logs()
     }
 

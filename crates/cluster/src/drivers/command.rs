@@ -191,11 +191,15 @@ impl CommandLayout {
     }
 }
 
-fn shell(text: &str, node: &ExternalNode) -> Command {
+fn shell(text: &str, node: &ExternalNode) -> Result<Command, String> {
+    // It may be whatever a broker advertises.
+    if text.contains("{address}") && !crate::shell::is_plain_address(&node.address) {
+        return Err(format!("the command was not run: {:?} is no host and port", node.address));
+    }
     let line = text.replace("{node}", &node.id.to_string()).replace("{address}", &node.address);
     let mut command = Command::new("sh");
     command.args(["-c", &line]);
-    command
+    Ok(command)
 }
 
 /// Captures what a node's command `logs` prints, for ever. The command is run again when it ends, as it may with its node.
@@ -207,7 +211,7 @@ pub(super) async fn follow(
     let Ok(text) = node.commands.get(Action::Logs) else { return Ok(()) };
     let mut has_warned = false;
     loop {
-        let mut helper = Helper::start(&mut shell(text, &node), &journal)?;
+        let mut helper = Helper::start(&mut shell(text, &node).map_err(io::Error::other)?, &journal)?;
         capture.pump_both(&mut helper.child).await?;
         let status = helper.child.wait().await?;
         if !status.success() && !std::mem::replace(&mut has_warned, true) {
@@ -224,7 +228,7 @@ pub(super) async fn follow(
 /// # Errors
 /// The command's exit status and its last output.
 pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, String> {
-    let running = shell(text, node).stdin(Stdio::null()).kill_on_drop(true).output();
+    let running = shell(text, node)?.stdin(Stdio::null()).kill_on_drop(true).output();
     let output = tokio::time::timeout(COMMAND_LIMIT, running)
         .await
         .map_err(|_| format!("the command did not end within {} s", COMMAND_LIMIT.as_secs()))?
@@ -235,6 +239,7 @@ pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, Strin
         return Ok(said);
     }
     let last = said.lines().last().unwrap_or("it printed nothing");
+    let last = crate::shell::inherited().mask(last);
     Err(format!("the command failed ({}): {last}", output.status))
 }
 
@@ -261,6 +266,20 @@ mod tests {
         assert!(why.contains("`pause`"), "{why}");
         let why = run("echo gone >&2; exit 3", &nodes[0]).await.unwrap_err();
         assert!(why.contains("gone") && why.contains('3'), "{why}");
+    }
+
+    #[tokio::test]
+    async fn an_address_is_one_word_or_the_command_does_not_run() {
+        let at = |address: &str| ExternalNode {
+            id: NodeId(1),
+            address: address.into(),
+            commands: Commands::default(),
+        };
+        let text = r#"echo {address} '{address}' "{address}""#;
+        assert_eq!(run(text, &at("[::1]:9")).await.unwrap(), "[::1]:9 [::1]:9 [::1]:9");
+        for address in ["a b:1", "$(echo a):1", "a':1", "*:1"] {
+            assert!(run(text, &at(address)).await.unwrap_err().contains("was not run"));
+        }
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! The crash points of a report: which were reached, and what each did.
 
 use super::{Facts, Judged};
+use crate::private::UNDECIDED;
 use crate::point::Point;
 use crate::sweep::Sweep;
 use crate::trial::Trial;
@@ -46,7 +47,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
         report.availability.faults.push(row(point, told, doubt.as_ref()));
         let named = |ReasonDetail { code, message }| ReasonDetail {
             code,
-            message: format!("The crash point {point} is undecided. {message}"),
+            message: format!("The crash point {point}{UNDECIDED}{message}"),
         };
         report
             .reason_details

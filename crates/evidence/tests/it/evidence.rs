@@ -66,7 +66,7 @@ fn a_bundle_of_a_run_has_everything_and_is_verified() {
 fn a_password_given_as_client_property_is_nowhere_in_a_bundle() {
     for redaction in [Redaction::default(), all()] {
         let (_dir, source) = support::run_source();
-        let made = bundle(source, &EvidenceOptions { redaction, anomaly: None }, None).unwrap();
+        let made = bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None).unwrap();
         let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
         let mut removed = 0;
         for name in open.names() {
@@ -100,7 +100,7 @@ fn redaction_takes_every_original_out_and_keeps_the_verdict() {
     let (_dir, source) = support::run_source();
     let plain = bundle(source, &EvidenceOptions::default(), None).unwrap();
     let (_dir, source) = support::run_source();
-    let made = bundle(source, &EvidenceOptions { redaction: all(), anomaly: None }, None).unwrap();
+    let made = bundle(source, &EvidenceOptions { redaction: all(), ..EvidenceOptions::default() }, None).unwrap();
     assert_eq!(made.manifest.outcome, plain.manifest.outcome);
     assert_eq!(made.manifest.redacted, ["values", "hosts", "keys"]);
     verified(&made.bytes, "x.zip");
@@ -134,7 +134,7 @@ fn what_a_stored_report_quotes_is_not_in_redacted_evidence() {
     });
     std::fs::write(dir.path().join(id.to_string()).join("report.json"), report.to_string())
         .unwrap();
-    let wanted = EvidenceOptions { redaction: all(), anomaly: None };
+    let wanted = EvidenceOptions { redaction: all(), ..EvidenceOptions::default() };
     let (page, _) = report_page(Source::run(&store, &id).unwrap(), &wanted, None).unwrap();
     assert!(!page.contains(quote));
 }
@@ -150,7 +150,7 @@ fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
         let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
         for redaction in [Redaction::default(), all()] {
             let source = Source::history(&path).unwrap();
-            let made = bundle(source, &EvidenceOptions { redaction, anomaly: None }, None)
+            let made = bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None)
                 .unwrap_or_else(|e| panic!("{name}: {e}"));
             assert_eq!(made.manifest.outcome, expected, "{name}");
             assert_eq!(fates(&made.report), fates(&report), "{name}");
@@ -170,7 +170,7 @@ fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
 fn the_hosts_of_clients_are_redacted_and_still_tell_their_clocks_apart() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let path = root.join("../../histories/commit-regression/own-commit-on-several-hosts.jsonl");
-    let options = EvidenceOptions { redaction: all(), anomaly: None };
+    let options = EvidenceOptions { redaction: all(), ..EvidenceOptions::default() };
     let made = bundle(Source::history(&path).unwrap(), &options, None).unwrap();
     let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
     let text = String::from_utf8(open.history().unwrap().to_vec()).unwrap();

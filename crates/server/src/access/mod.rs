@@ -84,6 +84,8 @@ pub(crate) struct Caller {
     pub(crate) role: Option<Role>,
     /// The one run that a share link shows, `<name>/<time>`.
     pub(crate) only: Option<String>,
+    /// Whether an application's command line and output are kept from it.
+    pub(crate) is_restricted: bool,
     /// The id of the token that grants this; `None` if no token is required.
     pub(crate) token: Option<String>,
     /// Its address.
@@ -211,6 +213,7 @@ impl AppState {
         let nobody = Caller {
             role: None,
             only: None,
+            is_restricted: false,
             token: None,
             address,
             by_header: false,
@@ -219,6 +222,7 @@ impl AppState {
         let bearer = |token: TokenInfo| Caller {
             role: Some(token.role),
             token: Some(token.id().to_owned()),
+            is_restricted: token.run.is_some() && !token.include_application,
             only: token.run,
             ..nobody.clone()
         };

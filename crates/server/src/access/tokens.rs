@@ -61,6 +61,9 @@ pub struct TokenInfo {
     /// The one run that it shows, `<name>/<time>`, where it is a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
+    /// Whether a link also shows an application's command line and output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_application: bool,
     /// When it expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<DateTime<Utc>>,
@@ -172,10 +175,12 @@ impl Tokens {
         run: &str,
         maker: Option<&str>,
         expires: DateTime<Utc>,
+        include_application: bool,
     ) -> Result<NewToken, TokenError> {
         let mut made = new("", Role::Read);
         made.info.name = format!("link-{}", &made.info.id()[..12]);
         made.info.run = Some(run.to_owned());
+        made.info.include_application = include_application;
         made.info.expires = Some(expires);
         made.info.maker = maker.map(str::to_owned);
         let mut passing = self.passing.lock();
@@ -276,6 +281,7 @@ fn new(name: &str, role: Role) -> NewToken {
         role,
         created: Utc::now(),
         run: None,
+        include_application: false,
         expires: None,
         maker: None,
         sha256: hash(&secret),
@@ -352,13 +358,13 @@ mod tests {
         let tokens = Tokens::open(dir.path()).unwrap();
         let later = Utc::now() + chrono::TimeDelta::hours(1);
         let maker = tokens.create("ci", Role::Run).unwrap();
-        let link = tokens.share("a/t", Some(maker.info.id()), later).unwrap();
+        let link = tokens.share("a/t", Some(maker.info.id()), later, false).unwrap();
         let found = tokens.find(&link.secret).unwrap();
         assert_eq!((found.run.as_deref(), found.role), (Some("a/t"), Role::Read));
         tokens.revoke("ci").unwrap();
         tokens.create("ci", Role::Run).unwrap();
         assert!(tokens.find(&link.secret).is_none() && tokens.with_id(maker.info.id()).is_none());
-        let over = tokens.share("a/t", None, Utc::now()).unwrap();
+        let over = tokens.share("a/t", None, Utc::now(), false).unwrap();
         assert!(tokens.find(&over.secret).is_none());
     }
 
@@ -368,7 +374,7 @@ mod tests {
         let tokens = Tokens::open(dir.path()).unwrap();
         let own = tokens.passing();
         let later = Utc::now() + chrono::TimeDelta::hours(1);
-        let link = tokens.share("a/t", Some(own.info.id()), later).unwrap();
+        let link = tokens.share("a/t", Some(own.info.id()), later, false).unwrap();
         assert!(tokens.find(&own.secret).is_some() && tokens.find(&link.secret).is_some());
         assert!(!tokens.any());
         let next = Tokens::open(dir.path()).unwrap();

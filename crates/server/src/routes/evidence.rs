@@ -4,13 +4,15 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
 use crate::judge::{Scratch, Task};
-use crate::routes::params::{InRun, QueryParams, given};
+use crate::routes::params::{InSharedRun, QueryParams, given};
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use perjury_checker::Report;
-use perjury_evidence::{Redaction, bundle_name};
+use perjury_effects::private;
+use perjury_evidence::{OpenedBundle, Redaction, bundle_name};
+use perjury_history::{Header, jsonl};
 use perjury_render::{self as render, Origin};
 use perjury_store::RunDir;
 use schemars::JsonSchema;
@@ -27,6 +29,16 @@ pub(crate) struct EvidenceQuery {
     anomaly: Option<String>,
     /// What to redact, separated by commas: values, hosts, keys.
     redact: Option<String>,
+    /// Whether to include an application's command line and output, which may hold secrets.
+    include_application: Option<bool>,
+}
+
+/// Whether an export includes an application's command line and output.
+fn includes(caller: &Caller, asked: Option<bool>) -> Result<bool, ApiError> {
+    match asked {
+        Some(true) if caller.is_restricted => Err(ApiError::withheld()),
+        _ => Ok(asked == Some(true)),
+    }
 }
 
 /// Creates one file of evidence, and returns its name and its bytes.
@@ -49,6 +61,9 @@ async fn made(
     let mut args = vec![OsStr::new("evidence"), OsStr::new(&redact), OsStr::new("--store")];
     args.push(root.as_os_str());
     args.extend(anomaly.iter().chain(&out).map(OsStr::new));
+    if includes(caller, query.include_application)? {
+        args.extend(["--include-application", "--yes"].map(OsStr::new));
+    }
     // The name of a run may begin as an option does.
     args.extend(["--", &id].map(OsStr::new));
     let hint = "The run's page lists its anomalies.";
@@ -70,7 +85,7 @@ fn broken(error: std::io::Error) -> ApiError {
 pub(crate) async fn evidence(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, .. }: InSharedRun,
     QueryParams(query): QueryParams<EvidenceQuery>,
 ) -> Result<Response, ApiError> {
     let (name, bytes) = made(&state, &caller, &run, query, None).await?;
@@ -83,7 +98,7 @@ pub(crate) async fn evidence(
 pub(crate) async fn report(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, .. }: InSharedRun,
     QueryParams(query): QueryParams<EvidenceQuery>,
 ) -> Result<Response, ApiError> {
     let (_, bytes) = made(&state, &caller, &run, query, Some("report.html")).await?;
@@ -103,12 +118,16 @@ fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response {
     response
 }
 
-/// The tracker that the ticket is for.
+/// The tracker that the ticket is for, and what the ticket hides.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct TicketQuery {
     /// `github` (the default, also for GitLab and Gitea) or `jira`.
     flavor: Option<String>,
+    /// What to redact, separated by commas: values, hosts, keys.
+    redact: Option<String>,
+    /// Whether to include an application's command line and output, which may hold secrets.
+    include_application: Option<bool>,
 }
 
 /// The report as a ticket.
@@ -128,7 +147,7 @@ pub(crate) struct Ticket {
 pub(crate) async fn ticket(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, .. }: InSharedRun,
     QueryParams(query): QueryParams<TicketQuery>,
 ) -> Result<Json<Ticket>, ApiError> {
     drawn(&state, &caller, &run, query).await.map(Json)
@@ -141,7 +160,7 @@ pub(crate) async fn ticket(
 pub(crate) async fn markdown(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, .. }: InSharedRun,
     QueryParams(query): QueryParams<TicketQuery>,
 ) -> Result<String, ApiError> {
     Ok(drawn(&state, &caller, &run, query).await?.text)
@@ -161,6 +180,23 @@ async fn drawn(
             return Err(ApiError::bad_request(message, "flavor is github or jira."));
         }
     };
+    let TicketQuery { redact, include_application, .. } = query;
+    let (mut checked, mut header) = match given(redact) {
+        None => stored(state, caller, run).await?,
+        redact => redacted(state, caller, run, EvidenceQuery { anomaly: None, redact, include_application }).await?,
+    };
+    if !includes(caller, include_application)? {
+        private::report(&mut checked);
+        private::header(&mut header);
+    }
+    let id = run.id().to_string();
+    let attachment = bundle_name(&id, &checked);
+    let origin = Origin { run: Some(id), bundle: Some(attachment.clone()), ..Origin::of(&header) };
+    let text = draw(&checked, &origin);
+    Ok(Ticket { title: render::title(&checked), text, attachment })
+}
+
+async fn stored(state: &AppState, caller: &Caller, run: &RunDir) -> Result<(Report, Header), ApiError> {
     let (store, id) = (Arc::clone(&state.store), run.id().clone());
     let loaded = tokio::task::spawn_blocking(move || store.load(&id)).await??;
     let report = loaded.report.and_then(|report| serde_json::from_value::<Report>(report).ok());
@@ -170,10 +206,16 @@ async fn drawn(
         None => state.judge.report(caller, &state.store, run).await?,
     };
     let header = loaded.header.and_then(|header| serde_json::from_value(header).ok());
-    let header = header.unwrap_or_default();
-    let id = run.id().to_string();
-    let attachment = bundle_name(&id, &report);
-    let origin = Origin { run: Some(id), bundle: Some(attachment.clone()), ..Origin::of(&header) };
-    let text = draw(&report, &origin);
-    Ok(Ticket { title: render::title(&report), text, attachment })
+    Ok((report, header.unwrap_or_default()))
+}
+
+/// The report and the header from the run's bundle, so that a ticket has the pseudonyms of its attachment.
+async fn redacted(state: &AppState, caller: &Caller, run: &RunDir, query: EvidenceQuery) -> Result<(Report, Header), ApiError> {
+    let (name, bytes) = made(state, caller, run, query, None).await?;
+    let read = move || -> Result<_, Box<dyn std::error::Error + Send + Sync>> {
+        let bundle = OpenedBundle::open(bytes, &name)?;
+        let header = jsonl::read_header(bundle.history()?.as_slice(), &name, &jsonl::ReadOptions::default())?;
+        Ok((serde_json::from_slice(&bundle.content("report.json")?)?, header))
+    };
+    tokio::task::spawn_blocking(read).await?.map_err(|error| ApiError::internal(error.to_string()))
 }

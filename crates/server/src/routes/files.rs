@@ -1,8 +1,9 @@
 //! Downloads of a run's files.
 
+use crate::AppState;
 use crate::error::ApiError;
-use crate::routes::params::{At, InRun};
-use axum::extract::Request;
+use crate::routes::params::{At, InSharedRun};
+use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use tower::ServiceExt;
@@ -12,7 +13,8 @@ use tower_http::services::ServeFile;
 #[utoipa::path(get, path = "/runs/{name}/{time}/files/{*path}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), ("path", description = "the file, as the run lists it")),
     responses((status = 200, description = "the file", content_type = "application/octet-stream")))]
 pub(crate) async fn file(
-    InRun(run): InRun,
+    State(state): State<AppState>,
+    InSharedRun { run, is_withheld }: InSharedRun,
     place: At<(String, String, String)>,
     request: Request,
 ) -> Result<Response, ApiError> {
@@ -23,8 +25,16 @@ pub(crate) async fn file(
             "The run's details list its files.",
         ));
     };
-    let served = ServeFile::new(on_disk).oneshot(request).await;
-    let mut response = served.into_response();
+    let mut response = match (is_withheld, path.as_str()) {
+        (false, _) => ServeFile::new(on_disk).oneshot(request).await.into_response(),
+        (true, "history.jsonl") => {
+            let mut text = Vec::new();
+            perjury_history::jsonl::write(&state.histories.withheld(&run).await?, &mut text)
+                .map_err(|error| ApiError::internal(error.to_string()))?;
+            text.into_response()
+        }
+        (true, _) => return Err(ApiError::withheld()),
+    };
     let name = path.rsplit('/').next().unwrap_or("file");
     // Nothing that a broker wrote may be opened as a page of this server.
     let mime = match name.rsplit('.').next() {

@@ -3,7 +3,7 @@
 use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
-use crate::routes::params::{Body, InRun, QueryParams, given};
+use crate::routes::params::{Body, InSharedRun, QueryParams, given};
 use axum::extract::State;
 use axum::{Extension, Json};
 use chrono::Utc;
@@ -60,7 +60,7 @@ pub(crate) struct RunFindings {
 pub(crate) async fn of_run(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, .. }: InSharedRun,
 ) -> Result<Json<RunFindings>, ApiError> {
     let report = state.judge.report(&caller, &state.store, &run).await?;
     Ok(Json(RunFindings { findings: report.findings }))

@@ -3,7 +3,7 @@
 use crate::AppState;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
-use crate::routes::params::{InRun, QueryParams, commas, given};
+use crate::routes::params::{InRun, InSharedRun, QueryParams, commas, given};
 use axum::Json;
 use axum::extract::State;
 use perjury_history::{Kind, Process};
@@ -78,17 +78,21 @@ enum Shown {
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn operations(
     State(state): State<AppState>,
-    InRun(run): InRun,
+    InSharedRun { run, is_withheld }: InSharedRun,
     QueryParams(query): QueryParams<OperationsQuery>,
 ) -> Result<Json<OperationsAnswer>, ApiError> {
-    if let Some(indices) = given(query.index.clone()) {
+    if let Some(indices) = given(query.index.clone()).filter(|_| !is_withheld) {
         let (dir, wanted) = (run.clone(), indices);
         let kept = tokio::task::spawn_blocking(move || kept(&dir, &wanted)).await??;
         if let Some(answer) = kept {
             return Ok(Json(answer));
         }
     }
-    let windows = state.histories.windows(&run).await?;
+    let windows = if is_withheld {
+        Windows::Whole(state.histories.withheld(&run).await?.into())
+    } else {
+        state.histories.windows(&run).await?
+    };
     let answer = tokio::task::spawn_blocking(move || match given(query.index.clone()) {
         Some(indices) => by_index(&windows, &indices),
         None => by_search(&windows, query),

@@ -1,21 +1,46 @@
 //! Parses paths and queries; the response says what is malformed.
 
 use crate::AppState;
+use crate::access::Caller;
 use crate::error::ApiError;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
+use perjury_effects::Application;
 use perjury_store::{RunDir, RunId};
 use serde::de::DeserializeOwned;
 
 /// The run that the first two parts of the path name; refused before any handler when it could lead elsewhere or is not
-/// there.
+/// there, or when a part of it is withheld from the caller. A handler that can leave that part out takes [`InSharedRun`].
 pub(crate) struct InRun(pub(crate) RunDir);
 
 impl FromRequestParts<AppState> for InRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<InRun, ApiError> {
+        let InSharedRun { run, is_withheld } = InSharedRun::from_request_parts(parts, state).await?;
+        if is_withheld { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
+    }
+}
+
+/// The same for any caller who may see the run.
+pub(crate) struct InSharedRun {
+    pub(crate) run: RunDir,
+    /// Whether it is an application's, whose command line and output the answer must leave out.
+    pub(crate) is_withheld: bool,
+}
+
+/// Whether a run tested an application. An upload has no plan, and a run that has not begun has no history.
+fn is_of_application(run: &RunDir) -> bool {
+    let plan = std::fs::read(run.plan_path()).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let header = run.header().ok().flatten();
+    header.iter().chain(&plan).any(|fields| !fields[Application::FIELD].is_null())
+}
+
+impl FromRequestParts<AppState> for InSharedRun {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<Self, ApiError> {
         let params =
             axum::extract::RawPathParams::from_request_parts(parts, state).await.map_err(|e| {
                 ApiError::bad_request(e.body_text(), "Take the id from the list of runs.")
@@ -28,7 +53,9 @@ impl FromRequestParts<AppState> for InRun {
                 .unwrap_or_default()
         };
         let id = RunId::new(of("name"), of("time"))?;
-        Ok(InRun(state.store.run_dir(&id)?))
+        let run = state.store.run_dir(&id)?;
+        let is_restricted = parts.extensions.get::<Caller>().is_none_or(|caller| caller.is_restricted);
+        Ok(InSharedRun { is_withheld: is_restricted && is_of_application(&run), run })
     }
 }
 

@@ -4,16 +4,17 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
-use crate::routes::params::{InRun, QueryParams};
+use crate::routes::params::{InRun, InSharedRun, QueryParams};
 use crate::routes::upload::JudgedRun;
 use axum::extract::State;
 use axum::{Extension, Json};
 use perjury_checker::Report;
+use perjury_effects::private;
 use perjury_store::{FileEntry, RunDir, RunStatus, RunSummary};
 use perjury_view::timeline::{Timeline, timeline as build};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
 const POINTS_DEFAULT: usize = 5000;
@@ -44,7 +45,7 @@ pub(crate) struct Detail {
     responses((status = 200, description = "the run", body = Detail)))]
 pub(crate) async fn detail(
     State(state): State<AppState>,
-    InRun(run): InRun,
+    InSharedRun { run, is_withheld }: InSharedRun,
 ) -> Result<Json<Detail>, ApiError> {
     let store = Arc::clone(&state.store);
     let loaded = tokio::task::spawn_blocking(move || store.load(run.id())).await??;
@@ -56,7 +57,7 @@ pub(crate) async fn detail(
             None
         }
     });
-    Ok(Json(Detail {
+    let detail = Detail {
         files: loaded.dir.files(),
         nodes: loaded.dir.nodes(),
         pinned: loaded.dir.is_pinned(),
@@ -65,7 +66,22 @@ pub(crate) async fn detail(
         report,
         plan: loaded.plan.and_then(object),
         header: loaded.header.and_then(object),
-    }))
+    };
+    Ok(Json(if is_withheld { detail.withheld() } else { detail }))
+}
+
+impl Detail {
+    /// Without an application's command line and output.
+    fn withheld(mut self) -> Detail {
+        self.report.iter_mut().for_each(private::report);
+        let mut plan = self.plan.map(Value::Object);
+        plan.iter_mut().for_each(private::plan);
+        let mut header = self.header.and_then(|fields| serde_json::from_value(fields.into()).ok());
+        header.iter_mut().for_each(private::header);
+        self.files.retain(|file| file.path == "history.jsonl");
+        self.summary.problem = None;
+        Detail { plan: plan.and_then(object), header: object(json!(header)), nodes: Vec::new(), ..self }
+    }
 }
 
 fn object(value: Value) -> Option<Map<String, Value>> {

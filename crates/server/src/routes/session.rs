@@ -151,12 +151,15 @@ fn with_cookie(state: &AppState, mut response: Response, session: &str, seconds:
     response
 }
 
-/// How long a link is valid.
+/// How long a link is valid, and what it shows.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Share {
     /// Hours, 1 to 2,160.
     hours: u32,
+    /// Whether it also shows an application's command line and output, which may hold secrets.
+    #[serde(default)]
+    include_application: bool,
 }
 
 /// A link that shows one run.
@@ -236,7 +239,7 @@ pub(crate) async fn share(
         ));
     }
     let expires = Utc::now() + TimeDelta::hours(i64::from(share.hours));
-    let link = state.tokens.share(&run.id().to_string(), caller.token.as_deref(), expires)?;
+    let link = state.tokens.share(&run.id().to_string(), caller.token.as_deref(), expires, share.include_application)?;
     Ok(Json(SharedLink { url: format!("/share/{}", link.secret), expires: format_time(expires) }))
 }
 

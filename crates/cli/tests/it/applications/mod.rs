@@ -3,6 +3,7 @@
 
 mod consumer;
 mod examples;
+mod private;
 mod sweeps;
 
 use crate::support::{alone, binary, ended, ended_within, stderr, stdout, turn};

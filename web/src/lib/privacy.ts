@@ -1,0 +1,26 @@
+// What leaves with a run: one choice, which every export and share link of its page obeys.
+
+import { signal } from "@preact/signals";
+import type { Params } from "../api/client";
+
+export interface Privacy {
+  /** What is replaced by pseudonyms. */
+  redact: string[];
+  /** Whether an application's command line and output are included. */
+  application: boolean;
+}
+
+/** By run, since a reader agrees only to what that run's preview showed. */
+const chosen = signal<Record<string, Privacy>>({});
+
+export const privacyOf = (id: string): Privacy => chosen.value[id] ?? { redact: [], application: false };
+
+export function choose(id: string, change: Partial<Privacy>): void {
+  chosen.value = { ...chosen.value, [id]: { ...privacyOf(id), ...change } };
+}
+
+/** The choice as the parameters of an export. */
+export function privacyParams(id: string): Params {
+  const { redact, application } = privacyOf(id);
+  return { redact: redact.join() || null, include_application: application ? "true" : null };
+}
