@@ -169,7 +169,8 @@ impl<'a> Reader<'a> {
 
 impl Oddities {
     fn note(&mut self, finder: &Ids, ids: &[i64], effect: &[u8]) {
-        let example = || inherited().mask(&String::from_utf8_lossy(effect)).chars().take(200).collect();
+        let example =
+            || inherited().mask(&String::from_utf8_lossy(effect)).chars().take(200).collect();
         if ids.is_empty() {
             self.without_id.get_or_insert_with(example);
         } else if !finder.are_clear(ids) {

@@ -75,7 +75,9 @@ pub(crate) fn to_include(lines: &[String]) -> Result<()> {
     eprintln!("  {}", perjury_render::inert(&lines.join("\n  ")));
     let question = "The evidence would hold the command line and the output above.";
     if !std::io::stdin().is_terminal() {
-        return Err(usage(format!("{question}\nNothing was written. Give --yes if others may read them.")));
+        return Err(usage(format!(
+            "{question}\nNothing was written. Give --yes if others may read them."
+        )));
     }
     ask(question)
 }

@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 use perjury_campaign::EXAMPLE_PLANS;
 use perjury_checker::{Options, glossary};
 use perjury_general::linearizable::ModelName;
-use perjury_history::{Acks, Claim, FaultKind, Format, IsolationLevel};
+use perjury_history::{Acks, Claim, FaultType, FileFormat, IsolationLevel};
 use perjury_run::{DRIVERS, NAMED_RUNS, NamedRun, Workload};
 use perjury_sim::Defect;
 use perjury_testbed::Bug;
@@ -76,8 +76,8 @@ fn the_names_that_options_take_stay() {
         ("cluster", DRIVERS.into()),
         ("defect", Defect::ALL.map(Defect::as_str).into()),
         ("example-plan", EXAMPLE_PLANS.iter().map(|plan| plan.name).collect()),
-        ("fault", FaultKind::BREAKING.map(FaultKind::as_str).into()),
-        ("format", Format::ALL.map(Format::as_str).into()),
+        ("fault", FaultType::BREAKING.iter().map(|fault| fault.as_str()).collect()),
+        ("format", FileFormat::ALL.iter().map(|format| format.as_str()).collect()),
         ("model", ModelName::ALL.map(ModelName::as_str).into()),
         ("named-plan", NAMED_RUNS.map(|run| run.name).into()),
         ("shape", Shape::ALL.map(|(name, _)| name).into()),
@@ -94,8 +94,8 @@ fn the_names_that_options_take_stay() {
         ("consistency-model", name) => checks("--consistency-model", name),
         ("contract", name) => checks("--contract", name),
         ("defect", name) => parses::<Defect>(name),
-        ("fault", name) => parses::<FaultKind>(name),
-        ("format", name) => parses::<Format>(name),
+        ("fault", name) => parses::<perjury_worker::plan::Action>(name),
+        ("format", name) => parses::<FileFormat>(name),
         ("isolation-level", name) => parses::<IsolationLevel>(name),
         ("key-dist", name) => parses::<KeyDist>(name),
         ("model", name) => checks("--model", name),

@@ -4,7 +4,7 @@ use crate::exit::usage;
 use anyhow::Result;
 use perjury_checker::Options;
 use perjury_effects::Promise;
-use perjury_history::formats::{Column, FileRole, Format, Id, Pattern, Reading, TimeUnit};
+use perjury_history::formats::{Column, FileFormat, FileRole, Id, Pattern, Reading, TimeUnit};
 use perjury_history::printed::Sides;
 use perjury_history::{Claim, History};
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use std::path::PathBuf;
 pub(crate) struct ReadingArgs {
     /// Format of the input [default: recognised by its content].
     #[arg(long)]
-    format: Option<Format>,
+    format: Option<FileFormat>,
     /// Layout of lines that show records: kcat's placeholders, such as '%t %p %o %s', or a regular expression. Repeatable.
     ///
     /// Its groups are named topic, partition, offset, key, value, value_size and id.
@@ -39,7 +39,7 @@ pub(crate) struct ReadingArgs {
 impl ReadingArgs {
     /// How to read for a check with these options.
     pub(crate) fn reading(&self, options: &Options) -> Reading {
-        let mut reading = Reading::from(self.format);
+        let mut reading = Reading::in_format(self.format);
         reading.patterns.clone_from(&self.pattern);
         reading.columns.clone_from(&self.column);
         reading.roles.clone_from(&self.role);

@@ -36,7 +36,13 @@ impl EventBus {
     /// A bus without subscribers that stamps events with `clock`.
     #[must_use]
     pub fn new(clock: Clock) -> Self {
-        Self { shared: Arc::new(Shared { clock, subscribers: Mutex::new(Vec::new()), own_topics: OnceLock::new() }) }
+        Self {
+            shared: Arc::new(Shared {
+                clock,
+                subscribers: Mutex::new(Vec::new()),
+                own_topics: OnceLock::new(),
+            }),
+        }
     }
 
     /// From now on, only Kafka's internal topics and those with this prefix are observed or named. Only the first call counts.

@@ -1,6 +1,6 @@
 //! The settings of faults and their observed effects.
 
-pub use perjury_history::{FaultDomain, FaultKind};
+pub use perjury_history::{FaultDomain, FaultType as FaultKind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -209,7 +209,15 @@ impl LogCapture {
     pub fn new(node: NodeId, dir: PathBuf, events: EventBus) -> Self {
         let limiter = Limiter::new(Instant::now());
         let limiter = Arc::new(Mutex::new(limiter));
-        Self { reader: None, masks_environment: false, node, dir, ring: Arc::default(), events, limiter }
+        Self {
+            reader: None,
+            masks_environment: false,
+            node,
+            dir,
+            ring: Arc::default(),
+            events,
+            limiter,
+        }
     }
 
     /// Also reports the facts that this reader finds.

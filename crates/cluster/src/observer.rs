@@ -27,7 +27,13 @@ impl SharedView {
     }
 
     /// Takes in what a node answered.
-    pub(crate) fn observe(&self, events: &EventBus, at_ns: u64, node: NodeId, mut metadata: ClusterMetadata) {
+    pub(crate) fn observe(
+        &self,
+        events: &EventBus,
+        at_ns: u64,
+        node: NodeId,
+        mut metadata: ClusterMetadata,
+    ) {
         if let Some(own) = events.own_topics() {
             own.narrow(&mut metadata);
         }

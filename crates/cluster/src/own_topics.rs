@@ -50,7 +50,8 @@ impl OwnTopics {
             let word = piece.trim_end_matches(|c| !is_of_name(c));
             // A partition's number, the suffix of a folder or a full stop may follow the name.
             let ends = word.rmatch_indices(['-', '.']).map(|(at, _)| at);
-            let end = [word.len()].into_iter().chain(ends).find(|end| others.contains(&word[..*end]));
+            let end =
+                [word.len()].into_iter().chain(ends).find(|end| others.contains(&word[..*end]));
             match end.filter(|_| !word.starts_with(&self.prefix)) {
                 Some(end) => masked.extend(["other-topic", &piece[end..]]),
                 None => masked.push_str(piece),
@@ -69,10 +70,13 @@ mod tests {
         let own = OwnTopics::new("perjury-queue-1a");
         own.others.lock().extend(["pay.roll", "perjury"].map(String::from));
         assert_eq!(
-            own.mask("Set(pay.roll-3, perjury-queue-1a-0) in /d/pay.roll-3.9f-delete of pay.roll. é"),
+            own.mask(
+                "Set(pay.roll-3, perjury-queue-1a-0) in /d/pay.roll-3.9f-delete of pay.roll. é"
+            ),
             "Set(other-topic-3, perjury-queue-1a-0) in /d/other-topic-3.9f-delete of other-topic. é"
         );
-        let discarded = |topic: &str| Observation::TopicDiscarded { topic: topic.into(), line: String::new() };
+        let discarded =
+            |topic: &str| Observation::TopicDiscarded { topic: topic.into(), line: String::new() };
         assert!(own.admits(&discarded("perjury-queue-1a-out")) && !own.admits(&discarded("new")));
     }
 }

@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn what_is_chosen_for_faults_supports_them() {
-        for fault in FaultKind::BREAKING {
+        for &fault in FaultKind::BREAKING {
             for root in [true, false] {
                 let placement = Placement::for_faults(&[fault], root);
                 assert_eq!(placement.supports(fault, true), Ok(()), "{fault}");
@@ -99,7 +99,7 @@ mod tests {
     #[test]
     fn the_host_refuses_what_it_cannot_do_and_says_what_to_do() {
         let host = Placement::default();
-        for fault in FaultKind::BREAKING {
+        for &fault in FaultKind::BREAKING {
             let refused = host.supports(fault, true);
             let possible = matches!(fault.domain(), FaultDomain::Process | FaultDomain::Files);
             assert_eq!(refused.is_ok(), possible, "{fault}");

@@ -21,7 +21,7 @@ const TRIAL_MIB: u32 = 16;
 #[must_use]
 pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
     let machine = Machine::tried(nodes);
-    FaultKind::BREAKING.into_iter().map(|fault| (fault, machine.allows(fault))).collect()
+    FaultKind::BREAKING.iter().copied().map(|fault| (fault, machine.allows(fault))).collect()
 }
 
 /// Whether each fault can be injected with the placement that suits it best. Nodes that bypass the proxy can be
@@ -30,7 +30,7 @@ pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>
 pub fn privileges_anywhere(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
     let machine = Machine::tried(nodes);
     let judged = |fault| (fault, machine.allows_nodes(fault, nodes.peer_links));
-    FaultKind::BREAKING.into_iter().map(judged).collect()
+    FaultKind::BREAKING.iter().copied().map(judged).collect()
 }
 
 /// Whether each fault can be injected into the cluster of this driver, if its nodes are placed for it.
@@ -57,7 +57,7 @@ pub fn external_faults(
     let of_nodes = of_nodes.into_iter().map(|fault| (fault, supports(fault)));
     // The proxy needs nothing of the cluster or of this machine.
     let of_proxy =
-        FaultKind::BREAKING.into_iter().filter(|fault| fault.domain() == FaultDomain::Frames);
+        FaultKind::BREAKING.iter().copied().filter(|fault| fault.domain() == FaultDomain::Frames);
     of_nodes.chain(of_proxy.map(|fault| (fault, Ok(())))).collect()
 }
 

@@ -62,7 +62,8 @@ impl Scratch {
         }
         let link = Path::new("/tmp").join(random_name("link"));
         self.undo_log.note(UndoAction::File { path: link.clone() }, None)?;
-        let failed = about("TMPDIR needs quoting in a shell, and /tmp takes no link to it".to_owned());
+        let failed =
+            about("TMPDIR needs quoting in a shell, and /tmp takes no link to it".to_owned());
         std::os::unix::fs::symlink(path, &link).map_err(failed)?;
         Ok(link)
     }

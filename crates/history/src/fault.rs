@@ -1,5 +1,6 @@
 //! The kinds of faults and their possible effects on a cluster.
 
+pub use crate::closed::FaultKind;
 use crate::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -7,7 +8,8 @@ use std::fmt;
 /// A kind of fault, or an action that heals one. Plans and histories refer to it by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "&'static str", try_from = "String")]
-pub enum FaultKind {
+#[non_exhaustive]
+pub enum FaultType {
     /// Starts the process of a stopped node.
     Start,
     /// SIGTERM, then SIGKILL if the process does not exit in time.
@@ -94,9 +96,9 @@ pub enum FaultDomain {
     Clock,
 }
 
-impl FaultKind {
+impl FaultType {
     /// All disruptive kinds that can be injected into a cluster.
-    pub const BREAKING: [Self; 27] = [
+    pub const BREAKING: &[Self] = &[
         Self::Stop,
         Self::Kill,
         Self::Pause,
@@ -278,13 +280,13 @@ impl FaultKind {
     }
 }
 
-impl fmt::Display for FaultKind {
+impl fmt::Display for FaultType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
-impl std::str::FromStr for FaultKind {
+impl std::str::FromStr for FaultType {
     type Err = String;
 
     /// Reads the name of a fault that a plan can ask for, or one of the usual words `one-way` and `power-loss`.
@@ -294,7 +296,7 @@ impl std::str::FromStr for FaultKind {
             "power-loss" => return Ok(Self::LoseTail),
             _ => {}
         }
-        let all = || Self::BREAKING.into_iter().chain(Self::COMPOSED);
+        let all = || Self::BREAKING.iter().copied().chain(Self::COMPOSED);
         all().find(|kind| kind.as_str() == name).ok_or_else(|| {
             let planned = Maintenance::ALL.iter().map(|one| one.as_str());
             let names: Vec<_> = all().map(Self::as_str).chain(planned).collect();
@@ -303,13 +305,13 @@ impl std::str::FromStr for FaultKind {
     }
 }
 
-impl From<FaultKind> for &'static str {
-    fn from(kind: FaultKind) -> Self {
+impl From<FaultType> for &'static str {
+    fn from(kind: FaultType) -> Self {
         kind.as_str()
     }
 }
 
-impl TryFrom<String> for FaultKind {
+impl TryFrom<String> for FaultType {
     type Error = String;
 
     fn try_from(name: String) -> Result<Self, String> {
@@ -324,14 +326,14 @@ const LEAVES_DATA: &str = "\
     nodes one partition partitions pause primaries primary process processes random restart resume ring \
     rolling slow split start stop stress";
 
-/// Whether a fault with this name can destroy data that a node had written ([`FaultKind::takes_data`]).
+/// Whether a fault with this name can destroy data that a node had written ([`FaultType::takes_data`]).
 ///
 /// For another tool's fault only the name is known. It counts as safe for data if it affects the network or a clock, or if
 /// every word of the name is known to be harmless, as in `broker-kill` or `slow-disk`. Any other fault may have destroyed
 /// data.
 #[must_use]
 pub fn may_take_data(name: &str) -> bool {
-    if let Ok(kind) = name.parse::<FaultKind>() {
+    if let Ok(kind) = name.parse::<FaultType>() {
         return kind.takes_data();
     }
     if Maintenance::named(name).is_some() {
@@ -352,16 +354,16 @@ mod tests {
 
     #[test]
     fn names_are_read_back_and_unknown_ones_are_told_what_exists() {
-        for kind in FaultKind::BREAKING.into_iter().chain(FaultKind::COMPOSED) {
+        for kind in FaultType::BREAKING.iter().copied().chain(FaultType::COMPOSED) {
             assert_eq!(kind.as_str().parse(), Ok(kind));
             assert_eq!(serde_json::to_value(kind).unwrap(), kind.as_str());
-            assert_eq!(serde_json::from_value::<FaultKind>(kind.as_str().into()).unwrap(), kind);
+            assert_eq!(serde_json::from_value::<FaultType>(kind.as_str().into()).unwrap(), kind);
         }
-        let complaint = "earthquake".parse::<FaultKind>().unwrap_err();
+        let complaint = "earthquake".parse::<FaultType>().unwrap_err();
         for name in ["kill,", "isolate-leader", "clock-skew", "none"] {
             assert_eq!(complaint.matches(name).count(), 1, "{complaint}");
         }
-        assert!("start".parse::<FaultKind>().is_err(), "a start breaks nothing");
+        assert!("start".parse::<FaultType>().is_err(), "a start breaks nothing");
     }
 
     #[test]

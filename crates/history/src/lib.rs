@@ -33,6 +33,7 @@ pub mod schema;
 pub mod wellformed;
 pub mod wire;
 
+mod closed;
 mod deprecated;
 mod errors;
 mod event_json;
@@ -56,8 +57,8 @@ pub use event::{
     Event, F, Kind, Mop, OpError, Payload, PolledKey, Process, Record, RecordMeta, Scalar,
 };
 pub use extras::ExtraCache;
-pub use fault::{FaultDomain, FaultKind, may_take_data};
-pub use formats::Format;
+pub use fault::{FaultDomain, FaultKind, FaultType, may_take_data};
+pub use formats::{FileFormat, Format};
 pub use header::{FORMAT, Header, PROCESSES, SHRUNK_FROM};
 pub use intern::{KeyId, ValueId};
 pub use jsonl::ReadOptions;

@@ -31,7 +31,7 @@ pub enum Note {
 /// A step of a fault.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FaultNote {
-    /// The action, which is the row's function. In native histories it is a [`crate::FaultKind`].
+    /// The action, which is the row's function. In native histories it is a [`crate::FaultType`].
     #[serde(skip)]
     pub f: String,
     /// The fault's number in the run, from 0.
@@ -197,18 +197,48 @@ pub enum FinalReads {
     },
 }
 
-/// An observation of the cluster.
+/// An observation of the cluster, of a kind that [`Observation`] has.
+pub type ClusterNote = Observed<Observation>;
+
+/// An observation of the cluster. A kind that [`Observation`] lacks is a variant of another enum, which serde writes in the same way:
+/// with the row's function as its name, and with named fields.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ClusterNote {
+pub struct Observed<Seen> {
     /// When it was observed; the row's own time is when it was recorded.
     pub at: Option<u64>,
     /// The node that it is about.
     pub node: Option<i32>,
     /// What was seen.
-    pub seen: Observation,
+    pub seen: Seen,
 }
 
-/// The kinds of cluster observations. The variant's name is the row's function.
+impl<Seen: DeserializeOwned> Observed<Seen> {
+    /// Parses the function and the value of a cluster row; `None` if it is of another kind.
+    #[must_use]
+    pub fn of_row(f: &str, value: &Value) -> Option<Self> {
+        let seen = tagged(f, value)?;
+        Some(Observed {
+            at: value.get("at").and_then(fit),
+            node: value.get("node").and_then(fit),
+            seen,
+        })
+    }
+}
+
+impl<Seen: Serialize> Observed<Seen> {
+    /// Converts it to a row's process, function and value.
+    #[must_use]
+    pub fn into_row(self) -> (Process, String, Value) {
+        let (f, mut value) = untagged(json!(self.seen));
+        if let Some(fields) = value.as_object_mut() {
+            fields.extend(self.at.map(|at| ("at".to_owned(), json!(at))));
+            fields.extend(self.node.map(|node| ("node".to_owned(), json!(node))));
+        }
+        (Process::Cluster, f, value)
+    }
+}
+
+/// The kinds of cluster observations. The variant's name is the row's function. It never gains a variant: see [`Observed`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Observation {
@@ -473,11 +503,7 @@ impl Note {
                 .or_else(|| without_reason(f))
                 .map(Note::Run)
                 .or_else(|| Some(Note::Fault(FaultNote { f: f.into(), ..fit(value)? }))),
-            Process::Cluster => {
-                let seen = tagged(f, value)?;
-                let (at, node) = (value.get("at").and_then(fit), value.get("node").and_then(fit));
-                Some(Note::Cluster(ClusterNote { at, node, seen }))
-            }
+            Process::Cluster => Observed::of_row(f, value).map(Note::Cluster),
         }
     }
 
@@ -490,14 +516,7 @@ impl Note {
                 let (f, value) = untagged(json!(run));
                 (Process::Nemesis, f, value)
             }
-            Note::Cluster(ClusterNote { at, node, seen }) => {
-                let (f, mut value) = untagged(json!(seen));
-                if let Some(fields) = value.as_object_mut() {
-                    fields.extend(at.map(|at| ("at".to_owned(), json!(at))));
-                    fields.extend(node.map(|node| ("node".to_owned(), json!(node))));
-                }
-                (Process::Cluster, f, value)
-            }
+            Note::Cluster(note) => note.into_row(),
         }
     }
 }

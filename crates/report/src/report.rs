@@ -390,11 +390,12 @@ pub struct Confidence {
     /// The interval of the chance that an acknowledged write is lost, 0 to 1, at 95 % with faults as trials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share_lost: Option<[f64; 2]>,
-    /// Upper bound of the chance to lose a write at 95 % confidence, if writes were independent; present with `per_kill`.
+    /// Upper bound of the chance to lose a write at 95 % confidence, if writes were independent. Absent if a record is lost or
+    /// undetermined, and with fewer than four records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_write: Option<f64>,
     /// Upper bound of the chance that a leader kill loses writes at 95 % confidence. Absent if a record is lost or undetermined, and
-    /// with fewer than 30 leader kills.
+    /// without a leader kill. `statement` gives it from 30 kills on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_kill: Option<f64>,
     /// The same in one or two sentences, without the last full stop.

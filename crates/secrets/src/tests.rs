@@ -119,13 +119,20 @@ fn an_api_key_of_kafkas_protocol_is_no_secret_and_one_of_a_service_is() {
 
 #[test]
 fn values_of_the_environment_are_masked_whatever_their_names_and_can_be_put_back() {
-    let all = [("A", "made-up"), ("B", "made-up-2"), ("CI", "true"), ("MY_TOKEN", "a\"cd"), ("PEM", "line one\nline two")];
+    let all = [
+        ("A", "made-up"),
+        ("B", "made-up-2"),
+        ("CI", "true"),
+        ("MY_TOKEN", "a\"cd"),
+        ("PEM", "line one\nline two"),
+    ];
     let environment = Environment::new(all.map(|(name, value)| (name.into(), value.into())));
     let text = "true -pmade-up-2 password=made-up a\"cd";
     let masked = environment.mask(text);
     assert_eq!(masked, "true -p[removed: $B] password=[removed: $A] [removed: $MY_TOKEN]");
     assert_eq!(Secrets::new().text(&masked), masked);
-    let value_of = |name: &str| all.iter().find(|one| one.0 == name).map(|one| one.1.into()).ok_or(());
+    let value_of =
+        |name: &str| all.iter().find(|one| one.0 == name).map(|one| one.1.into()).ok_or(());
     assert_eq!(unmask(&masked, value_of).as_deref(), Ok(text));
     assert_eq!(unmask("[removed: $C]", value_of), Err(()));
     assert_eq!(environment.mask(r#"line two, "a\"cd""#), r#"[removed], "[removed]""#);

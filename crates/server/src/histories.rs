@@ -87,7 +87,8 @@ impl Histories {
     /// The history of an application without its command line and output.
     pub(crate) async fn withheld(&self, run: &RunDir) -> Result<History, LoadError> {
         let whole = self.get(run).await?;
-        let without = tokio::task::spawn_blocking(move || perjury_effects::private::history(&whole));
+        let without =
+            tokio::task::spawn_blocking(move || perjury_effects::private::history(&whole));
         without.await.map_err(|error| LoadError::Broken(error.to_string()))
     }
 

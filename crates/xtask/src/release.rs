@@ -33,6 +33,8 @@ target = ["leader"]
 [keep]
 days = 36500
 "#;
+const AUDIT: &str =
+    "audit --workload queue --time-limit 30s --rate 40 --concurrency 4 --partitions 2";
 const UPLOAD: &str = "histories/duplicate/retried-batch.jsonl";
 
 /// What to keep.
@@ -64,10 +66,14 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     fill_store(scratch)?;
     step(&mut perjury(scratch, "evidence store/invalid/latest --out evidence.zip"))?;
     step(&mut perjury(scratch, "convert store/invalid/latest invalid.parquet"))?;
+    let card = fs::File::create(scratch.join("scorecard.json"))?;
+    code(perjury(scratch, "audit --show --output json").stdout(card))?;
     pack(scratch, "store", scratch)?;
     pack(&root(), "histories", scratch)?;
     fs::create_dir(&folder)?;
-    for file in ["store.tar.gz", "histories.tar.gz", "evidence.zip", "invalid.parquet"] {
+    for file in
+        ["store.tar.gz", "histories.tar.gz", "evidence.zip", "invalid.parquet", "scorecard.json"]
+    {
         fs::copy(scratch.join(file), folder.join(file))?;
     }
     println!("added {}", folder.display());
@@ -94,6 +100,8 @@ fn fill_store(scratch: &Path) -> Result<()> {
     fs::write(scratch.join("plan.toml"), CAMPAIGN)?;
     let exit = code(&mut perjury(scratch, "campaign run plan.toml"))?;
     ensure!(matches!(exit, 0 | 2), "the campaign ended with exit code {exit}");
+    let exit = code(&mut perjury(scratch, AUDIT))?;
+    ensure!(matches!(exit, 0 | 2), "the audit ended with exit code {exit}");
     let calibrate = "calibrate --bugs duplicate-on-retry --workloads queue --seeds 1 --clean 1";
     step(&mut perjury(scratch, calibrate))?;
     use_server(scratch)?;

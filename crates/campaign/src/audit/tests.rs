@@ -1,6 +1,6 @@
 use super::*;
 use crate::campaign_store::{Campaign, CampaignState};
-use perjury_history::{FaultKind, Maintenance};
+use perjury_history::{FaultType, Maintenance};
 use perjury_run::{Author, Clusters, Promise};
 use std::collections::BTreeSet;
 
@@ -18,11 +18,11 @@ fn begun(settings: &str, seed: u64) -> Result<(Audit, RunPlan), String> {
 /// A cluster on which nothing needs root.
 fn survey() -> Survey {
     let kinds = [
-        FaultKind::Kill,
-        FaultKind::Pause,
-        FaultKind::DropResponse,
-        FaultKind::ForgeResponse,
-        FaultKind::BitFlip,
+        FaultType::Kill,
+        FaultType::Pause,
+        FaultType::DropResponse,
+        FaultType::ForgeResponse,
+        FaultType::BitFlip,
     ];
     Survey {
         version: "1".into(),
@@ -96,7 +96,7 @@ fn an_audit_spends_its_time_on_all_workloads_and_on_strikes_that_differ() {
                 plan.worker
                     .nemesis
                     .iter()
-                    .all(|f| *f != FaultKind::ForgeResponse && *f != FaultKind::BitFlip)
+                    .all(|f| *f != FaultType::ForgeResponse && *f != FaultType::BitFlip)
             );
         }
         let later: Vec<Strike> = audit.rounds[8..]
@@ -128,13 +128,13 @@ fn the_runs_follow_from_the_seed_and_not_from_the_bug() {
 
 #[test]
 fn a_cluster_of_somebody_else_gets_only_what_its_survey_allows() {
-    let only_proxy = Survey { possible: vec![FaultKind::DropResponse.into()], ..survey() };
+    let only_proxy = Survey { possible: vec![FaultType::DropResponse.into()], ..survey() };
     let (_, plans) = played("bootstrap_server = 'localhost:1'", 1, &only_proxy, |_, _| ());
     assert!(plans[0].survey && plans[0].worker.schedule.is_empty());
     assert!(
         plans[1..]
             .iter()
-            .all(|plan| plan.worker.nemesis == [FaultKind::DropResponse]
+            .all(|plan| plan.worker.nemesis == [FaultType::DropResponse]
                 && plan.worker.rate <= 800.0)
     );
 }

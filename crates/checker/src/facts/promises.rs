@@ -12,7 +12,7 @@
 //! destroy stored data (power loss, a lost or damaged disk) are another matter: with a single in-sync replica
 //! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
 //! if all replicas were hit at once (Kafka design, replication). Each fault kind declares whether it destroys data
-//! ([`perjury_history::FaultKind::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
+//! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
 
 use super::excuse::Excuse;
 use super::in_force::InForce;

@@ -112,7 +112,7 @@ pub(crate) fn state(fates: &Fates, leader_kills: u64, clusters: &[Cluster]) -> O
     if fates.undetermined == fates.acknowledged {
         return None;
     }
-    let is_bounded = fates.lost + fates.undetermined == 0 && leader_kills >= TRIALS_MIN;
+    let is_bounded = fates.lost + fates.undetermined == 0;
     let mut confidence = Confidence {
         acknowledged: fates.acknowledged,
         leader_kills,
@@ -120,12 +120,12 @@ pub(crate) fn state(fates: &Fates, leader_kills: u64, clusters: &[Cluster]) -> O
         faults: clusters.len() as u64,
         faults_that_lost: clusters.iter().filter(|c| c.lost > 0).count() as u64,
         share_lost: share_lost(clusters),
-        per_write: is_bounded.then(|| bound(fates.acknowledged)),
-        per_kill: is_bounded.then(|| bound(leader_kills)),
+        per_write: (is_bounded && fates.acknowledged > 3).then(|| bound(fates.acknowledged)),
+        per_kill: (is_bounded && leader_kills > 0).then(|| bound(leader_kills)),
         statement: String::new(),
     };
     let kills = words::counted(leader_kills, "leader kill", "leader kills");
-    confidence.statement = match confidence.per_kill {
+    confidence.statement = match confidence.per_kill.filter(|_| leader_kills >= TRIALS_MIN) {
         _ if fates.lost > 0 => of_losses(&confidence, fates.undetermined == 0),
         Some(chance) => format!(
             "No loss in {kills}. At 95 % confidence, at most {:.1} % of leader kills lose a record",
@@ -183,7 +183,9 @@ mod tests {
         let enough = "No loss in 60 leader kills. At 95 % confidence, at most 5.0 % of leader kills lose a record";
         assert_eq!(stated(fates(24_113, 0, 0), 60), Some((Some(0.05), enough.into())));
         let few = "No loss in 5 leader kills. That is too few to rule out a rare bug; 300 would bound it at 1 %";
-        assert_eq!(stated(fates(24_113, 0, 0), 5), Some((None, few.into())));
+        assert_eq!(stated(fates(24_113, 0, 0), 5), Some((Some(0.6), few.into())));
+        let unbroken = state(&fates(300, 0, 0), 0, &[]).unwrap();
+        assert_eq!((unbroken.per_write, unbroken.per_kill), (Some(0.01), None));
         assert_eq!(stated(fates(24_113, 0, 1), 60).unwrap().0, None);
         assert_eq!(stated(fates(24_113, 1, 0), 60).unwrap().0, None);
         assert_eq!(stated(fates(0, 0, 9), 60), None);

@@ -3,7 +3,7 @@
 use crate::names;
 use crate::report::{Goal, Report};
 use crate::words;
-use perjury_history::FaultKind;
+use perjury_history::FaultType;
 use perjury_history::note::RunNote;
 use perjury_history::{History, Note};
 
@@ -20,7 +20,7 @@ pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
         .availability
         .faults
         .iter()
-        .filter(|fault| fault.f == FaultKind::Kill.as_str())
+        .filter(|fault| fault.f == FaultType::Kill.as_str())
         .collect();
     let mut goals = Vec::new();
     if let Some(most) = formation_ms {

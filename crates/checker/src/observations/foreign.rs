@@ -2,7 +2,7 @@
 
 use super::Op;
 use super::values::{named, normal};
-use perjury_history::{FaultKind, Maintenance};
+use perjury_history::{FaultType, Maintenance};
 use serde_json::Value;
 
 /// What a fault does to the nodes that it hits.
@@ -57,10 +57,10 @@ const OF_ALL: [&str; 6] =
 impl Effect {
     /// That of a fault in Perjury's form, whose `stop` stops a node.
     pub(super) fn of_own(name: &str) -> Self {
-        match name.parse::<FaultKind>() {
+        match name.parse::<FaultType>() {
             Ok(kind) if kind.takes_data() => Effect::TakesData,
             Ok(kind) if kind.takes_down() => Effect::TakesDown,
-            Ok(FaultKind::ClockSkew) => Effect::MovesClocks,
+            Ok(FaultType::ClockSkew) => Effect::MovesClocks,
             Ok(_) => Effect::Disturbs,
             Err(_) => match Maintenance::named(name) {
                 Some(Maintenance::Upgrade) => Effect::TakesDown,
@@ -73,7 +73,7 @@ impl Effect {
     /// That of a row of another nemesis, whose `stop` ends a fault.
     fn of_foreign(name: &str) -> Self {
         let name = normal(name);
-        let is_own = || FaultKind::BREAKING.iter().any(|kind| normal(kind.as_str()) == name);
+        let is_own = || FaultType::BREAKING.iter().any(|kind| normal(kind.as_str()) == name);
         let is_composed = || matches!(&*name, "rollingrestart" | "isolateleader");
         let own = || (is_own() || is_composed()).then_some(Effect::Disturbs);
         named(&NAMES, &name).or_else(own).unwrap_or(Effect::Opaque)

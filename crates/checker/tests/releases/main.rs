@@ -3,6 +3,7 @@
 
 mod v0_1;
 mod v0_2;
+mod v0_3;
 
 /// Compiles only while every public item of every release is there, with its signature.
 #[expect(warnings, reason = "generated code that is never run")]

@@ -60,7 +60,11 @@ impl EvidenceArgs {
         if self.include_application && !self.yes {
             crate::consent::to_include(&source.private().map_err(mended)?)?;
         }
-        let wanted = EvidenceOptions { anomaly: self.anomaly.clone(), redaction: self.redact, include_application: self.include_application };
+        let wanted = EvidenceOptions {
+            anomaly: self.anomaly.clone(),
+            redaction: self.redact,
+            include_application: self.include_application,
+        };
         let key = self.sign.as_deref().map(key).transpose()?;
         Ok((source, wanted, key))
     }

@@ -206,7 +206,9 @@ pub(super) fn accept(
     unmasked.validate().map_err(usage)?;
     consent::agreed(std::iter::once(&*plan), clusters, &named, consent == Consent::Given)?;
     for name in variables {
-        eprintln!("note    the plan was stored without the value of ${name}, and takes the one that it has now");
+        eprintln!(
+            "note    the plan was stored without the value of ${name}, and takes the one that it has now"
+        );
     }
     *plan = unmasked;
     Ok(())

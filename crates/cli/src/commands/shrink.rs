@@ -5,7 +5,7 @@ use crate::exit::usage;
 use crate::output;
 use anyhow::{Context, Result};
 use perjury_checker::{Options, Progress, Shrunk, check as judge, shrink};
-use perjury_history::formats::Format;
+use perjury_history::formats::{FileFormat, Reading};
 use perjury_history::{History, jsonl};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub(crate) struct Args {
     output: Form,
     /// Format of the input [default: recognised by its content].
     #[arg(long)]
-    format: Option<Format>,
+    format: Option<FileFormat>,
     #[command(flatten)]
     check_config: CheckConfigArgs,
 }
@@ -46,7 +46,8 @@ const QUIET_FOR: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let check_config = args.check_config.check_config([])?;
-    let (mut history, path) = check::read(std::slice::from_ref(&args.path), args.format)?;
+    let (mut history, path) =
+        check::read(std::slice::from_ref(&args.path), Reading::in_format(args.format))?;
     check::note_options(&history.header);
     let options = check_config.options_for(&history.header);
     // The small history shows its anomaly under these options.

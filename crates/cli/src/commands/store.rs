@@ -108,7 +108,12 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
         (app.at, app.random_kills) = (args.at.clone(), None);
     }
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
-    run::accept(&mut plan, args.binary.as_deref(), &clusters, run::Consent::of(args.yes, args.dry_run))?;
+    run::accept(
+        &mut plan,
+        args.binary.as_deref(),
+        &clusters,
+        run::Consent::of(args.yes, args.dry_run),
+    )?;
     if args.dry_run {
         return run::show(&plan);
     }

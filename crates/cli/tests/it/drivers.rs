@@ -154,7 +154,9 @@ fn a_running_cluster_is_attached_to_and_left_as_it_was() {
     let theirs = NewTopic { name, partitions: 2, replication_factor: 1, configs: [].into() };
     let is_created = (0..600).any(|_| {
         std::thread::sleep(Duration::from_millis(100));
-        runtime.block_on(KafkaProbe::new(limit).create_topic(&foreign.address, &theirs, limit)).is_ok()
+        runtime
+            .block_on(KafkaProbe::new(limit).create_topic(&foreign.address, &theirs, limit))
+            .is_ok()
     });
     let (report, history) = attached(store.path(), &foreign, &["-b", &foreign.address]);
     assert!(is_created && !history.contains("payroll"), "other people's topics are not recorded");

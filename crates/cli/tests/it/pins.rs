@@ -180,8 +180,20 @@ fn the_json_of_commands_stays() {
     printed(folder, "evidence lost --out evidence.zip");
     printed(folder, "generate --operations 50 --defect lose-acked --out made --truth truth");
     let campaign = printed(folder, "campaign run first-look --detach");
+    fs::write(folder.join("sent.txt"), "1\n2\n3\n").unwrap();
+    fs::write(folder.join("received.txt"), "1\n1\n3\n").unwrap();
+    // An application's run and an audit print what is printed of stored ones, and take far longer.
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/0.3.0/store.tar.gz");
+    let mut tar = std::process::Command::new("tar");
+    tar.args(["--one-top-level=old", "--no-same-owner", "-xzf"]).arg(stored).current_dir(folder);
+    assert!(ended(&mut tar).status.success());
     let mut lines = BTreeSet::new();
     for (name, line) in [
+        ("app", "check old/store/application/20261229T141113.713Z --output json"),
+        ("app --dry-run", "app --dry-run --seed 1 --run true --input a --effects topic:b"),
+        ("audit", "audit --show --store old/store --output json"),
+        ("check --sent", "check --sent sent.txt --received received.txt --output json"),
+        ("run", "check old/store/valid/20261229T140954.548Z --output json"),
         ("calibrate", "calibrate --bugs none --clean 0 --output json"),
         ("campaign run --dry-run", "campaign run first-look --dry-run"),
         ("campaign show", &format!("campaign show {}", campaign.trim())),

@@ -54,7 +54,7 @@ fn releases(archive: &str) -> Vec<Release> {
         Release { folder, copy }
     };
     let folders = entries(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases"));
-    assert!(folders.len() >= 2, "{folders:?}");
+    assert!(folders.len() >= 3, "{folders:?}");
     folders.into_iter().map(unpack).collect()
 }
 
@@ -88,6 +88,15 @@ impl Release {
         assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(0), ""), "{args:?}");
         stdout(&output)
     }
+}
+
+/// An audit plans each run after the one before, so its plan file lists none.
+fn is_audit(campaign: &Path) -> bool {
+    name(campaign).starts_with("audit-")
+}
+
+fn runs_of(campaign: &Path) -> usize {
+    json_in(&campaign.join("campaign.json"))["runs"].as_array().unwrap().len()
 }
 
 /// The names of the anomalies that broke a promise.
@@ -156,8 +165,20 @@ fn histories_keep_their_verdicts_and_bundles_verify() {
             }
             assert_eq!(violations(&new), violations(&old), "{history:?}");
         }
-        let verified = perjury(&["verify", text(&release.folder.join("evidence.zip"))]);
-        assert_eq!(verified.status.code(), Some(0), "{}", stdout(&verified));
+        let application = Some(release.folder.join("application.zip")).filter(|zip| zip.exists());
+        for bundle in application.into_iter().chain([release.folder.join("evidence.zip")]) {
+            let verified = perjury(&["verify", text(&bundle)]);
+            assert_eq!(verified.status.code(), Some(0), "{}", stdout(&verified));
+        }
+    }
+}
+
+#[test]
+fn audits_keep_their_scorecards() {
+    // The first two releases had no audits.
+    for release in &releases("store")[2..] {
+        let card = json_of(&["audit", "--show", "-o", "json", "--store", text(&release.store())]);
+        assert!(holds(&card, &json_in(&release.folder.join("scorecard.json"))), "{card:#}");
     }
 }
 
@@ -201,7 +222,7 @@ fn stores_are_served() {
         for campaign in release.campaigns() {
             let shown = get(&format!("campaigns/{}", name(&campaign)));
             assert_eq!(shown["toml"], fs::read_to_string(campaign.join("plan.toml")).unwrap());
-            assert_eq!(shown["counts"]["total"], 2);
+            assert_eq!(shown["counts"]["total"], runs_of(&campaign));
         }
         for calibration in entries(&release.store().join(".calibrations")) {
             let shown = get(&format!("calibrations/{}", name(&calibration)));
@@ -222,7 +243,7 @@ fn plans_are_replayed() {
             let plan = json_of(&["replay", "--dry-run", text(run)]);
             assert!(holds(&plan, &json_in(&run.join("plan.json"))), "{run:?}: {plan}");
         }
-        for campaign in release.campaigns() {
+        for campaign in release.campaigns().into_iter().filter(|campaign| !is_audit(campaign)) {
             let file = campaign.join("plan.toml");
             let plans =
                 json_of(&["campaign", "run", "--dry-run", text(&file), "--store", text(&store)]);

@@ -211,7 +211,8 @@ pub(super) async fn follow(
     let Ok(text) = node.commands.get(Action::Logs) else { return Ok(()) };
     let mut has_warned = false;
     loop {
-        let mut helper = Helper::start(&mut shell(text, &node).map_err(io::Error::other)?, &journal)?;
+        let mut helper =
+            Helper::start(&mut shell(text, &node).map_err(io::Error::other)?, &journal)?;
         capture.pump_both(&mut helper.child).await?;
         let status = helper.child.wait().await?;
         if !status.success() && !std::mem::replace(&mut has_warned, true) {

@@ -222,7 +222,11 @@ async fn killed_in_the_middle_of(faults: &[FaultKind]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn after_sigkill_in_the_middle_of_each_kind_of_fault_a_replay_restores_the_machine() {
     let of = |domains: &[FaultDomain]| -> Vec<FaultKind> {
-        FaultKind::BREAKING.into_iter().filter(|kind| domains.contains(&kind.domain())).collect()
+        FaultKind::BREAKING
+            .iter()
+            .copied()
+            .filter(|kind| domains.contains(&kind.domain()))
+            .collect()
     };
     // Faults that kill or stop a process go three at a time, one per node; the others do not interfere with each other.
     let mut groups: Vec<Vec<FaultKind>> =

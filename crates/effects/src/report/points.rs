@@ -1,8 +1,8 @@
 //! The crash points of a report: which were reached, and what each did.
 
 use super::{Facts, Judged};
-use crate::private::UNDECIDED;
 use crate::point::Point;
+use crate::private::UNDECIDED;
 use crate::sweep::Sweep;
 use crate::trial::Trial;
 use perjury_report::report::{FaultReport, ReasonDetail, Report, Sentence, Verdict};

@@ -5,7 +5,7 @@ use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use perjury_checker::Options;
 use perjury_history::claims::CLAIMS;
 use perjury_history::formats::SOURCE;
-use perjury_history::{Event, Format, Header, Mop, OpError, Payload, Process};
+use perjury_history::{Event, FileFormat, Header, Mop, OpError, Payload, Process};
 use perjury_secrets::Secrets;
 use regex::Regex;
 use serde_json::{Map, Value};
@@ -146,7 +146,7 @@ impl Cleaner {
         }
         // The format that it was converted from implies claims.
         let source = header.other.get(SOURCE).and_then(Value::as_str);
-        if let Some(format) = source.filter(|name| name.parse::<Format>().is_ok()) {
+        if let Some(format) = source.filter(|name| name.parse::<FileFormat>().is_ok()) {
             other.insert(SOURCE.into(), format.into());
         }
         let option = |word: &String| {

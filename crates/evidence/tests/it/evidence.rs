@@ -66,7 +66,9 @@ fn a_bundle_of_a_run_has_everything_and_is_verified() {
 fn a_password_given_as_client_property_is_nowhere_in_a_bundle() {
     for redaction in [Redaction::default(), all()] {
         let (_dir, source) = support::run_source();
-        let made = bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None).unwrap();
+        let made =
+            bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None)
+                .unwrap();
         let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
         let mut removed = 0;
         for name in open.names() {
@@ -100,7 +102,9 @@ fn redaction_takes_every_original_out_and_keeps_the_verdict() {
     let (_dir, source) = support::run_source();
     let plain = bundle(source, &EvidenceOptions::default(), None).unwrap();
     let (_dir, source) = support::run_source();
-    let made = bundle(source, &EvidenceOptions { redaction: all(), ..EvidenceOptions::default() }, None).unwrap();
+    let made =
+        bundle(source, &EvidenceOptions { redaction: all(), ..EvidenceOptions::default() }, None)
+            .unwrap();
     assert_eq!(made.manifest.outcome, plain.manifest.outcome);
     assert_eq!(made.manifest.redacted, ["values", "hosts", "keys"]);
     verified(&made.bytes, "x.zip");
@@ -150,8 +154,9 @@ fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
         let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
         for redaction in [Redaction::default(), all()] {
             let source = Source::history(&path).unwrap();
-            let made = bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None)
-                .unwrap_or_else(|e| panic!("{name}: {e}"));
+            let made =
+                bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None)
+                    .unwrap_or_else(|e| panic!("{name}: {e}"));
             assert_eq!(made.manifest.outcome, expected, "{name}");
             assert_eq!(fates(&made.report), fates(&report), "{name}");
             let found = verify(&made.bytes, "x.zip", None).unwrap();

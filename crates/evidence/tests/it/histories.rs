@@ -43,7 +43,8 @@ fn bundled(ops: &[Op], redaction: &str) -> Bundle {
     let path = dir.path().join("history.jsonl");
     std::fs::write(&path, lines.iter().map(|line| format!("{line}\n")).collect::<String>())
         .unwrap();
-    let wanted = EvidenceOptions { redaction: redaction.parse().unwrap(), ..EvidenceOptions::default() };
+    let wanted =
+        EvidenceOptions { redaction: redaction.parse().unwrap(), ..EvidenceOptions::default() };
     let made = bundle(Source::history(&path).unwrap(), &wanted, None).unwrap();
     let found = verify(&made.bytes, "x.zip", None).unwrap();
     assert!(found.is_verified(), "{found:#?}");
@@ -65,7 +66,10 @@ fn a_recorded_run_of_every_workload_is_redacted_with_the_same_ledger() {
     for name in correct.iter().map(String::as_str).chain(damaged) {
         let [plain, redacted] = ["", "values,hosts,keys"].map(|redaction| {
             let source = Source::history(&root.join(format!("{name}.jsonl.zst"))).unwrap();
-            let wanted = EvidenceOptions { redaction: redaction.parse().unwrap(), ..EvidenceOptions::default() };
+            let wanted = EvidenceOptions {
+                redaction: redaction.parse().unwrap(),
+                ..EvidenceOptions::default()
+            };
             bundle(source, &wanted, None).unwrap_or_else(|e| panic!("{name}: {e}"))
         });
         let [before, after] = [&plain, &redacted].map(|made| made.report.ledger.clone().unwrap());
@@ -147,7 +151,8 @@ fn values_that_look_like_something_else_are_redacted_with_the_same_outcome() {
         "unknown/sent-as-numbers-and-polled-as-text.jsonl",
         "unknown/verifiable-producer-killed-and-run-again.log",
     ] {
-        let wanted = EvidenceOptions { redaction: "values".parse().unwrap(), ..EvidenceOptions::default() };
+        let wanted =
+            EvidenceOptions { redaction: "values".parse().unwrap(), ..EvidenceOptions::default() };
         let made = bundle(Source::history(&root.join(name)).unwrap(), &wanted, None).unwrap();
         assert_ne!(made.manifest.outcome.verdict, "invalid", "{name}");
     }

@@ -14,6 +14,7 @@ pub(crate) mod times;
 mod txn_text;
 mod unnamed;
 
+pub use crate::closed::Format;
 pub use kafka_tools::{Id, Pattern, read_sides};
 pub use read::{Sources, read_any, read_files, read_logs, read_with};
 pub use reading::{BadOption, Column, FileRole, Reading, TimeUnit};
@@ -23,7 +24,8 @@ use crate::jsonl;
 
 /// A history file format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Format {
+#[non_exhaustive]
+pub enum FileFormat {
     /// The native format: a header, then one event per line.
     Jsonl,
     /// Jepsen's `history.edn`: operation maps, one a line or in one vector, tagged or not.
@@ -53,65 +55,68 @@ pub enum Format {
     Parquet,
 }
 
-impl Format {
+impl FileFormat {
     /// All formats.
-    pub const ALL: [Format; 13] = [
-        Format::Jsonl,
-        Format::JepsenEdn,
-        Format::JepsenTxt,
-        Format::ElleJson,
-        Format::PorcupineKv,
-        Format::JepsenLog,
-        Format::EtcdLog,
-        Format::EtcdReport,
-        Format::Intervals,
-        Format::KnossosEdn,
-        Format::TxnText,
-        Format::Verifiable,
-        Format::Parquet,
+    pub const ALL: &[FileFormat] = &[
+        FileFormat::Jsonl,
+        FileFormat::JepsenEdn,
+        FileFormat::JepsenTxt,
+        FileFormat::ElleJson,
+        FileFormat::PorcupineKv,
+        FileFormat::JepsenLog,
+        FileFormat::EtcdLog,
+        FileFormat::EtcdReport,
+        FileFormat::Intervals,
+        FileFormat::KnossosEdn,
+        FileFormat::TxnText,
+        FileFormat::Verifiable,
+        FileFormat::Parquet,
     ];
 
     /// Whether it has operations as any recorder may write them, with times in a unit of its choice.
     fn is_recorded(self) -> bool {
         matches!(
             self,
-            Format::ElleJson | Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn
+            FileFormat::ElleJson
+                | FileFormat::JepsenEdn
+                | FileFormat::PorcupineKv
+                | FileFormat::KnossosEdn
         )
     }
 
     /// Its name in every interface.
     pub fn as_str(self) -> &'static str {
         match self {
-            Format::Jsonl => "jsonl",
-            Format::JepsenEdn => "jepsen-edn",
-            Format::JepsenTxt => "jepsen-txt",
-            Format::ElleJson => "elle-json",
-            Format::PorcupineKv => "porcupine-kv",
-            Format::JepsenLog => "jepsen-log",
-            Format::EtcdLog => "etcd-log",
-            Format::EtcdReport => "etcd-report",
-            Format::Intervals => "intervals",
-            Format::KnossosEdn => "knossos-edn",
-            Format::TxnText => "txn-text",
-            Format::Verifiable => "verifiable",
-            Format::Parquet => "parquet",
+            FileFormat::Jsonl => "jsonl",
+            FileFormat::JepsenEdn => "jepsen-edn",
+            FileFormat::JepsenTxt => "jepsen-txt",
+            FileFormat::ElleJson => "elle-json",
+            FileFormat::PorcupineKv => "porcupine-kv",
+            FileFormat::JepsenLog => "jepsen-log",
+            FileFormat::EtcdLog => "etcd-log",
+            FileFormat::EtcdReport => "etcd-report",
+            FileFormat::Intervals => "intervals",
+            FileFormat::KnossosEdn => "knossos-edn",
+            FileFormat::TxnText => "txn-text",
+            FileFormat::Verifiable => "verifiable",
+            FileFormat::Parquet => "parquet",
         }
     }
 }
 
-impl std::fmt::Display for Format {
+impl std::fmt::Display for FileFormat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.as_str())
     }
 }
 
-impl std::str::FromStr for Format {
+impl std::str::FromStr for FileFormat {
     type Err = String;
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         // elle-cli's EDN is the same as Jepsen's.
         let name = if name == "elle-edn" { "jepsen-edn" } else { name };
-        Format::ALL.into_iter().find(|f| f.as_str() == name).ok_or_else(|| {
-            let names = Format::ALL.map(Format::as_str).join(", ");
+        FileFormat::ALL.iter().copied().find(|f| f.as_str() == name).ok_or_else(|| {
+            let names = Vec::from_iter(FileFormat::ALL.iter().map(|one| one.as_str())).join(", ");
             format!("{name:?} is not a format; there are {names}")
         })
     }
@@ -147,8 +152,13 @@ pub fn candidates() -> &'static [&'static str] {
 
 /// Detects the format from the first bytes of a file or, if they are ambiguous, from its name. `None` if neither identifies it.
 pub fn detect(first: &[u8], name: &str) -> Option<Format> {
+    recognise(first, name).and_then(Format::of)
+}
+
+/// The same among all formats, also those that [`Format`] lacks.
+fn recognise(first: &[u8], name: &str) -> Option<FileFormat> {
     if first.starts_with(b"PAR1") {
-        return Some(Format::Parquet);
+        return Some(FileFormat::Parquet);
     }
     let valid = match std::str::from_utf8(first) {
         Ok(text) => text,
@@ -158,9 +168,9 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         }
         Err(_) if text_log::hole(first).is_some() => {
             // A dump prints binary values as they are.
-            return first.starts_with(b"Dumping ").then_some(Format::Verifiable);
+            return first.starts_with(b"Dumping ").then_some(FileFormat::Verifiable);
         }
-        Err(_) if kafka_tools::is_table(first) => return Some(Format::Verifiable),
+        Err(_) if kafka_tools::is_table(first) => return Some(FileFormat::Verifiable),
         // Logs may quote anything.
         Err(_) => return of_log(&String::from_utf8_lossy(first)),
     };
@@ -171,22 +181,22 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
         // What Python prints of a dictionary is neither JSON nor EDN.
         return None;
     }
-    if (is_json_object(begins) && json_format(begins) == Format::Jsonl)
+    if (is_json_object(begins) && json_format(begins) == FileFormat::Jsonl)
         || (jsonl::is_spread(first) && jsonl::spread::begins_with_header(inside))
     {
-        Some(Format::Jsonl)
+        Some(FileFormat::Jsonl)
     } else if kafka_tools::is_spread(text) {
-        Some(Format::Verifiable)
+        Some(FileFormat::Verifiable)
     } else if let Some(format) = of_log(text) {
         Some(format)
     } else if is_text_row(begins) {
-        Some(Format::JepsenTxt)
+        Some(FileFormat::JepsenTxt)
     } else if begins
         .lines()
         .find(|line| !txn_text::is_comment(line))
         .is_some_and(|line| txn_text::access(line).is_some())
     {
-        Some(Format::TxnText)
+        Some(FileFormat::TxnText)
     } else if is_json_object(inside) {
         Some(json_format(inside))
     } else if inside.starts_with('{')
@@ -194,7 +204,7 @@ pub fn detect(first: &[u8], name: &str) -> Option<Format> {
     {
         Some(edn_format(inside))
     } else if kafka_tools::is_table(first) {
-        Some(Format::Verifiable)
+        Some(FileFormat::Verifiable)
     } else {
         by_name(name)
     }
@@ -223,23 +233,23 @@ fn is_json_object(text: &str) -> bool {
             .is_some_and(|line| line.contains("\":") || line.trim() == "{" || line.contains("\" :"))
 }
 
-fn json_format(text: &str) -> Format {
+fn json_format(text: &str) -> FileFormat {
     let line = first_line(text);
     if line.contains("\"perjury\"") {
-        Format::Jsonl
+        FileFormat::Jsonl
     } else if etcd_report::is_one(text) {
-        Format::EtcdReport
+        FileFormat::EtcdReport
     } else if intervals::is_one(text) {
-        Format::Intervals
+        FileFormat::Intervals
     } else {
-        Format::ElleJson
+        FileFormat::ElleJson
     }
 }
 
-fn edn_format(text: &str) -> Format {
+fn edn_format(text: &str) -> FileFormat {
     let line = first_line(text);
     let kv = [":f :get", ":f :put", ":f :append"].iter().any(|f| line.contains(f));
-    if kv && line.contains(":key ") { Format::PorcupineKv } else { Format::JepsenEdn }
+    if kv && line.contains(":key ") { FileFormat::PorcupineKv } else { FileFormat::JepsenEdn }
 }
 
 /// Whether this begins like a row of `history.txt`. Processes are numbers, keywords or names.
@@ -256,32 +266,36 @@ fn is_type(word: Option<&str>) -> bool {
 }
 
 /// The format of a log, by the first line that says what a client did.
-fn of_log(text: &str) -> Option<Format> {
+fn of_log(text: &str) -> Option<FileFormat> {
     match text.lines().find_map(log_format)? {
-        Format::EtcdLog if text_log::is_of_another_system(text) => Some(Format::JepsenLog),
+        FileFormat::EtcdLog if text_log::is_of_another_system(text) => Some(FileFormat::JepsenLog),
         format => Some(format),
     }
 }
 
 /// The format of a log of which this is a line that says what a client did.
-fn log_format(line: &str) -> Option<Format> {
+fn log_format(line: &str) -> Option<FileFormat> {
     if kafka_tools::is_printed(line) {
-        return Some(Format::Verifiable);
+        return Some(FileFormat::Verifiable);
     }
     let line = &*text_log::as_logged(line);
     let operation = text_log::logged(line).filter(|rest| is_text_row(rest))?;
     let before = &line[..line.len() - operation.len()];
     let dated = before.contains(|c: char| c.is_ascii_digit()) || !before.trim_end().ends_with('-');
-    Some(if dated || before.contains("jepsen.print") { Format::JepsenLog } else { Format::EtcdLog })
+    Some(if dated || before.contains("jepsen.print") {
+        FileFormat::JepsenLog
+    } else {
+        FileFormat::EtcdLog
+    })
 }
 
-fn by_name(name: &str) -> Option<Format> {
+fn by_name(name: &str) -> Option<FileFormat> {
     match name.rsplit('.').next()? {
-        "jsonl" | "ndjson" => Some(Format::Jsonl),
-        "parquet" => Some(Format::Parquet),
-        "edn" => Some(Format::JepsenEdn),
-        "json" => Some(Format::ElleJson),
-        "log" => Some(Format::JepsenLog),
+        "jsonl" | "ndjson" => Some(FileFormat::Jsonl),
+        "parquet" => Some(FileFormat::Parquet),
+        "edn" => Some(FileFormat::JepsenEdn),
+        "json" => Some(FileFormat::ElleJson),
+        "log" => Some(FileFormat::JepsenLog),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 
 use super::accounts::{Counted, short_names};
 use super::times::Fractions;
-use super::{BYTE_ORDER_MARK, Format, Reading, SOURCE, TimeUnit, detect};
+use super::{BYTE_ORDER_MARK, FileFormat, Format, Reading, SOURCE, TimeUnit, recognise};
 use super::{
     arrange, elle_json, etcd_report, intervals, kafka_tools, stated_model, text_log, txn_text,
     unnamed,
@@ -35,7 +35,7 @@ pub fn read_logs(
 /// A history, and what its files were taken for.
 struct Read {
     history: History,
-    format: Format,
+    format: FileFormat,
     time_unit: Option<TimeUnit>,
 }
 
@@ -61,7 +61,7 @@ pub fn read_files(
     if let [(name, source)] = sources
         && let first = source.fill_buf().unwrap_or_default()
         && (reading.named.is_empty()
-            || reading.format.or_else(|| detect(first, "")) == Some(Format::Jsonl)
+            || reading.given_format().or_else(|| recognise(first, "")) == Some(FileFormat::Jsonl)
             || first.starts_with(b";; perjury"))
     {
         return Ok(one(&mut **source, name, reading, options)?.history);
@@ -74,10 +74,10 @@ pub fn read_files(
         [(name, source)] => one(&mut **source, name, reading, options)?,
         sources => several(sources, reading, options)?,
     };
-    if !reading.named.is_empty() && !matches!(format, Format::Verifiable | Format::Jsonl) {
+    if !reading.named.is_empty() && !matches!(format, FileFormat::Verifiable | FileFormat::Jsonl) {
         let account = |(name, file): (&str, &Counted<'_>)| {
             let (lines, is_log) =
-                (file.count(), matches!(format, Format::JepsenLog | Format::EtcdLog));
+                (file.count(), matches!(format, FileFormat::JepsenLog | FileFormat::EtcdLog));
             let lines_used = if is_log {
                 history.len() as u64
             } else {
@@ -111,16 +111,16 @@ fn several(
     if begins.peek().is_some() && begins.all(is_recorded) && !reading.is_of_printed() {
         return clients(sources, reading, options);
     }
-    let mut format = Format::Verifiable;
+    let mut format = FileFormat::Verifiable;
     for (at, (name, source)) in sources.iter_mut().enumerate().filter(|_| !reading.is_of_printed())
     {
         let error = |kind| ReadError { name: (*name).into(), line: 1, column: 1, kind };
         let first = source.fill_buf().map_err(|e| error(ReadErrorKind::Io(e)))?;
-        match detect(first, "") {
-            Some(Format::EtcdReport) if at == 0 => format = Format::EtcdReport,
+        match recognise(first, "") {
+            Some(FileFormat::EtcdReport) if at == 0 => format = FileFormat::EtcdReport,
             Some(own) if own == format => {}
             // Objects of other programs, such as the report of a test that keeps the logs of its clients.
-            Some(Format::ElleJson | Format::JepsenEdn) if !has_operations(first) => {}
+            Some(FileFormat::ElleJson | FileFormat::JepsenEdn) if !has_operations(first) => {}
             Some(format) => return Err(error(ReadErrorKind::NotTogether(format.as_str()))),
             // A client that did nothing but warn.
             None if !first.contains(&0) => {}
@@ -130,9 +130,9 @@ fn several(
             source.consume(BYTE_ORDER_MARK.len());
         }
     }
-    reading.fits(format, sources.first().map_or("", |(name, _)| name))?;
+    reading.applies_to(format, sources.first().map_or("", |(name, _)| name))?;
     let history = match format {
-        Format::EtcdReport => etcd_report::read(sources, options)?,
+        FileFormat::EtcdReport => etcd_report::read(sources, options)?,
         _ => kafka_tools::read(sources, reading, options)?,
     };
     Ok(Read { history, format, time_unit: None })
@@ -140,7 +140,8 @@ fn several(
 
 /// Whether a text holds operations as Jepsen records them.
 fn is_recorded(text: &[u8]) -> bool {
-    matches!(detect(text, ""), Some(Format::ElleJson | Format::JepsenEdn)) && has_operations(text)
+    matches!(recognise(text, ""), Some(FileFormat::ElleJson | FileFormat::JepsenEdn))
+        && has_operations(text)
 }
 
 /// Reads the files of single clients.
@@ -165,7 +166,7 @@ fn clients(
         None => Ok((name, read.history)),
     };
     let clients = all.into_iter().map(alike).collect::<Result<Vec<_>, ReadError>>()?;
-    let kind = ReadErrorKind::NotTogether(Format::ElleJson.as_str());
+    let kind = ReadErrorKind::NotTogether(FileFormat::ElleJson.as_str());
     let history = arrange::together(&clients).ok_or(ReadError {
         name: name.into(),
         line: 1,
@@ -207,21 +208,23 @@ pub fn read_with(
 }
 
 /// The format of a file. What is no history and may show records goes to the reader of printed files, which suggests a pattern.
-fn format_of(first: &[u8], name: &str, reading: &Reading) -> Option<Format> {
-    let by_content = detect(first, "");
-    let format = by_content.or_else(|| detect(first, name));
+fn format_of(first: &[u8], name: &str, reading: &Reading) -> Option<FileFormat> {
+    let by_content = recognise(first, "");
+    let format = by_content.or_else(|| recognise(first, name));
     let is_jepsens = memchr::memmem::find(first, b"jepsen").is_some();
     let is_printed = match by_content {
-        Some(Format::ElleJson) if reading.is_of_printed() => true,
-        Some(Format::ElleJson) => !has_operations(first) && kafka_tools::may_have_records(first),
+        Some(FileFormat::ElleJson) if reading.is_of_printed() => true,
+        Some(FileFormat::ElleJson) => {
+            !has_operations(first) && kafka_tools::may_have_records(first)
+        }
         Some(_) => false,
-        None if format == Some(Format::JepsenLog) => reading.is_of_printed() || !is_jepsens,
+        None if format == Some(FileFormat::JepsenLog) => reading.is_of_printed() || !is_jepsens,
         None => {
             reading.is_of_printed()
                 || (format.is_none() && !first.contains(&0) && kafka_tools::may_have_records(first))
         }
     };
-    if is_printed { Some(Format::Verifiable) } else { format }
+    if is_printed { Some(FileFormat::Verifiable) } else { format }
 }
 
 /// Without a type parameter the readers of all formats are compiled once, and with this crate's optimisation.
@@ -242,11 +245,11 @@ fn one(
     if first.is_empty() {
         return Err(error(ReadErrorKind::Empty));
     }
-    let Some(format) = reading.format.or_else(|| format_of(first, name, reading)) else {
+    let Some(format) = reading.given_format().or_else(|| format_of(first, name, reading)) else {
         return Err(unrecognised(first, name));
     };
-    reading.fits(format, name)?;
-    let preamble = if format == Format::JepsenLog { first.to_vec() } else { Vec::new() };
+    reading.applies_to(format, name)?;
+    let preamble = if format == FileFormat::JepsenLog { first.to_vec() } else { Vec::new() };
     let is_spread = jsonl::is_spread(first);
     if first.starts_with(BYTE_ORDER_MARK) {
         source.consume(BYTE_ORDER_MARK.len());
@@ -261,22 +264,24 @@ fn one(
         Ok(Read { history, format, time_unit })
     };
     let mut history = match format {
-        Format::Jsonl if is_spread => jsonl::spread::read(source, name, options),
-        Format::Jsonl => jsonl::read_on(source, name, reading.threads, options),
-        Format::JepsenEdn | Format::PorcupineKv | Format::KnossosEdn => {
+        FileFormat::Jsonl if is_spread => jsonl::spread::read(source, name, options),
+        FileFormat::Jsonl => jsonl::read_on(source, name, reading.threads, options),
+        FileFormat::JepsenEdn | FileFormat::PorcupineKv | FileFormat::KnossosEdn => {
             return timed(crate::edn::read_numbered(source, name, options)?);
         }
-        Format::ElleJson => return timed(elle_json::read(source, name, options)?),
-        Format::JepsenLog | Format::JepsenTxt | Format::EtcdLog => {
-            text_log::read(source, name, format != Format::JepsenTxt, options)
+        FileFormat::ElleJson => return timed(elle_json::read(source, name, options)?),
+        FileFormat::JepsenLog | FileFormat::JepsenTxt | FileFormat::EtcdLog => {
+            text_log::read(source, name, format != FileFormat::JepsenTxt, options)
         }
-        Format::EtcdReport => etcd_report::read(&mut [(name, source)], options),
-        Format::Intervals => intervals::read(source, name, options),
-        Format::TxnText => txn_text::read(source, name, options),
-        Format::Verifiable => kafka_tools::read(&mut [(name, &mut source)], reading, options),
-        Format::Parquet => Err(error(ReadErrorKind::Parquet("it must be a single file".into()))),
+        FileFormat::EtcdReport => etcd_report::read(&mut [(name, source)], options),
+        FileFormat::Intervals => intervals::read(source, name, options),
+        FileFormat::TxnText => txn_text::read(source, name, options),
+        FileFormat::Verifiable => kafka_tools::read(&mut [(name, &mut source)], reading, options),
+        FileFormat::Parquet => {
+            Err(error(ReadErrorKind::Parquet("it must be a single file".into())))
+        }
     }?;
-    if matches!(format, Format::JepsenTxt | Format::EtcdLog | Format::TxnText) {
+    if matches!(format, FileFormat::JepsenTxt | FileFormat::EtcdLog | FileFormat::TxnText) {
         history.header.other.insert(SOURCE.into(), format.as_str().into());
     }
     stated_model::adopt(&preamble, &mut history.header);
@@ -285,7 +290,7 @@ fn one(
 
 /// Merges the logs of several clients into one order, unless their recorder numbered the rows. Otherwise records the source if
 /// clocks go back, since the native reader accepts that only in imported histories.
-fn recorded((history, numbering): (History, Numbering), format: Format) -> History {
+fn recorded((history, numbering): (History, Numbering), format: FileFormat) -> History {
     let mut history = unnamed::attribute(history);
     if !numbering.is_used()
         && let Some(merged) = arrange::merged(&history)

@@ -183,7 +183,15 @@ async fn drawn(
     let TicketQuery { redact, include_application, .. } = query;
     let (mut checked, mut header) = match given(redact) {
         None => stored(state, caller, run).await?,
-        redact => redacted(state, caller, run, EvidenceQuery { anomaly: None, redact, include_application }).await?,
+        redact => {
+            redacted(
+                state,
+                caller,
+                run,
+                EvidenceQuery { anomaly: None, redact, include_application },
+            )
+            .await?
+        }
     };
     if !includes(caller, include_application)? {
         private::report(&mut checked);
@@ -196,7 +204,11 @@ async fn drawn(
     Ok(Ticket { title: render::title(&checked), text, attachment })
 }
 
-async fn stored(state: &AppState, caller: &Caller, run: &RunDir) -> Result<(Report, Header), ApiError> {
+async fn stored(
+    state: &AppState,
+    caller: &Caller,
+    run: &RunDir,
+) -> Result<(Report, Header), ApiError> {
     let (store, id) = (Arc::clone(&state.store), run.id().clone());
     let loaded = tokio::task::spawn_blocking(move || store.load(&id)).await??;
     let report = loaded.report.and_then(|report| serde_json::from_value::<Report>(report).ok());
@@ -210,11 +222,20 @@ async fn stored(state: &AppState, caller: &Caller, run: &RunDir) -> Result<(Repo
 }
 
 /// The report and the header from the run's bundle, so that a ticket has the pseudonyms of its attachment.
-async fn redacted(state: &AppState, caller: &Caller, run: &RunDir, query: EvidenceQuery) -> Result<(Report, Header), ApiError> {
+async fn redacted(
+    state: &AppState,
+    caller: &Caller,
+    run: &RunDir,
+    query: EvidenceQuery,
+) -> Result<(Report, Header), ApiError> {
     let (name, bytes) = made(state, caller, run, query, None).await?;
     let read = move || -> Result<_, Box<dyn std::error::Error + Send + Sync>> {
         let bundle = OpenedBundle::open(bytes, &name)?;
-        let header = jsonl::read_header(bundle.history()?.as_slice(), &name, &jsonl::ReadOptions::default())?;
+        let header = jsonl::read_header(
+            bundle.history()?.as_slice(),
+            &name,
+            &jsonl::ReadOptions::default(),
+        )?;
         Ok((serde_json::from_slice(&bundle.content("report.json")?)?, header))
     };
     tokio::task::spawn_blocking(read).await?.map_err(|error| ApiError::internal(error.to_string()))

@@ -18,7 +18,8 @@ impl FromRequestParts<AppState> for InRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<InRun, ApiError> {
-        let InSharedRun { run, is_withheld } = InSharedRun::from_request_parts(parts, state).await?;
+        let InSharedRun { run, is_withheld } =
+            InSharedRun::from_request_parts(parts, state).await?;
         if is_withheld { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
     }
 }
@@ -32,7 +33,8 @@ pub(crate) struct InSharedRun {
 
 /// Whether a run tested an application. An upload has no plan, and a run that has not begun has no history.
 fn is_of_application(run: &RunDir) -> bool {
-    let plan = std::fs::read(run.plan_path()).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let plan =
+        std::fs::read(run.plan_path()).ok().and_then(|text| serde_json::from_slice(&text).ok());
     let header = run.header().ok().flatten();
     header.iter().chain(&plan).any(|fields| !fields[Application::FIELD].is_null())
 }
@@ -54,7 +56,8 @@ impl FromRequestParts<AppState> for InSharedRun {
         };
         let id = RunId::new(of("name"), of("time"))?;
         let run = state.store.run_dir(&id)?;
-        let is_restricted = parts.extensions.get::<Caller>().is_none_or(|caller| caller.is_restricted);
+        let is_restricted =
+            parts.extensions.get::<Caller>().is_none_or(|caller| caller.is_restricted);
         Ok(InSharedRun { is_withheld: is_restricted && is_of_application(&run), run })
     }
 }

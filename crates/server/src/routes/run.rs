@@ -80,7 +80,12 @@ impl Detail {
         header.iter_mut().for_each(private::header);
         self.files.retain(|file| file.path == "history.jsonl");
         self.summary.problem = None;
-        Detail { plan: plan.and_then(object), header: object(json!(header)), nodes: Vec::new(), ..self }
+        Detail {
+            plan: plan.and_then(object),
+            header: object(json!(header)),
+            nodes: Vec::new(),
+            ..self
+        }
     }
 }
 

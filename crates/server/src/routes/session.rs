@@ -239,7 +239,12 @@ pub(crate) async fn share(
         ));
     }
     let expires = Utc::now() + TimeDelta::hours(i64::from(share.hours));
-    let link = state.tokens.share(&run.id().to_string(), caller.token.as_deref(), expires, share.include_application)?;
+    let link = state.tokens.share(
+        &run.id().to_string(),
+        caller.token.as_deref(),
+        expires,
+        share.include_application,
+    )?;
     Ok(Json(SharedLink { url: format!("/share/{}", link.secret), expires: format_time(expires) }))
 }
 

@@ -5,7 +5,7 @@ use super::options::{KeyNames, Options};
 use perjury_history::note::{
     ClusterNote, Election, FaultNote, FaultPhase, LeaderChange, Observation, RunPhase, Witness,
 };
-use perjury_history::{Acks, Claims, Configuration, FaultKind, Header, IsolationLevel};
+use perjury_history::{Acks, Claims, Configuration, FaultType, Header, IsolationLevel};
 use rand::Rng;
 use serde_json::json;
 
@@ -95,7 +95,7 @@ impl Simulation<'_> {
     fn fault_event(&mut self, phase: FaultPhase, node: i32, why: Option<&str>) {
         let witness = why.map(|why| Witness { why: Some(why.to_owned()), nodes: None });
         self.rec.observe(FaultNote {
-            f: FaultKind::Kill.as_str().to_owned(),
+            f: FaultType::Kill.as_str().to_owned(),
             fault: self.faults.next as u64,
             phase,
             target: Some("leader".to_owned()),

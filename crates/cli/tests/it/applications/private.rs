@@ -26,7 +26,8 @@ fn is_stored(home: &Path, text: &str) -> bool {
 
 /// A file as text; of a bundle, every member.
 fn text(file: Vec<u8>) -> String {
-    let members = |all: OpenedBundle| all.names().flat_map(|name| all.content(name).unwrap()).collect();
+    let members =
+        |all: OpenedBundle| all.names().flat_map(|name| all.content(name).unwrap()).collect();
     String::from_utf8(OpenedBundle::open(file.clone(), "").map_or(file, members)).unwrap()
 }
 
@@ -41,7 +42,11 @@ fn shared(home: &Path, request: &str) -> String {
     let routes = api["paths"].as_object().unwrap().keys();
     let routes = routes.filter_map(|route| route.strip_prefix("/api/v1/runs/{name}/{time}"));
     let routes = routes.filter(|route| !route.contains('{'));
-    let more = ["/evidence?include_application=true", "/ticket?include_application=true", "/operations?process=nemesis"];
+    let more = [
+        "/evidence?include_application=true",
+        "/ticket?include_application=true",
+        "/operations?process=nemesis",
+    ];
     let files = detail["files"].as_array().unwrap().iter();
     let files = files.map(|file| format!("/files/{}", file["path"].as_str().unwrap()));
     let answer = |route: String| {
@@ -63,14 +68,16 @@ fn exported(home: &Path) -> String {
         all += &said(home, &[], &["verify", file], 0);
         all += &text(fs::read(home.join(file)).unwrap());
     }
-    let ticket = "ticket store/latest --dry-run --tracker gitea --url http://127.0.0.1:9 --project a/b";
+    let ticket =
+        "ticket store/latest --dry-run --tracker gitea --url http://127.0.0.1:9 --project a/b";
     all + &said(home, &[], &Vec::from_iter(ticket.split(' ')), 0)
 }
 
 #[test]
 fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
     let _turn = turn();
-    let seed = std::env::var("PERJURY_SEED").map_or_else(|_| rand::random(), |n| n.parse().unwrap());
+    let seed =
+        std::env::var("PERJURY_SEED").map_or_else(|_| rand::random(), |n| n.parse().unwrap());
     eprintln!("PERJURY_SEED={seed}");
     let rng = &mut StdRng::seed_from_u64(seed);
     for reset_ends_with in [0, 1] {
@@ -81,8 +88,15 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
         let name = format!("V{name}");
         fs::write(home.join("client.properties"), format!("login={filed}\n")).unwrap();
         let mut echo = |secret: &str| {
-            let before = ["", "-p", "--token=", "DB_PASS=", "-u me:", "redis://:", "So. "].choose(rng).unwrap();
-            let mut words = [&format!("{before}{secret}"), &format!("${name}"), inherited, "$(cat client.properties)"];
+            let before = ["", "-p", "--token=", "DB_PASS=", "-u me:", "redis://:", "So. "]
+                .choose(rng)
+                .unwrap();
+            let mut words = [
+                &format!("{before}{secret}"),
+                &format!("${name}"),
+                inherited,
+                "$(cat client.properties)",
+            ];
             words.shuffle(rng);
             format!("echo {} >&2", words.join(" "))
         };
@@ -101,13 +115,16 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
             assert_eq!(sent.lines().find(|line| line.contains(secret)), None, "{secret}");
         }
 
-        let include = ["evidence", "store/latest", "-o", "all.zip", "--include-application", "--yes"];
+        let include =
+            ["evidence", "store/latest", "-o", "all.zip", "--include-application", "--yes"];
         let preview = said(home, &[], &include[..5], 254);
         assert!(!home.join("all.zip").exists());
         said(home, &[], &include, 0);
         let link = shared(home, r#"{"hours":1,"include_application":true}"#);
         for whole in [preview, text(fs::read(home.join("all.zip")).unwrap()), link] {
-            assert!([run, reset, effects, value, filed].iter().all(|secret| whole.contains(*secret)));
+            assert!(
+                [run, reset, effects, value, filed].iter().all(|secret| whole.contains(*secret))
+            );
         }
     }
 }

@@ -126,7 +126,10 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
         said(&["check", "store/latest", "-o", "junit"], 1)
             .contains(r#"name="hold-produce:invoices@1">"#)
     );
-    for options in [&["--redact", "hosts", "-o", "hosts.zip"][..], &["--include-application", "--yes", "-o", "loss.zip"]] {
+    for options in [
+        &["--redact", "hosts", "-o", "hosts.zip"][..],
+        &["--include-application", "--yes", "-o", "loss.zip"],
+    ] {
         said(&[&["evidence", "store/latest"], options].concat(), 0);
         said(&["verify", options[options.len() - 1]], 0);
     }

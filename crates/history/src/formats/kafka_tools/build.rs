@@ -7,7 +7,7 @@ use super::{Act, Logs, Row};
 use crate::columns::{History, HistoryBuilder};
 use crate::config::SubVia;
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, Record, RecordMeta, Scalar};
-use crate::formats::{Format, OPEN, Reading, SOURCE};
+use crate::formats::{FileFormat, OPEN, Reading, SOURCE};
 use crate::header::Header;
 use crate::printed::FILES;
 use rustc_hash::FxHashSet;
@@ -19,7 +19,7 @@ fn header(logs: &Logs, reading: &Reading) -> Header {
     let is_stated = !reading.sub_via.is_empty();
     header.config.sub_via =
         if is_stated { reading.sub_via.clone() } else { vec![SubVia::Subscribe] };
-    header.other.insert(SOURCE.into(), Format::Verifiable.as_str().into());
+    header.other.insert(SOURCE.into(), FileFormat::Verifiable.as_str().into());
     if !logs.open.is_empty() {
         header.other.insert(OPEN.into(), json!(logs.open));
     }
