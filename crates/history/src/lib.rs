@@ -42,6 +42,7 @@ mod formation;
 mod forms;
 mod lines;
 mod numbering;
+mod observed;
 mod read_error;
 mod replica;
 mod weight;

@@ -42,7 +42,8 @@ fn with_values(arg: Arg) -> Arg {
     let composed = [FaultKind::KillAll, FaultKind::RollingRestart, FaultKind::IsolateLeader];
     let faults = || {
         FaultKind::BREAKING
-            .into_iter()
+            .iter()
+            .copied()
             .chain(composed)
             .map(FaultKind::as_str)
             .chain(perjury_history::Maintenance::ALL.iter().map(|one| one.as_str()))
