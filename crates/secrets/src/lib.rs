@@ -212,8 +212,11 @@ impl Secrets {
             }
         }
         for shape in SHAPES.iter() {
-            if shape.is_match(&out) {
-                out = Cow::Owned(shape.replace_all(&out, blank).into_owned());
+            if shape.is_match(&out)
+                && let clean = shape.replace_all(&out, blank).into_owned()
+                && clean != out
+            {
+                out = Cow::Owned(clean);
             }
         }
         out

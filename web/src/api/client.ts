@@ -190,7 +190,8 @@ const server: RunSource = {
   log: (id, params, signal) => ask("GET /api/v1/runs/{name}/{time}/log", { of: at(id), params, signal }),
   nodeLog: (id, params, signal) => ask("GET /api/v1/runs/{name}/{time}/logs", { of: at(id), params, signal }),
   glossary: (signal) => ask("GET /api/v1/glossary", { signal }),
-  ticket: (id, flavor, hidden) => ask("GET /api/v1/runs/{name}/{time}/ticket", { of: at(id), params: { flavor, ...hidden } }),
+  ticket: (id, flavor, hidden) =>
+    ask("GET /api/v1/runs/{name}/{time}/ticket", { of: at(id), params: { flavor, ...hidden } }),
 };
 
 /** The most points that a server returns for a timeline; with more operations, it samples them. */
@@ -239,7 +240,8 @@ export const service = {
   evidence: (id: string, what: "evidence" | "report.html", params: Params, signal: AbortSignal) =>
     file(`GET /api/v1/runs/{name}/{time}/${what}`, { of: at(id), params, signal }),
   replay: (id: string) => ask("POST /api/v1/runs/{name}/{time}/replay", { of: at(id) }),
-  share: (id: string, hours: number, include_application: boolean) => ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_application } }),
+  share: (id: string, hours: number, include_application: boolean) =>
+    ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_application } }),
   links: (id: string, signal?: AbortSignal) => ask("GET /api/v1/runs/{name}/{time}/share", { of: at(id), signal }),
   unshare: (id: string, link: string) =>
     ask("DELETE /api/v1/runs/{name}/{time}/share/{link}", { of: [...at(id), link] }),

@@ -19,7 +19,9 @@ interface Props {
 
 export function Download({ what, params = {}, primary = false, children }: Props) {
   const { id } = useRun();
-  const made = useAction(async (signal) => save(await service.evidence(id, what, { ...params, ...privacyParams(id) }, signal)));
+  const made = useAction(async (signal) =>
+    save(await service.evidence(id, what, { ...params, ...privacyParams(id) }, signal)),
+  );
   return (
     <>
       <button type="button" class={primary ? "button primary" : "button"} aria-busy={made.busy} onClick={made.run}>

@@ -30,7 +30,9 @@ export function PrivacyChoice(): JSX.Element {
               </label>
             ))}
           </fieldset>
-          {redact.length > 0 && <p class="quiet">A link would show the run without pseudonyms, so send the evidence.</p>}
+          {redact.length > 0 && (
+            <p class="quiet">A link would show the run without pseudonyms, so send the evidence.</p>
+          )}
           {isApplication && <Application />}
         </div>
       )}

@@ -38,7 +38,11 @@ export function Actions() {
       {!alone && report && <PrivacyChoice />}
       {report === null && detail.summary.status !== "running" && may("run") && <Judge />}
       {detail.plan !== null && may("run") && <Again />}
-      {may("admin") ? <Share key={`${id} ${privacyOf(id).application}`} /> : <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>}
+      {may("admin") ? (
+        <Share key={`${id} ${privacyOf(id).application}`} />
+      ) : (
+        <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>
+      )}
     </div>
   );
 }
@@ -187,12 +191,12 @@ function Evidence() {
           The report as one file (HTML)
         </Download>
       </div>
-        {open && (
-          <label>
-            <input type="checkbox" checked={only} onChange={() => setOnly(!only)} /> only {open.name}, case{" "}
-            {open.example + 1}
-          </label>
-        )}
+      {open && (
+        <label>
+          <input type="checkbox" checked={only} onChange={() => setOnly(!only)} /> only {open.name}, case{" "}
+          {open.example + 1}
+        </label>
+      )}
       <p class="quiet">
         The zip holds the report, the shrunk and the full history, plan, seed, schedule, configuration, log slices and a
         manifest with hashes. <code>perjury verify FILE</code> checks it on any machine.

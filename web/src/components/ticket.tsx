@@ -16,7 +16,9 @@ export function TicketActions() {
   const [open, setOpen] = useState(false);
   return (
     <>
-      <CopyButton text={() => api.ticket(id, "github", privacyParams(id)).then((t) => t.text)}>Copy for GitHub</CopyButton>
+      <CopyButton text={() => api.ticket(id, "github", privacyParams(id)).then((t) => t.text)}>
+        Copy for GitHub
+      </CopyButton>
       <CopyButton text={() => api.ticket(id, "jira", privacyParams(id)).then((t) => t.text)}>Copy for Jira</CopyButton>
       {!alone && (detail.summary.violations > 0 || isDamaged) && (
         <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>

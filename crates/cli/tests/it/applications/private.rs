@@ -120,6 +120,9 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
         let preview = said(home, &[], &include[..5], 254);
         assert!(!home.join("all.zip").exists());
         said(home, &[], &include, 0);
+        let bundle = OpenedBundle::open(fs::read(home.join("all.zip")).unwrap(), "").unwrap();
+        assert!(text(bundle.content("report.md").unwrap()).contains("perjury app --run"));
+        assert!(said(home, &[], &["replay", "e.zip", "--yes"], 254).contains(include[4]));
         let link = shared(home, r#"{"hours":1,"include_application":true}"#);
         for whole in [preview, text(fs::read(home.join("all.zip")).unwrap()), link] {
             assert!(

@@ -137,10 +137,6 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
         said(&["evidence", "store/latest", "--redact", "keys", "-o", "no.zip"], 254)
             .contains("only hosts")
     );
-    let bundle = std::fs::read(home.path().join("loss.zip")).unwrap();
-    let ticket = perjury_evidence::OpenedBundle::open(bundle, "").unwrap().content("report.md");
-    assert!(String::from_utf8(ticket.unwrap()).unwrap().contains("perjury app --run"));
-    assert!(said(&["replay", "hosts.zip", "--yes"], 254).contains("--include-application"));
     assert!(said(&["replay", "loss.zip"], 254).contains("command MODE=no-flush"));
     let id = run.strip_prefix(run.ancestors().nth(2).unwrap()).unwrap().display();
     let service = Service::start(&home.path().join("store"), &[]);
