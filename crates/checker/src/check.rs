@@ -2,6 +2,7 @@
 
 use crate::catalogue::{self, Rules};
 use crate::causes;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::availability;
 use crate::facts::counts;
@@ -397,7 +398,7 @@ fn blank(history: &Recording<'_>, survey: &Survey, judge: &Judge<'_>) -> Report 
         RuleReport { anomaly: e.name.into(), judgement: rule.judgement, rule: rule.rule }
     });
     let mut rules: Vec<RuleReport> = rules.collect();
-    rules.sort_by(|a, b| a.anomaly.cmp(&b.anomaly));
+    rules.order_by(|a, b| a.anomaly.cmp(&b.anomaly));
     let contract = ContractReport {
         name: judge.options.contract.as_str().into(),
         config: judge.promises.config.clone(),

@@ -69,6 +69,7 @@
 
 mod causes;
 mod check;
+mod cold;
 mod deprecated;
 mod details;
 mod explain;

@@ -2,6 +2,7 @@
 
 use super::Proof;
 use super::chain::{self, did};
+use crate::cold::Gather;
 use crate::details;
 use crate::facts::Context;
 use crate::finding::Step;
@@ -67,7 +68,7 @@ pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let given = ctx.observed().assignments.iter().filter(own);
     let before = given.clone().rfind(|a| a.row < sent);
     let members: BTreeSet<&str> =
-        given.filter(|a| a.row > sent).chain(before).map(|a| a.member.as_str()).collect();
+        given.filter(|a| a.row > sent).chain(before).map(|a| a.member.as_str()).gather();
     if members.len() < 2 {
         return None;
     }

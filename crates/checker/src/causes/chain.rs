@@ -1,6 +1,7 @@
 //! The steps of a causal chain, each with the event that shows it.
 
 use super::faults::{self, seen_from};
+use crate::cold::{Gather, Order};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::questions::Question;
@@ -202,7 +203,7 @@ pub(super) fn describe<'e>(ctx: &Context<'_>, examples: impl Iterator<Item = &'e
     if ctx.history.share.is_none() {
         return;
     }
-    let rows: BTreeSet<usize> = examples.flat_map(rows).collect();
+    let rows: BTreeSet<usize> = examples.flat_map(rows).gather();
     let shards = rows.iter().flat_map(|row| ctx.history.shards_at(*row));
     let mut all = vec![ByKey::default(); rows.len()];
     for of_shard in ctx.ask(shards, &DEEDS, rows.iter().copied().map(Row).collect()) {
@@ -429,7 +430,7 @@ pub(super) fn name_own_key(ctx: &Context<'_>, example: &mut Example) {
 
 /// Sorts the links by time, with each event once.
 pub(super) fn ordered(mut chain: Vec<Link>) -> Vec<Link> {
-    chain.sort_by_key(|link| (link.time, link.op, link.node));
+    chain.order_by_key(|link| (link.time, link.op, link.node));
     chain.dedup_by(|b, a| a.op == b.op && a.node == b.node && a.text == b.text);
     chain
 }
@@ -460,7 +461,7 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
         // What began before the chain, or went on after it, keeps its own times.
         let seen = |span: &Span| span.from < span.to && span.from <= to && span.to >= from;
         let mut spans: Vec<Span> = led.chain(away).filter(seen).collect();
-        spans.sort_by_key(|span| (span.from, span.to));
+        spans.order_by_key(|span| (span.from, span.to));
         Lane { node, spans }
     };
     let named = chain.iter().filter_map(|link| link.node);

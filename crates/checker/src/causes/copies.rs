@@ -7,6 +7,7 @@
 
 use super::chain::{self, elected, operation};
 use super::{Proof, loss, slots};
+use crate::cold::Order;
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -27,7 +28,7 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
     let slot = slots(ctx, key, first, value).into_iter().next()?;
     // The copy that was acknowledged is the one that stayed.
     let mut either = [first, second];
-    either.sort_by_key(|offset| seen.get(key, *offset, slot).sent.is_some());
+    either.order_by_key(|offset| seen.get(key, *offset, slot).sent.is_some());
     if let Some(vanished) = loss::prove(ctx, seen, (key, either[0], slot)) {
         return Some(vanished);
     }

@@ -2,6 +2,7 @@
 
 use super::Proof;
 use super::groups::OFFSETS;
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::observations::Fault;
@@ -17,7 +18,7 @@ pub(super) fn of_all(ctx: &Context<'_>, anomaly: &Anomaly, proofs: &[Proof]) -> 
     let mut all: Vec<Struck<'_>> = proved.collect::<Option<_>>()?;
     all.extend(of_unproved(ctx, anomaly, proofs));
     let agreed = |phrase: &dyn Fn(Struck<'_>) -> String| {
-        let mut phrases: BTreeSet<String> = all.iter().copied().map(phrase).collect();
+        let mut phrases: BTreeSet<String> = all.iter().copied().map(phrase).gather();
         phrases.pop_first().filter(|_| phrases.is_empty())
     };
     let whole = |fault: &Fault| {
@@ -36,7 +37,7 @@ pub(super) fn of_all(ctx: &Context<'_>, anomaly: &Anomaly, proofs: &[Proof]) -> 
         } else {
             "a broker was"
         };
-        let kinds: BTreeSet<String> = all.iter().map(|(fault, _)| fault.done()).collect();
+        let kinds: BTreeSet<String> = all.iter().map(|(fault, _)| fault.done()).gather();
         (!all.is_empty()).then(|| format!("{who} {}", Vec::from_iter(kinds).join(" or ")))
     };
     if proofs.iter().all(|proof| proof.key.starts_with(OFFSETS)) {
@@ -80,7 +81,7 @@ fn of_unproved<'c>(
             || offsets.more > 0
             || !offsets.ranges.iter().all(|range| is_proved(&place.key, *range))
     });
-    let mut keys: BTreeSet<&str> = open.map(|place| &*place.key).collect();
+    let mut keys: BTreeSet<&str> = open.map(|place| &*place.key).gather();
     // The proofs about a coordinator name its own topic-partition.
     if !anomaly.places.iter().any(|place| proofs.iter().any(|proof| proof.key == place.key)) {
         keys = proofs.iter().map(|proof| &*proof.key).collect();

@@ -3,6 +3,7 @@
 use super::Proof;
 use super::brief::Cause;
 use crate::catalogue::{self, Clause};
+use crate::cold::{Gather, Order};
 use crate::names;
 use crate::names::cause;
 use crate::report::{Anomaly, Example, Judgement};
@@ -147,14 +148,14 @@ impl<'r> Group<'r> {
         let own = || self.anomalies.iter().flat_map(|(_, own)| own.listed_examples());
         let is_related = match self.cause {
             Some(cause) => {
-                let ops: BTreeSet<&u64> = anomaly.examples.iter().flat_map(|e| &e.ops).collect();
+                let ops: BTreeSet<&u64> = anomaly.examples.iter().flat_map(|e| &e.ops).gather();
                 let shares = own().flat_map(|e| &e.ops).any(|op| ops.contains(op));
                 is_symptom || shares || leads_to(cause, name)
             }
             None => {
                 let place =
                     |e: &Example| Some((e.key.clone()?, if is_symptom { 0 } else { e.offset? }));
-                let places: BTreeSet<_> = own().filter_map(place).collect();
+                let places: BTreeSet<_> = own().filter_map(place).gather();
                 anomaly.listed_examples().iter().filter_map(place).any(|at| places.contains(&at))
             }
         };
@@ -169,7 +170,7 @@ impl<'r> Group<'r> {
     /// Puts the anomaly first whose promise the cause broke, and its consequences after it, the worst first.
     pub(super) fn sort(&mut self) {
         let broken = broken_by(self.cause);
-        self.anomalies.sort_by_key(|(name, anomaly)| {
+        self.anomalies.order_by_key(|(name, anomaly)| {
             let own = broken.iter().position(|one| one == name).unwrap_or(broken.len());
             (anomaly.judgement, own, catalogue::severity(name))
         });

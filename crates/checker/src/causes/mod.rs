@@ -21,6 +21,7 @@ mod writes;
 use self::folding::{Group, Named};
 use crate::catalogue;
 use crate::catalogue::brief;
+use crate::cold::Order;
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -126,7 +127,7 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
         group.anomalies.extend(legal.into_iter().filter(|(_, a)| a.rule == of_copies));
     }
     groups.iter_mut().for_each(Group::sort);
-    groups.sort_by_key(Group::rank);
+    groups.order_by_key(Group::rank);
     groups.iter().filter_map(|group| finding(ctx, group)).collect()
 }
 
@@ -222,7 +223,7 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
     {
         all.entry(name).or_default().push(proof);
     }
-    all.values_mut().for_each(|proofs| proofs.sort_by_key(|proof| proof.example));
+    all.values_mut().for_each(|proofs| proofs.order_by_key(|proof| proof.example));
     overrule(&mut all);
     all
 }
@@ -336,7 +337,7 @@ fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
     let cause = proofs.iter().map(|proof| proof.cause).find(|cause| Some(votes[cause]) == most);
     proofs.retain(|proof| Some(proof.cause) == cause);
     // A record that was acknowledged while followers had a fault shows why they lacked it.
-    proofs.sort_by_key(|proof| !faults::hit_others_first(&proof.chain));
+    proofs.order_by_key(|proof| !faults::hit_others_first(&proof.chain));
     proofs
 }
 
@@ -451,7 +452,7 @@ fn slots(ctx: &Context<'_>, key: KeyId, offset: i64, wanted: Option<&Scalar>) ->
         return Vec::new();
     }
     let mut slots = table.values_at(place);
-    slots.sort_by_key(|slot| wanted != Some(&ctx.value(table, *slot)));
+    slots.order_by_key(|slot| wanted != Some(&ctx.value(table, *slot)));
     slots
 }
 

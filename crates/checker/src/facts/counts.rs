@@ -2,6 +2,7 @@
 
 use super::fates::Offsets;
 use super::walk::Lag;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Totals};
 use crate::facts::questions::Question;
@@ -127,7 +128,7 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     counts.unseen = keys.iter().map(|k| k.unseen).sum();
     counts.acknowledged_read = counts.acknowledged - counts.unseen;
     if keys.len() > KEYS_MAX {
-        keys.sort_by_key(|k| std::cmp::Reverse((k.lost, k.unseen, k.acknowledged)));
+        keys.order_by_key(|k| std::cmp::Reverse((k.lost, k.unseen, k.acknowledged)));
         keys.truncate(KEYS_MAX);
     }
     keys.sort_by_cached_key(|k| natural(&k.key));

@@ -6,6 +6,7 @@ use super::excuse::Excuse;
 use super::index::{KeyIndex, NONE, Sign, Slot};
 use super::passed_over::cover;
 use super::suspicions::ends::behind_a_transaction;
+use crate::cold::Order;
 use perjury_spec::moves::PARTIAL_SEND;
 
 use super::walk::{Gap, Start};
@@ -279,7 +280,7 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> Vec<(KeyId, u64)> {
         if starts.is_empty() {
             continue;
         }
-        starts.sort_by_key(|start| owed_from(start));
+        starts.order_by_key(|start| owed_from(start));
         let numbered = (0..).zip(&starts).map(|(row, start)| Gap { row, ..start.gap });
         let passed_by = cover(key.len(), numbered);
         let is_doubtful = |slot: &Slot| {

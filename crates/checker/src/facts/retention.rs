@@ -17,6 +17,7 @@
 use super::Context;
 use super::excuse::Excuse;
 use super::index::{KeyIndex, Slot};
+use crate::cold::Order;
 use crate::observations::{Effect, Fault, Field, HIGH_WATERMARK, Op, seeks, sought};
 use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
 use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
@@ -331,7 +332,7 @@ impl Beginnings {
     pub(crate) fn rising(&self, id: KeyId) -> Vec<Beginning> {
         let mut all = self.of_key(id).to_vec();
         all.retain(|seen| seen.shown != Shown::Held);
-        all.sort_by_key(|seen| seen.row);
+        all.order_by_key(|seen| seen.row);
         let mut highest = 0;
         all.retain(|seen| {
             let is_higher = seen.offset > highest;
@@ -405,7 +406,7 @@ impl Beginnings {
 
     fn later(&self, ctx: &Context<'_>) -> &BTreeMap<KeyId, Vec<(Beginning, i64)>> {
         let ordered = |(id, mut seen): (KeyId, Vec<Beginning>)| {
-            seen.sort_by_key(|seen| seen.since);
+            seen.order_by_key(|seen| seen.since);
             let mut all: Vec<_> = seen.into_iter().map(|seen| (seen, seen.offset)).collect();
             (1..all.len()).rev().for_each(|at| all[at - 1].1 = all[at - 1].1.min(all[at].1));
             (id, all)

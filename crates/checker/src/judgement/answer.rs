@@ -1,5 +1,6 @@
 //! The operator's answer: what was lost or duplicated, for how long writes were unavailable, and what would have prevented it.
 
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::fates::Damaged;
 use crate::facts::promises::Promises;
@@ -172,7 +173,7 @@ impl Allowances {
 
     fn remedy(&self) -> Option<String> {
         let all = self.lost.by.iter().chain(&self.duplicated.by).chain(&self.in_the_way);
-        let all: BTreeSet<&Weakness> = all.collect();
+        let all: BTreeSet<&Weakness> = all.gather();
         let mut settings: Vec<&str> = all.into_iter().flat_map(|w| w.remedy()).copied().collect();
         settings.dedup();
         let promise = match (self.lost.records, self.duplicated.records) {

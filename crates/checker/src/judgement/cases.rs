@@ -5,6 +5,7 @@
 
 use super::contract::Judge;
 use crate::catalogue::Entry;
+use crate::cold::Order;
 use crate::facts::excuse::Ruling;
 use crate::facts::tally::Standing;
 use crate::observations::Recording;
@@ -50,7 +51,7 @@ fn judged(judge: &Judge<'_>, history: &Recording<'_>, entry: &Entry, mut found: 
         ruling.need.into_iter().for_each(|need| found.open.add(need, 1));
         case.excuse(ruling);
     }
-    found.cases.sort_by_key(|case| case.rank.standing);
+    found.cases.order_by_key(|case| case.rank.standing);
     found
 }
 

@@ -6,6 +6,7 @@
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Sign;
@@ -70,7 +71,7 @@ pub(crate) fn by_clocks(
             case.excuse(Excuse::unless(Claim::OneClock, APART).ruling());
         }
     }
-    cases.sort_by_key(|case| case.excuse.is_some());
+    cases.order_by_key(|case| case.excuse.is_some());
     let left = cases.partition_point(|case| case.excuse.is_none());
     if left < sound {
         // Cases that are not listed cannot be examined, so they do not count.

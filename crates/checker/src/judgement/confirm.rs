@@ -7,6 +7,7 @@
 use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use crate::catalogue::Entry;
+use crate::cold::{Gather, Order};
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need, Ruling};
 use crate::facts::index::KeyIndex;
@@ -276,7 +277,7 @@ impl Confirmation {
             found.sound = found.sound.saturating_sub(count);
             excuse.need.into_iter().for_each(|need| found.open.add(need, count));
         }
-        found.cases.sort_by_key(|case| case.rank.standing);
+        found.cases.order_by_key(|case| case.rank.standing);
         found
     }
 
@@ -294,7 +295,7 @@ impl Confirmation {
         keys: impl Iterator<Item = KeyId>,
         gate: &mut CoverageCheck,
     ) {
-        let new: BTreeSet<KeyId> = keys.filter(|id| !self.0.contains_key(&id.0)).collect();
+        let new: BTreeSet<KeyId> = keys.filter(|id| !self.0.contains_key(&id.0)).gather();
         if new.is_empty() {
             return;
         }

@@ -20,6 +20,7 @@
 //! violation still beats unknown, because analyses use the order of rows.
 
 use super::confirm;
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::excuse::Need;
@@ -405,7 +406,7 @@ pub(crate) const BEFORE_STARTS: Question<(), Vec<(KeyId, u64)>> =
 
 /// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
 pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
-    let doubtful: BTreeMap<KeyId, u64> = ctx.gather(&BEFORE_STARTS).flatten().collect();
+    let doubtful: BTreeMap<KeyId, u64> = ctx.gather(&BEFORE_STARTS).flatten().gather();
     let legal = confirm::legal_anyway(ctx, doubtful.keys().copied().collect());
     let open = doubtful.iter().filter(|(id, _)| !legal.contains(id));
     let count: u64 = open.map(|(_, count)| count).sum();
@@ -438,7 +439,7 @@ fn bitten(history: &Recording<'_>, around: &FaultTimeline, ok: OkOps, gate: &mut
         return;
     }
     let mut by_kind: BTreeMap<&str, (u64, u64)> =
-        asked.iter().map(|f| (f.as_str(), (0, 0))).collect();
+        asked.iter().map(|f| (f.as_str(), (0, 0))).gather();
     for fault in &around.faults {
         if let Some((injected, witnessed)) = by_kind.get_mut(fault.f.as_str()) {
             *injected += 1;

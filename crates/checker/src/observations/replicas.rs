@@ -1,6 +1,7 @@
 //! The history of the replicas, from the cluster's metadata and the nodes' logs: which node led from which offset, which
 //! logs were truncated, and which nodes were in sync.
 
+use crate::cold::Order;
 use crate::points::{Points, figure};
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{ReplicaNote, ReplicaStep};
@@ -201,7 +202,7 @@ impl Nodes {
     /// Puts terms in the order of their epochs.
     pub(super) fn finish(&mut self) {
         for of in self.partitions.values_mut() {
-            of.terms.sort_by_key(|t| (t.epoch, t.time));
+            of.terms.order_by_key(|t| (t.epoch, t.time));
             of.earliest = of.terms.iter().map(|term| term.time).collect();
             for at in (1..of.earliest.len()).rev() {
                 of.earliest[at - 1] = of.earliest[at - 1].min(of.earliest[at]);

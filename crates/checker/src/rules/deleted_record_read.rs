@@ -12,6 +12,7 @@
 //! `list-offsets` response, or if a follower that was cut off may have served the poll.
 
 use super::Found;
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::former_leader;
@@ -113,7 +114,7 @@ impl Held {
 fn read(ctx: &Context<'_>) -> Found {
     let named = Deleted::all(ctx).into_iter();
     let by_key: BTreeMap<KeyId, Deleted> =
-        named.filter_map(|(key, all)| Some((ctx.key_named(key)?, all))).collect();
+        named.filter_map(|(key, all)| Some((ctx.key_named(key)?, all))).gather();
     if by_key.is_empty() {
         return Found::default();
     }

@@ -15,6 +15,7 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::Found;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::suspicions::ends::former_leader;
@@ -90,7 +91,7 @@ fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<C
 /// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
 fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
     let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
-    asked.sort_by_key(|e| e.invoked);
+    asked.order_by_key(|e| e.invoked);
     let mut reached: BTreeMap<KeyId, Reached> = BTreeMap::new();
     for ends in asked {
         let (Some(stable), Some(id)) = (ends.figures[LAST_STABLE], ctx.key_named(&ends.key)) else {

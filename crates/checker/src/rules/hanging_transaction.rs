@@ -13,6 +13,7 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::Found;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
@@ -82,7 +83,7 @@ fn in_dumps(ctx: &Context<'_>) -> Found {
     let (mut tally, mut counted) = (Tally::new(ctx.options.examples_max), BTreeSet::new());
     let declared = ctx.promises.budgets.transaction_ms;
     let mut all: Vec<_> = ctx.history.printed.dumps.iter().flat_map(unended).collect();
-    all.sort_by_key(|(.., stood)| std::cmp::Reverse(*stood));
+    all.order_by_key(|(.., stood)| std::cmp::Reverse(*stood));
     for case @ ((row, first), _, stood) in all {
         if stood > limit(declared.unwrap_or(TIMEOUT_MS))
             && counted.insert((&first.key, first.first))

@@ -10,6 +10,7 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::Found;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
@@ -158,7 +159,7 @@ fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
 /// of their rows.
 fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
     let mut asked: Vec<&Ends> = ends.to_vec();
-    asked.sort_by_key(|e| e.invoked);
+    asked.order_by_key(|e| e.invoked);
     let mut answered = ends.iter().copied().peekable();
     let mut highest: Option<&Ends> = None;
     let mut own: BTreeMap<Option<u32>, &Ends> = BTreeMap::new();

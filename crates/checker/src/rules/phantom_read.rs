@@ -11,6 +11,7 @@
 
 use super::Found;
 use super::observe::Observations;
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
@@ -65,7 +66,7 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
     }
     let topic = |id: KeyId| topic_of(ctx.history.key(id));
     let written = ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()));
-    let own: BTreeSet<String> = written.map(|(id, _)| topic(id).to_owned()).collect();
+    let own: BTreeSet<String> = written.map(|(id, _)| topic(id).to_owned()).gather();
     let topics = BTreeSet::from_iter(ctx.history.pooled("written topics", Vec::from_iter(own)));
     let is_written = |id: KeyId| topics.contains(topic(id));
     let mut by_topic: BTreeMap<&str, Vec<&KeyIndex>> = BTreeMap::new();

@@ -10,6 +10,7 @@
 
 use super::Found;
 use super::gaps;
+use crate::cold::{Gather, Order};
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::facts::suspicions::ends::short_log;
@@ -29,7 +30,7 @@ type Known = (i64, bool, usize);
 /// The known offsets of the topic-partitions that anybody asked about, in order of their rows.
 fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
     let asked = ctx.observed().ends.iter().filter_map(|e| ctx.key_named(&e.key));
-    let mut all: BTreeMap<KeyId, Vec<Known>> = asked.map(|id| (id, Vec::new())).collect();
+    let mut all: BTreeMap<KeyId, Vec<Known>> = asked.map(|id| (id, Vec::new())).gather();
     if all.is_empty() {
         return all;
     }
@@ -52,7 +53,7 @@ fn ends(ctx: &Context<'_>) -> Found {
     let all = known(ctx);
     let mut tally = Tally::new(ctx.options.examples_max);
     let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
-    asked.sort_by_key(|e| e.invoked);
+    asked.order_by_key(|e| e.invoked);
     let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for &ends in &asked {
         let newest = epochs.entry(&ends.key).or_default();

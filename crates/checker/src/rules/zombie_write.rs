@@ -8,6 +8,7 @@
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::Found;
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::suspicions::outside::expired;
 use crate::facts::tally::Tally;
@@ -28,7 +29,7 @@ const PROCESS: usize = 3;
 fn only_ids<'a>(all: &'a BTreeMap<&str, Inits>) -> BTreeMap<u32, Option<&'a Inits>> {
     let mut only = BTreeMap::new();
     for inits in all.values() {
-        for process in inits.iter().map(|init| init.process).collect::<BTreeSet<u32>>() {
+        for process in inits.iter().map(|init| init.process).gather::<BTreeSet<u32>>() {
             only.entry(process).and_modify(|one| *one = None).or_insert(Some(inits));
         }
     }
@@ -63,7 +64,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     };
     let by_id =
         observed.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
-    let by_id: BTreeMap<&str, Inits> = by_id.collect();
+    let by_id: BTreeMap<&str, Inits> = by_id.gather();
     let only = only_ids(&by_id);
     let mut suspects = Vec::new();
     for i in ctx.index.data_completions().filter(|i| writes_count(ctx.history.f(*i))) {

@@ -4,6 +4,7 @@ use super::case::{Case, Likeness};
 use super::parts::{self, Unit};
 use super::{Progress, build};
 use crate::check::check;
+use crate::cold::Gather;
 use crate::options::Options;
 use perjury_history::{Event, History, KeyId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +68,7 @@ impl<'a> Search<'a> {
     /// The events of these rows, with what was removed within them.
     pub(super) fn into_events(self, rows: &[usize]) -> Vec<Event> {
         let mut events: BTreeMap<usize, Event> =
-            rows.iter().map(|row| (*row, self.history.event(*row))).collect();
+            rows.iter().map(|row| (*row, self.history.event(*row))).gather();
         for (unit, changed) in &self.changed {
             for (row, event) in self.units[*unit].rows.iter().zip(changed) {
                 if let Some(slot) = events.get_mut(row) {
@@ -143,14 +144,14 @@ impl<'a> Search<'a> {
             }
         }
         let processes: BTreeSet<u32> =
-            own_units.iter().filter_map(|u| self.units[*u].process).collect();
+            own_units.iter().filter_map(|u| self.units[*u].process).gather();
         let theirs = |u: &usize| self.units[*u].process.is_some_and(|p| processes.contains(&p));
         let of_processes: Vec<usize> = all.iter().copied().filter(theirs).collect();
         let both: Vec<usize> = with_key.iter().copied().filter(|u| theirs(u)).collect();
         let around: Vec<usize> =
             all.iter().copied().filter(|u| self.units[*u].process.is_none()).collect();
         let unite = |parts: &[&Vec<usize>]| -> Vec<usize> {
-            let all: BTreeSet<usize> = parts.iter().flat_map(|p| p.iter().copied()).collect();
+            let all: BTreeSet<usize> = parts.iter().flat_map(|p| p.iter().copied()).gather();
             all.into_iter().collect()
         };
         let tries = [
@@ -210,7 +211,7 @@ impl<'a> Search<'a> {
             let mut at = 0;
             while at < groups.len() {
                 let end = (at + size).min(groups.len());
-                let gone: BTreeSet<usize> = groups[at..end].iter().flatten().copied().collect();
+                let gone: BTreeSet<usize> = groups[at..end].iter().flatten().copied().gather();
                 let rest: Vec<usize> = kept.iter().copied().filter(|u| !gone.contains(u)).collect();
                 if rest.len() < kept.len() && self.shows(&rest) {
                     kept = rest;

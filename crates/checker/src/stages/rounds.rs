@@ -3,6 +3,7 @@
 use super::{Joined, StageError};
 use crate::catalogue::Rules;
 use crate::check;
+use crate::cold::Order;
 use crate::facts::questions::Answerable;
 use crate::facts::survey::Survey;
 use crate::facts::{Context, counts, dependencies, locality, overall, suspicions};
@@ -208,7 +209,7 @@ impl<'a> Holding<'a> {
         let (mut bases, mut replies) =
             (vec![None; shards as usize], vec![BTreeMap::new(); shards as usize]);
         let mut in_order = Vec::from_iter(summaries);
-        in_order.sort_by_key(|summary| summary.round);
+        in_order.order_by_key(|summary| summary.round);
         for summary in &in_order {
             let own = replies
                 .get_mut(summary.shard as usize)

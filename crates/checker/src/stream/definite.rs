@@ -5,6 +5,7 @@ use super::live::LiveViolation;
 use super::tally::Tally;
 use super::window::Window;
 use crate::check::check_rules;
+use crate::cold::Order;
 use crate::names;
 use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
@@ -107,7 +108,7 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
         let cases = cases.filter(|case| !is_by_value || grounds.has_own_value(case, tally));
         all.extend(cases.filter_map(|case| violation(window, anomaly, case)));
     }
-    all.sort_by_key(|violation| violation.event);
+    all.order_by_key(|violation| violation.event);
     all
 }
 

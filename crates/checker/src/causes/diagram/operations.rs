@@ -3,6 +3,7 @@
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use super::{Case, conclusion, groups};
 use crate::causes::{answers, chain};
+use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::names;
@@ -15,7 +16,7 @@ use std::collections::BTreeSet;
 const ROWS_MAX: usize = 8;
 
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
-    let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).collect();
+    let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).gather();
     let mut last = answers::lookup(ctx, case.example).or(case.rows().next_back())?;
     if case.anomaly == names::MISPLACED_COMMIT {
         let commits = |row: &usize| ctx.observed().accepted.iter().any(|claim| claim.row == *row);

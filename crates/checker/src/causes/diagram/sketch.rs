@@ -2,6 +2,7 @@
 
 use crate::causes::chain::PRODUCER;
 use crate::causes::{chain, faults};
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::finding::diagram::{Cell, Diagram, Event, Excerpt, Lane, Mark, Period, State};
 use crate::finding::{Link, Step};
@@ -160,7 +161,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
     pub(super) fn excerpt(&mut self, key: &str, cells: impl IntoIterator<Item = Cell>) {
         let has_offsets = |cell: &Cell| 0 <= cell.first && cell.first <= cell.last;
         let mut cells: Vec<Cell> = cells.into_iter().filter(has_offsets).collect();
-        cells.sort_by_key(|cell| cell.first);
+        cells.order_by_key(|cell| cell.first);
         if !cells.is_empty() {
             self.logs.push(Excerpt { key: key.to_owned(), cells });
         }
@@ -198,7 +199,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
     /// Sorts the events, and the lanes: producers and the first client, then the cluster, then the other clients.
     pub(super) fn finish(self) -> Diagram {
         let Sketch { mut lanes, mut events, periods, logs, .. } = self;
-        events.sort_by_key(|(at, _)| *at);
+        events.order_by_key(|(at, _)| *at);
         let position = |at: Moment| {
             let before = events.partition_point(|(moment, _)| *moment < at);
             2 * before + usize::from(events.get(before).is_some_and(|(moment, _)| *moment == at))
@@ -211,7 +212,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
         }
         let first = events.iter().map(|(_, event)| event.lane).find(|lane| lanes[*lane].client);
         let mut lanes: Vec<(usize, Lane)> = lanes.into_iter().enumerate().collect();
-        lanes.sort_by_key(|(at, lane)| match lane.client {
+        lanes.order_by_key(|(at, lane)| match lane.client {
             true if Some(*at) == first || lane.name.starts_with(PRODUCER) => 0,
             false => 1,
             true => 2,

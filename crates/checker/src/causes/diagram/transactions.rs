@@ -5,6 +5,7 @@ use super::conclusion::passing;
 use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::questions::Question;
 use crate::finding::diagram::{Mark, State};
@@ -82,13 +83,13 @@ pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Optio
     (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
     let mut parts: Vec<Part> =
         ctx.ask(ctx.history.shards_at(row), &PARTS, Row(row)).flatten().collect();
-    parts.sort_by(|a, b| {
+    parts.order_by(|a, b| {
         let rank = |part: &Part| (part.key != key, part.read.is_none());
         (rank(a), &a.key).cmp(&(rank(b), &b.key))
     });
     parts.first().filter(|part| part.key == key)?;
     parts.truncate(if anomaly == names::TORN_TRANSACTION { PARTS_MAX } else { 1 });
-    parts.sort_by(|a, b| a.key.cmp(&b.key));
+    parts.order_by(|a, b| a.key.cmp(&b.key));
     Some(Transaction { row, parts })
 }
 
