@@ -136,10 +136,9 @@ fn every_legal_case_has_its_own_reason() {
 
 #[test]
 fn the_terminal_text_is_what_was_read_aloud() {
-    for case in support::corpus() {
-        if case.expected.verdict != "invalid" {
-            continue;
-        }
+    let mut cases = support::corpus();
+    cases.retain(|case| case.expected.verdict == "invalid");
+    for case in support::to_snapshot("corpus", cases) {
         let text = render::text(&case.judged().1);
         insta::assert_snapshot!(case.name.replace('/', "__"), text);
     }

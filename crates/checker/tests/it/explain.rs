@@ -1,4 +1,4 @@
-//! Snapshots of the explanation of every history of the corpus.
+//! The explanation of every history of the corpus, and snapshots of some.
 
 use crate::support;
 
@@ -19,6 +19,14 @@ fn every_history_has_a_story() {
         for reason in &report.reasons {
             assert!(story.contains(reason.as_str()), "{}: {reason}", case.name);
         }
+    }
+}
+
+#[test]
+fn each_anomaly_cause_move_and_reason_keeps_its_words() {
+    for case in support::to_snapshot("explain", support::corpus()) {
+        let (history, report) = case.judged();
+        let story = perjury_checker::explain(&report, &history);
         insta::assert_snapshot!(case.name.replace('/', "__"), story);
     }
 }

@@ -3,7 +3,7 @@
 use perjury_checker::{Contract, Options, Report, check};
 use perjury_history::{Event, History, HistoryBuilder, formats};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -99,6 +99,31 @@ pub(crate) fn corpus() -> Vec<Case> {
         }
     }
     cases.sort_by(|a, b| a.name.cmp(&b.name));
+    cases
+}
+
+/// The cases that have a snapshot in this module, and one more for each anomaly, cause, legal move and reason that none of them shows.
+pub(crate) fn to_snapshot(module: &str, mut cases: Vec<Case>) -> Vec<Case> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/snapshots");
+    let has_one = |case: &Case| {
+        folder.join(format!("it__{module}__{}.snap", case.name.replace('/', "__"))).exists()
+    };
+    cases.sort_by_cached_key(|case| !has_one(case));
+    let mut shown = BTreeSet::new();
+    cases.retain(|case| {
+        let (report, before) = (case.judged().1, shown.len());
+        // A text tells its worst anomaly in full, and may only name the others.
+        shown.extend(report.worst().map(|(name, _)| ("worst", name.to_owned())));
+        for (name, anomaly) in report.anomalies {
+            let moves =
+                perjury_spec::moves::ALL.iter().filter(|one| anomaly.rule.contains(one.what));
+            shown.extend(moves.map(|one| ("move", one.what.to_owned())));
+            shown.insert((if anomaly.violations > 0 { "violation" } else { "legal" }, name));
+        }
+        shown.extend(report.findings.into_iter().filter_map(|one| Some(("cause", one.cause?))));
+        shown.extend(report.reasons.into_iter().map(|reason| ("reason", reason)));
+        shown.len() > before || has_one(case)
+    });
     cases
 }
 
