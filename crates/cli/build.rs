@@ -28,7 +28,7 @@ fn main() {
     let commit = commit().unwrap_or_else(|| "unknown".to_owned());
     let features = std::env::var("CARGO_CFG_FEATURE").unwrap_or_default().replace(',', " ");
     // Programs look for `tls` here, and every build has it.
-    let others = features.split(' ').filter(|name| !["", "tls"].contains(name));
+    let others = features.split(' ').filter(|name| !["", "default", "tls"].contains(name));
     let features = std::iter::once("tls").chain(others).collect::<Vec<_>>().join(" ");
     let version = env!("CARGO_PKG_VERSION");
     println!("cargo::rustc-env=PERJURY_VERSION={version} (commit {commit}, features: {features})");

@@ -23,9 +23,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         "building the pages (npm, Vite) and the program (cargo); the first time takes some minutes"
     );
     crate::process::openssl()?;
-    // Also builds a small test: cargo then selects the same features as for the tests, and nothing is compiled twice.
-    sh(&cargo(), &["build", "--workspace", "--bin", "perjury", "--test", "files"])?;
-    let binary = target("debug").join("perjury");
+    sh(&cargo(), &["build", "--profile", "demo", "--package", "perjury", "--no-default-features"])?;
+    let binary = target("demo").join("perjury");
     let seed = args.seed.to_string();
     let mut words = vec!["demo", "--store", "store", "--seed", &seed, "--bind", &args.bind];
     if args.no_serve {

@@ -28,10 +28,11 @@ pub(crate) fn run() -> Result<()> {
 }
 
 /// Nothing else needs Go or a Java compiler, so a machine without one is told, and not set up.
-fn examples() -> Result<()> {
+pub(crate) fn examples() -> Result<()> {
     let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
                 javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java";
-    let go = "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet .";
+    // To vet the example, Go compiles its libraries, which need not be optimised.
+    let go = "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l' .";
     let (has_go, has_java) = (exists_as("go", "version"), exists("mvn") && exists("javac"));
     for (folder, has_tools, script) in [("go", has_go, go), ("java", has_java, java)] {
         if !has_tools {
@@ -48,7 +49,8 @@ fn examples() -> Result<()> {
     Ok(())
 }
 
-fn scripts() -> Result<()> {
+/// Lints TypeScript and Python.
+pub(crate) fn scripts() -> Result<()> {
     let files = tidy::tracked()?;
     let work = divide(&files, &std::fs::read_to_string(root().join(EXEMPT))?)?;
     let check = |program: PathBuf, options: &[&str], files: &[&Path]| {

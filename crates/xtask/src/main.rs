@@ -10,6 +10,7 @@
 mod bench;
 mod browser;
 mod demo;
+mod dist;
 mod growth;
 mod image;
 mod install;
@@ -25,7 +26,6 @@ mod record;
 mod release;
 mod shards;
 mod soak;
-mod specification;
 mod test;
 mod tidy;
 mod typed;
@@ -48,12 +48,14 @@ struct Args {
 enum Command {
     /// Build everything, test a correct cluster and one with a bug, and serve both reports.
     Demo(demo::Args),
-    /// Run all tests: Rust, web, Python, and the pages in a real browser.
+    /// Check the format, lint, and run the tests: Rust, web, Python, and the pages in a real browser.
     Test(test::Args),
     /// Build the pages into web/dist.
     Web,
     /// Build the wheel that pip installs: the program, and its checker for Python.
     Wheel,
+    /// Build the archive and the wheel of a release, with checksums, and run the demo of each.
+    Dist(dist::Args),
     /// Build the OCI image, with Podman or Docker.
     Image(image::Args),
     /// Install from a git URL with cargo and with pip, and open the demo of each.
@@ -70,18 +72,8 @@ enum Command {
     ComparePorcupine,
     /// Judge damaged copies of the corpus; with --deep, mutate the rules' source and expect tests to fail.
     Mutants(mutants::Args),
-    /// Hold the checker against the specification on generated histories: legal ones, incomplete ones, and ones with a violation.
-    Specification(specification::Args),
-    /// Tests every kind of TLS and login, and every workload under ACLs, on Apache Kafka.
-    Secured,
-    /// Test Apache Kafka in containers, the image and the GitHub Action. Needs root.
-    Containers,
-    /// Sweep the example applications, and compare what Java's clients see on the embedded cluster and on Apache Kafka.
-    Applications,
-    /// Check what real tools and applications print of Apache Kafka under a kill, in every combination.
-    Tools,
-    /// Check the corpus and 1,000 random histories on Spark, and one from S3 on a local cluster that loses an executor.
-    Spark,
+    #[command(flatten)]
+    Long(test::Check),
     /// Record the stored histories of the known bugs and of correct clusters anew.
     Record(record::Args),
     /// Keep a store, a bundle and the corpus of this version, which every later release must open.
@@ -105,10 +97,8 @@ fn run(command: Command) -> Result<()> {
         Command::Web => web::build(),
         Command::Wheel => wheel::build(),
         Command::Image(args) => image::build(&args),
-        Command::Applications => test::applications(),
-        Command::Tools => test::tools(),
-        Command::Spark => test::spark(),
-        Command::Containers => test::containers(),
+        Command::Dist(args) => dist::run(&args),
+        Command::Long(check) => test::long(check),
         Command::Install => install::run(),
         Command::Lint => lint::run(),
         Command::Tidy => tidy::run(),
@@ -116,8 +106,6 @@ fn run(command: Command) -> Result<()> {
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),
-        Command::Specification(args) => specification::run(&args),
-        Command::Secured => test::secured(),
         Command::Record(args) => record::run(&args),
         Command::Release(args) => release::run(&args),
     }

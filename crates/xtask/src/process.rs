@@ -1,8 +1,12 @@
 //! Child processes of the developer commands.
 
 use anyhow::{Context, Result, bail};
+use std::cell::Cell;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
+use std::time::Duration;
+use wait4::Wait4;
 
 /// The root of the workspace.
 pub(crate) fn root() -> PathBuf {
@@ -32,9 +36,49 @@ pub(crate) fn command(program: &str, args: &[&str]) -> Command {
 
 /// Runs a command to completion and returns its exit code.
 pub(crate) fn code(command: &mut Command) -> Result<i32> {
+    wait(start(command)?)
+}
+
+/// The same for a command whose standard output is read line by line.
+pub(crate) fn lines(
+    mut command: Command,
+    errors: Errors,
+    mut each: impl FnMut(&str),
+) -> Result<i32> {
+    let (output, input) = std::io::pipe()?;
+    if errors == Errors::Read {
+        command.stderr(input.try_clone()?);
+    }
+    let child = start(command.stdout(input))?;
+    // It holds the pipe open.
+    drop(command);
+    for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+        each(&String::from_utf8_lossy(&line));
+    }
+    wait(child)
+}
+
+/// What becomes of a command's standard error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Errors {
+    Read,
+    Shown,
+}
+
+fn start(command: &mut Command) -> Result<Child> {
     println!("→ {}", shown(command));
-    let status = command.status().with_context(|| format!("cannot start {}", shown(command)))?;
-    Ok(status.code().unwrap_or(-1))
+    command.spawn().with_context(|| format!("cannot start {}", shown(command)))
+}
+
+fn wait(child: Child) -> Result<i32> {
+    let ended = child.wait4()?;
+    CPU.set(CPU.get() + ended.rusage.utime + ended.rusage.stime);
+    Ok(ended.status.code().unwrap_or(-1))
+}
+
+thread_local! {
+    /// The CPU time of the commands that this thread has run, with their children.
+    pub(crate) static CPU: Cell<Duration> = Cell::default();
 }
 
 /// Runs a command to completion. If it fails, the error names the command.
@@ -52,6 +96,9 @@ pub(crate) fn sh(program: &str, args: &[&str]) -> Result<()> {
 
 /// Installs a Debian package.
 pub(crate) fn debian(package: &str) -> Result<()> {
+    // apt-get fails if another one is running.
+    static APT: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _alone = APT.lock();
     println!("installing the Debian package {package} with apt-get");
     sh("apt-get", &["update", "--quiet=2"])?;
     sh("apt-get", &["install", "--yes", "--quiet=2", "--no-install-recommends", package])
@@ -67,6 +114,16 @@ pub(crate) fn openssl() -> Result<()> {
     for package in ["pkg-config", "libssl-dev"] {
         if !found() && std::env::var_os("OPENSSL_DIR").is_none() {
             debian(package).context("the build needs OpenSSL's headers and pkg-config")?;
+        }
+    }
+    Ok(())
+}
+
+/// Installs what starts Apache Kafka and fetches its jars, where it is missing.
+pub(crate) fn java() -> Result<()> {
+    for (program, package) in [("java", "default-jre-headless"), ("mvn", "maven")] {
+        if !exists(program) {
+            debian(package).context("the run on Apache Kafka needs Java 17 or newer, and Maven")?;
         }
     }
     Ok(())
@@ -106,5 +163,9 @@ impl Drop for Ended {
 fn shown(command: &Command) -> String {
     let mut words = vec![command.get_program().to_string_lossy().into_owned()];
     words.extend(command.get_args().map(|a| a.to_string_lossy().into_owned()));
+    // Lists of files and of tests would fill the screen.
+    if words.len() > 24 {
+        words.splice(8.., ["…".to_owned()]);
+    }
     words.join(" ")
 }

@@ -8,15 +8,17 @@ use std::process::Command;
 /// Where the Python package is.
 pub(crate) const PACKAGE: &str = "crates/cli/python";
 
-/// Creates a virtual environment with these packages and returns the folder of its programs.
+/// Creates a virtual environment if there is none, installs these packages, and returns the folder of its programs.
 pub(crate) fn environment(at: &Path, packages: &[&str]) -> Result<PathBuf> {
     // Debian's Python comes without the modules that make environments.
     let is_there = command("python3", &["-c", "import ensurepip, venv"]).output();
     if !is_there.is_ok_and(|output| output.status.success()) {
         debian("python3-venv").context("install Python 3.10 or newer with its module venv")?;
     }
-    step(Command::new("python3").args(["-m", "venv"]).arg(at))?;
     let bin = at.join("bin");
+    if !bin.join("pip").exists() {
+        step(Command::new("python3").args(["-m", "venv"]).arg(at))?;
+    }
     if !packages.is_empty() {
         step(Command::new(bin.join("pip")).args(["install", "--quiet"]).args(packages))?;
     }

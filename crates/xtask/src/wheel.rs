@@ -6,7 +6,6 @@ use crate::python::{PACKAGE, environment};
 use anyhow::{Context, Result};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
 
 /// Builds the wheel that people install.
 pub(crate) fn build() -> Result<()> {
@@ -15,25 +14,28 @@ pub(crate) fn build() -> Result<()> {
     Ok(())
 }
 
-/// Installs this program as users do, runs the installed demo, and tests the Python package.
+/// Installs this program as users do, and tests the Python package. Of its tests on Spark, two run here.
 pub(crate) fn test(program: &Path) -> Result<()> {
     let place = tempfile::tempdir()?;
-    let wheel = pack(Some(program), &place.path().join("wheel"))?;
-    let with_spark = format!("{}[spark]", wheel.display());
-    let bin =
-        environment(&place.path().join("python"), &[&with_spark, "pytest", "confluent-kafka"])?;
-    let mut demo = Command::new(bin.join("perjury"));
-    // Without PATH it finds no other program, and in this folder it finds nothing of the repository.
-    demo.args(["demo", "--no-serve"]).current_dir(place.path()).env_clear();
-    let began = Instant::now();
-    step(&mut demo)?;
-    println!("perjury demo: {} s from the command to both verdicts", began.elapsed().as_secs());
+    let with_spark = format!("{}[spark]", for_this_machine(Some(program), place.path())?.display());
+    // The environment is kept, and pip would leave an earlier build of this version in it.
+    step(Command::new(target("python").join("bin/pip")).args([
+        "uninstall",
+        "-qq",
+        "--yes",
+        "perjury",
+    ]))?;
+    let bin = environment(
+        &target("python"),
+        &["--no-compile", &with_spark, "pytest", "confluent-kafka"],
+    )?;
     let mut tests = Command::new(bin.join("pytest"));
     // Also lists the skipped tests, with reasons.
     tests
-        .args(["-rs", "-p", "no:cacheprovider", "--doctest-glob=*.md"])
+        .args(["-rs", "--durations=5", "-p", "no:cacheprovider", "--doctest-glob=*.md"])
+        .args(["-k", "not test_spark.py or more_shards_than_cores or nothing_is_kept"])
         .current_dir(root().join(PACKAGE));
-    step(tests.env("PYTHONDONTWRITEBYTECODE", "1"))
+    step(tests.env("PYTHONPYCACHEPREFIX", target("python").join("cache")))
 }
 
 /// Spark, and the connector for S3 that fits its Hadoop, with the libraries that this names.
@@ -56,6 +58,7 @@ pub(crate) fn test_on_cluster(program: &Path) -> Result<()> {
     let packages =
         [&wheel.to_string_lossy(), SPARK, "pytest", "psutil", "moto[s3]", "flask", "flask-cors"];
     let pytest = environment(&place.path().join("python"), &packages)?.join("pytest");
+    crate::dist::demo(&pytest.with_file_name("perjury"))?;
     // A process can have only one kind of Spark.
     for file in ["tests/test_spark_cluster.py", "tests/test_spark.py"] {
         let mut tests = Command::new(&pytest);
@@ -68,24 +71,30 @@ pub(crate) fn test_on_cluster(program: &Path) -> Result<()> {
 
 /// Packs a program, or the one that the package compiles for itself, into a wheel: the only file in the folder `out`. The wheel's name
 /// says which Linux systems it runs on.
-fn pack(program: Option<&Path>, out: &Path) -> Result<PathBuf> {
+pub(crate) fn pack(program: Option<&Path>, out: &Path) -> Result<PathBuf> {
     let place = tempfile::tempdir()?;
-    let bin = environment(&place.path().join("python"), &["hatchling", "auditwheel"])?;
-    let any = place.path().join("wheel");
-    let mut build = command(&bin.join("hatchling").to_string_lossy(), &[]);
-    build.args(["build", "--target", "wheel", "--directory"]).arg(&any);
-    build.envs(program.map(|program| ("PERJURY_PROGRAM", program)));
-    step(build.current_dir(root().join(PACKAGE)))?;
+    let any = for_this_machine(program, place.path())?;
+    let bin = environment(&target("python"), &["auditwheel"])?;
     if out.exists() {
         std::fs::remove_dir_all(out)?;
     }
     let mut name = Command::new(bin.join("auditwheel"));
-    name.args(["repair", "--patcher", "none", "--wheel-dir"]).args([out, &only_file(&any)?]);
-    // Only the program that the package compiles for itself has its own OpenSSL.
+    name.args(["repair", "--patcher", "none", "--wheel-dir"]).args([out, &any]);
+    // A program that is compiled already may use the system's OpenSSL.
     if program.is_some() {
         name.args(["--exclude", "libssl.so.*", "--exclude", "libcrypto.so.*"]);
     }
     step(&mut name)?;
+    only_file(out)
+}
+
+/// The same into an empty folder, with a name that fits only this machine.
+fn for_this_machine(program: Option<&Path>, out: &Path) -> Result<PathBuf> {
+    let bin = environment(&target("python"), &["hatchling"])?;
+    let mut build = command(&bin.join("hatchling").to_string_lossy(), &[]);
+    build.args(["build", "--target", "wheel", "--directory"]).arg(out);
+    build.envs(program.map(|program| ("PERJURY_PROGRAM", program)));
+    step(build.current_dir(root().join(PACKAGE)))?;
     only_file(out)
 }
 

@@ -513,6 +513,7 @@ fn save(run: &RunDir, extras: usize, report: &Report) -> Result<()> {
 }
 
 /// Reads the history from object storage, if that is where it is.
+#[cfg(feature = "buckets")]
 fn from_bucket(paths: &[PathBuf], reading: &Reading) -> Result<Option<History>> {
     let Some(url) = paths.iter().find_map(|path| perjury_bucket::as_url(path)) else {
         return Ok(None);
@@ -522,6 +523,14 @@ fn from_bucket(paths: &[PathBuf], reading: &Reading) -> Result<Option<History>> 
     }
     let history = perjury_bucket::read(url, reading, &std::env::temp_dir());
     history.map(Some).map_err(|error| usage(error.to_string()))
+}
+
+#[cfg(not(feature = "buckets"))]
+fn from_bucket(paths: &[PathBuf], _: &Reading) -> Result<Option<History>> {
+    if paths.iter().any(|path| path.to_string_lossy().contains("://")) {
+        return Err(usage("this build reads no URLs: install Perjury with its default features"));
+    }
+    Ok(None)
 }
 
 /// Reads the history that these paths refer to, and returns the file that holds it.

@@ -65,14 +65,14 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     })
 }
 
-/// One run: leaders are killed for half a minute while 32 clients write and read. The first broken promise ends it.
+/// One run: leaders are killed for half a minute while 12 clients write and read. The first broken promise ends it.
 fn make(args: &Args, quiet: bool, name: &str, bugs: &[&str]) -> Result<Verdict> {
     let settings = Settings {
         bugs: Some(bugs.iter().map(ToString::to_string).collect()),
         target: Some(vec![Target::Leader]),
         time_limit: Some(Span::of_millis(30_000)),
-        rate: Some(1_600.0),
-        concurrency: Some(Clients::Number(32)),
+        rate: Some(400.0),
+        concurrency: Some(Clients::Number(12)),
         fail_fast: Some(true),
         ..Settings::default()
     };

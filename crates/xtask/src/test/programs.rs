@@ -1,0 +1,108 @@
+//! Rust's test programs: one build of all, and a way to run each. With `--package`, cargo would select other features of the
+//! dependencies and compile them again.
+
+use super::steps::Tests;
+use crate::process::{Errors, cargo, command, lines, openssl, root};
+use crate::purity::PURE;
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use std::path::Path;
+use std::process::Command;
+
+/// The name of the tests that run `perjury` itself.
+pub(super) const OF_THE_PROGRAM: &str = "cli/it";
+
+/// A compiled test program.
+pub(super) struct Program {
+    /// Its crate's folder.
+    pub(super) folder: String,
+    /// Such as `checker/it`, or `checker` for unit tests.
+    pub(super) name: String,
+    path: String,
+}
+
+/// The build that is tested is the one that is linted.
+fn linting_cargo(args: &[&str]) -> Command {
+    let mut cargo = command(&cargo(), args);
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join(".cargo/rustc-for-tests"));
+    // Here and not in the script: cargo compiles again if Clippy saw another value than it has itself.
+    cargo.env("CLIPPY_ARGS", "-Dwarnings");
+    cargo
+}
+
+/// Compiles and lints everything.
+pub(super) fn build() -> Result<Vec<Program>> {
+    openssl()?;
+    // `--all-targets` would also make a test program of each library that has no tests.
+    let mut build =
+        linting_cargo(&["build", "--workspace", "--bins", "--tests", "--examples", "--bench=*"]);
+    build.args(["--keep-going", "--message-format=json-render-diagnostics"]);
+    let mut programs = Vec::new();
+    let code = lines(build, Errors::Shown, |line| programs.extend(Program::of(line)))?;
+    ensure!(code == 0, "the compiler or Clippy objects: see above");
+    programs.sort_by(|a, b| a.name.cmp(&b.name));
+    named(&programs, OF_THE_PROGRAM)?;
+    Ok(programs)
+}
+
+pub(super) fn named<'p>(programs: &'p [Program], name: &str) -> Result<&'p Program> {
+    programs.iter().find(|one| one.name == name).with_context(|| format!("cargo built no {name}"))
+}
+
+/// Runs the examples in the documentation.
+pub(super) fn documentation(tests: &mut Tests) -> Result<()> {
+    run(linting_cargo(&["test", "--workspace", "--doc", "--no-fail-fast"]), tests)
+}
+
+/// Runs a command that prints as Rust's test harness does.
+pub(super) fn run(command: Command, tests: &mut Tests) -> Result<()> {
+    let code = lines(command, Errors::Read, |line| {
+        println!("{line}");
+        tests.read(line);
+    })?;
+    ensure!(code == 0, "it ended with exit code {code}");
+    Ok(())
+}
+
+impl Program {
+    /// The test program that a message of cargo announces, if any.
+    fn of(message: &str) -> Option<Program> {
+        let message: Value = serde_json::from_str(message).ok()?;
+        let path = message["executable"].as_str().filter(|_| message["profile"]["test"] == true)?;
+        let manifest = Path::new(message["manifest_path"].as_str()?);
+        let folder = manifest.parent()?.file_name()?.to_str()?.to_owned();
+        let name = match message["target"]["kind"][0].as_str()? {
+            "bench" | "example" => return None,
+            "test" => format!("{folder}/{}", message["target"]["name"].as_str()?),
+            _ => folder.clone(),
+        };
+        Some(Program { folder, name, path: path.to_owned() })
+    }
+
+    /// Whether it only computes. The others mostly wait.
+    pub(super) fn computes(&self) -> bool {
+        PURE.contains(&self.folder.as_str())
+    }
+
+    /// Its command line, behind the words of a program that starts it, such as `nice`.
+    pub(super) fn command(&self, behind: &[&str]) -> Command {
+        let words = [behind, &[&self.path, "-Zunstable-options", "--report-time"]].concat();
+        let (mut test, folder) =
+            (command(words[0], &words[1..]), root().join("crates").join(&self.folder));
+        // The harness prints the time of each test only if it may use unstable options.
+        test.env("RUSTC_BOOTSTRAP", "1").env("CARGO_MANIFEST_DIR", &folder).current_dir(folder);
+        test
+    }
+
+    /// The names of its tests.
+    pub(super) fn list(&self) -> Result<Vec<String>> {
+        let listed = self.command(&[]).args(["--list", "--format=terse"]).output()?;
+        ensure!(listed.status.success(), "{} does not list its tests", self.name);
+        let listed = String::from_utf8(listed.stdout)?;
+        Ok(listed
+            .lines()
+            .filter_map(|line| line.strip_suffix(": test"))
+            .map(str::to_owned)
+            .collect())
+    }
+}
