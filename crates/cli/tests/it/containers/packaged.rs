@@ -54,7 +54,7 @@ jobs:
       - uses: actions/checkout@v4
       - id: perjury
         uses: ./
-        with: {{ plan: my plan.toml, program: '{PROGRAM}' }}
+        with: {{ plan: my plan.toml }}
       - if: always()
         run: cp "${{{{ steps.perjury.outputs.evidence }}}}"/*.zip '{0}/code-${{{{ steps.perjury.outputs.exit-code }}}}.zip'
 "#,
@@ -66,7 +66,24 @@ jobs:
     fs::copy(repository().join("action.yml"), project.join("action.yml")).unwrap();
     let plan = "name = 'lossy'\nseeds = [7]\n[run]\nbugs = ['ack-before-replication']\nschedule = ['pause followers at 2s for 2s', 'kill leader at 3s for 4s']\ntime_limit = '9s'\n";
     fs::write(project.join("my plan.toml"), plan).unwrap();
+    // The project has no sources, so the job works only with the program from this stand-in for GitHub's cache.
+    let cache = dir.path().join("cache");
+    let hit = format!(
+        r#"inputs: {{ key: {{ required: true }}, path: {{ required: true }} }}
+outputs: {{ cache-hit: {{ value: "true" }} }}
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: install -D '{PROGRAM}' '${{{{ inputs.path }}}}/bin/perjury'
+"#
+    );
+    for step in ["restore", "save"] {
+        fs::create_dir_all(cache.join(step)).unwrap();
+        fs::write(cache.join(step).join("action.yml"), &hit).unwrap();
+    }
     let mut act = tool("ACT");
+    act.arg(format!("--local-repository=actions/cache@v4={}", cache.display()));
     act.args([
         "-P",
         "ubuntu-latest=-self-hosted",
