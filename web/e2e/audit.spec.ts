@@ -1,7 +1,7 @@
 // An audit, from the button to its scorecard.
 
 import { expect, test } from "@playwright/test";
-import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
+import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot } from "./support/page";
 
 test("the form of an audit asks only for the cluster and the time", async ({ page }) => {
   await page.goto("/campaigns");
@@ -26,7 +26,7 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   await expect(page.getByTestId("conclusion")).toContainText("It broke durability");
   await page.setViewportSize({ width: 1280, height: 900 });
   await expect(page.getByTestId("promise-recovery-time")).toBeInViewport();
-  await page.screenshot({ path: `${SHOTS}/scorecard.png` });
+  await shoot(page, "scorecard");
   await expectAccessibleInBoth(page);
   await page.setViewportSize({ width: 390, height: 900 });
   await expectNoOverflow(page);

@@ -1,7 +1,7 @@
 // What every installed program must serve: a report and the manual. `cargo xtask install` runs this file against the demo.
 
 import { expect, test } from "@playwright/test";
-import { complaints, drawn, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
+import { complaints, drawn, expectAccessibleInBoth, expectNoOverflow, shoot } from "./support/page";
 
 test("the list leads to the report of the run with a bug", async ({ page }) => {
   const errors = complaints(page);
@@ -9,7 +9,7 @@ test("the list leads to the report of the run with a bug", async ({ page }) => {
   await page.getByRole("row").filter({ hasText: "invalid" }).first().getByRole("link").first().click();
   await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
   await drawn(page);
-  await page.screenshot({ path: `${SHOTS}/installed.png` });
+  await shoot(page, "installed");
   expect(errors).toEqual([]);
 });
 
@@ -41,5 +41,5 @@ test("the manual needs no session, and is accessible", async ({ page, context })
   await page.locator('main a[href="getting-started.html"]').first().click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(/getting started/i);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/manual.png` });
+  await shoot(page, "manual");
 });

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { expect, type Page, type Route, test } from "@playwright/test";
 import type { Anomaly, Example, Judgement, Progress, Report, RunDetail } from "../src/api/types";
 import { FINDING, json, LEDGER, LOSSY, mock, refuse, RUNS } from "./support/mock";
-import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS, unfold } from "./support/page";
+import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot, unfold } from "./support/page";
 
 const [summary] = RUNS;
 if (!summary) throw new Error("the mock has no runs");
@@ -245,7 +245,7 @@ test("a cycle of operations is drawn, with a sentence for each edge", async ({ p
   await expect(page.getByRole("row", { name: /formation/ })).toContainText("met");
   await unfold(page, "sure");
   await expect(page.locator("#sure")).toContainText("1 could not decide");
-  await page.screenshot({ path: `${SHOTS}/cycle.png`, fullPage: true });
+  await shoot(page, "cycle", { fullPage: true });
   await expectAccessibleInBoth(page);
   await proof.getByRole("link", { name: "T3 6" }).click();
   await expect(page).toHaveURL(/op=6/);
@@ -276,7 +276,7 @@ test("the longest linearizable prefix and operations of every outcome are drawn"
   await expect(proof.getByLabel("Leaders of orders-0")).toBeVisible();
   await proof.getByText("Show as a table").click();
   await expect(proof.getByRole("row", { name: /op 9/ })).toContainText("timed out");
-  await page.screenshot({ path: `${SHOTS}/prefix.png`, fullPage: true });
+  await shoot(page, "prefix", { fullPage: true });
   await page.setViewportSize({ width: 400, height: 800 });
   await expectNoOverflow(page);
   expect(errors).toEqual([]);
@@ -354,7 +354,7 @@ test("a run under way is shown live", async ({ page }) => {
   await expect(page).toHaveTitle(/^✕ lost-write/);
   await expect(live.getByRole("img", { name: /Node 3 was elected without the record/ })).toBeVisible();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/live.png` });
+  await shoot(page, "live");
   await live.getByRole("link", { name: "op 3" }).click();
   await expect(page.getByTestId("drawer")).toBeVisible();
   expect(errors).toEqual([]);

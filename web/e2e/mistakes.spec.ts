@@ -2,7 +2,7 @@
 
 import { expect, test } from "@playwright/test";
 import { json, mock, SESSION } from "./support/mock";
-import { complaints, expectAccessible, expectNoOverflow, SHOTS } from "./support/page";
+import { complaints, expectAccessible, expectNoOverflow, shoot } from "./support/page";
 
 const WRONG = [
   { path: "/runs/nope/20200101T000000.000Z", told: "There is no run nope", advice: "copied into the store" },
@@ -58,7 +58,7 @@ for (const width of [1400, 390]) {
       if (width < 400) await expectAccessible(page);
       await page.evaluate(() => document.querySelectorAll("main details").forEach((d) => d.setAttribute("open", "")));
       await expectNoOverflow(page);
-      await page.screenshot({ path: `${SHOTS}/width-${width}${path.replace(/\W+/g, "-")}.png` });
+      await shoot(page, `width-${width}${path.replace(/\W+/g, "-")}`);
     }
     expect(errors).toEqual([]);
   });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "@playwright/test";
 import { dataOf, fill, template } from "./support/one-file";
-import { complaints, expectAccessibleInBoth, SHOTS, unfold } from "./support/page";
+import { complaints, expectAccessibleInBoth, shoot, unfold } from "./support/page";
 
 async function invalidRun(page: import("@playwright/test").Page): Promise<string> {
   const answer = await page.request.get("/api/v1/runs?verdict=invalid&name=e2e-broken");
@@ -49,7 +49,7 @@ test("it shows the run from the disk, without any request", async ({ page, conte
   await expect(page.getByRole("link", { name: "Campaigns" })).toHaveCount(0);
   await expect(page.getByRole("button", { name: "Download the evidence" })).toHaveCount(0);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/one-file.png`, fullPage: true });
+  await shoot(page, "one-file", { fullPage: true });
   expect(asked).toEqual([]);
   expect(errors).toEqual([]);
 });

@@ -3,7 +3,7 @@
 import { expect, test } from "@playwright/test";
 import type { CampaignState } from "../src/api/types";
 import { campaign, CHOICES, DOCTOR, json, LISTED, mock, refuse, RUNS, SESSION } from "./support/mock";
-import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
+import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot } from "./support/page";
 
 test("an empty store says what to do next", async ({ page }) => {
   const errors = complaints(page);
@@ -13,7 +13,7 @@ test("an empty store says what to do next", async ({ page }) => {
   await expect(page.getByRole("heading", { name: "No runs yet" })).toBeVisible();
   await expect(page.getByText("perjury run --cluster testbed")).toBeVisible();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/start.png`, fullPage: true });
+  await shoot(page, "start", { fullPage: true });
   await page.getByRole("link", { name: "Choose a plan" }).click();
   await expect(page).toHaveURL("/campaigns/new");
   expect(errors).toEqual([]);
@@ -33,19 +33,19 @@ test("runs are filtered, grouped, and compared", async ({ page }) => {
   await asked;
   await expect(page).toHaveURL(/anomaly=lost-write/);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/filters.png`, fullPage: true });
+  await shoot(page, "filters", { fullPage: true });
   await page.getByRole("button", { name: "Clear all" }).click();
   await expect(page).not.toHaveURL(/anomaly/);
 
   await page.getByRole("button", { name: "Group by name" }).click();
   await expect(page.getByRole("img", { name: /3 of 12 checked runs broke a promise: 25 %/ }).first()).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/groups.png`, fullPage: true });
+  await shoot(page, "groups", { fullPage: true });
   await expectAccessibleInBoth(page);
   await page.getByRole("button", { name: "nightly" }).click();
   await expect(page.getByRole("region", { name: "Trend of nightly" })).toContainText("with 95 % confidence between");
   await expect(page.getByRole("region", { name: "Trend of nightly" })).toContainText("3,512 lost in 1 run");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/trend.png`, fullPage: true });
+  await shoot(page, "trend", { fullPage: true });
 
   await page.getByLabel(`Compare ${RUNS[0]?.id}`).check();
   await expect(page.getByRole("button", { name: "Compare", exact: true })).toBeDisabled();
@@ -58,7 +58,7 @@ test("runs are filtered, grouped, and compared", async ({ page }) => {
   await expect(page.locator("#observations")).toContainText("int-send-skip");
   await expect(page.getByRole("row", { name: /longest gap/ })).toContainText("−21 %");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/compare.png`, fullPage: true });
+  await shoot(page, "compare", { fullPage: true });
   expect(errors).toEqual([]);
 });
 
@@ -81,7 +81,7 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await expect(page.getByRole("link", { name: "leader-kills" })).toBeVisible();
   await expect(page.getByRole("row", { name: /leader-kills/ })).toContainText(LISTED.conclusion);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/campaigns.png`, fullPage: true });
+  await shoot(page, "campaigns", { fullPage: true });
   await page.getByRole("link", { name: "New campaign" }).click();
   await expect(page.getByTestId("plan-ok")).toContainText("2 runs");
   const text = page.getByRole("textbox", { name: "Plan, as TOML" });
@@ -96,13 +96,13 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await expect(wrong).toContainText("a rate is at least 1");
   await expect(page.getByRole("button", { name: "Start the campaign" })).toBeDisabled();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/plan-errors.png`, fullPage: true });
+  await shoot(page, "plan-errors", { fullPage: true });
   await wrong.getByRole("button", { name: /line 10/ }).click();
   await expect(text).toBeFocused();
 
   await text.fill(good);
   await expect(page.getByTestId("plan-ok")).toContainText("2 runs");
-  await page.screenshot({ path: `${SHOTS}/plan.png`, fullPage: true });
+  await shoot(page, "plan", { fullPage: true });
   const sent = page.waitForRequest((r) => r.method() === "POST" && r.url().endsWith("/campaigns"));
   await page.getByRole("button", { name: "Start the campaign" }).click();
   const request = await sent;
@@ -131,7 +131,7 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await page.getByText("Runs in order").click();
   await expect(page.getByTestId("campaign-run")).toHaveCount(4);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/campaign.png`, fullPage: true });
+  await shoot(page, "campaign", { fullPage: true });
   expect(errors).toEqual([]);
 });
 
@@ -149,7 +149,7 @@ test("a cluster of one's own is described for the server's machine, and never se
   await expect(own.getByLabel("Command", { exact: true })).toContainText("--command-config my-cluster.properties");
   await expect(own).toContainText("/etc/perjury/clusters.toml");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/own-cluster.png`, fullPage: true });
+  await shoot(page, "own-cluster", { fullPage: true });
   const text = page.getByRole("textbox", { name: "Plan, as TOML" });
   expect(await text.inputValue()).not.toContain("broker-7");
 
@@ -260,7 +260,7 @@ test("every anomaly is explained", async ({ page }) => {
   await entry.getByText("A history that shows it").click();
   await expect(entry.locator("pre")).toContainText('"format"');
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/glossary.png`, fullPage: true });
+  await shoot(page, "glossary", { fullPage: true });
   await page.getByRole("searchbox", { name: "Search anomalies" }).fill("circular");
   await expect(page.getByRole("article")).toHaveCount(1);
   expect(errors).toEqual([]);
@@ -287,7 +287,7 @@ test("who has no token is asked for one, and may then do what it allows", async 
   await page.getByRole("alert").getByRole("link", { name: "Sign in" }).click();
   await expect(page).toHaveURL("/login?next=%2Fcampaigns");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/login.png` });
+  await shoot(page, "login");
   await page.getByLabel("Token").fill("wrong");
   await page.locator("form").getByRole("button", { name: "Sign in" }).click();
   await expect(page.getByRole("alert")).toContainText("This token is not known");
@@ -296,7 +296,7 @@ test("who has no token is asked for one, and may then do what it allows", async 
   await expect(page).toHaveURL("/campaigns");
   await expect(page.getByRole("note")).toContainText("read-only");
   await expect(page.getByRole("link", { name: "New campaign" })).toHaveCount(0);
-  await page.screenshot({ path: `${SHOTS}/read-only.png` });
+  await shoot(page, "read-only");
 });
 
 test("a share link shows its run and leads nowhere else", async ({ page }) => {
@@ -342,7 +342,7 @@ test("errors say what to change", async ({ page }) => {
   await page.goto("/no/such/page");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("Page not found");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/not-found.png` });
+  await shoot(page, "not-found");
 });
 
 test("a page that was opened while the server was away comes with it", async ({ page }) => {
@@ -382,5 +382,5 @@ test("the pages fit a narrow screen", async ({ page }) => {
     await page.waitForLoadState("networkidle");
     await expectNoOverflow(page);
   }
-  await page.screenshot({ path: `${SHOTS}/compare-narrow.png`, fullPage: true });
+  await shoot(page, "compare-narrow", { fullPage: true });
 });

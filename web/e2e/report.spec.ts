@@ -1,7 +1,7 @@
 // Walks the pages of a running server over a store that has at least one invalid run, as a reader of a report would.
 
 import { expect, type Page, test } from "@playwright/test";
-import { complaints, drawn, expectAccessible, expectNoOverflow, SHOTS, unfold } from "./support/page";
+import { complaints, drawn, expectAccessible, expectNoOverflow, shoot, unfold } from "./support/page";
 
 interface ListedRun {
   id: string;
@@ -41,12 +41,12 @@ test("from the list to the operations of an anomaly", async ({ page }) => {
   await page.goto("/");
   const row = page.getByRole("row").filter({ hasText: "invalid" }).filter({ hasText: "e2e-broken" }).first();
   await expect(row).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/list.png`, fullPage: true });
+  await shoot(page, "list", { fullPage: true });
 
   await row.getByRole("link").first().click();
   await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
   await expect(page.locator("#timeline canvas").nth(1)).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/report-light.png`, fullPage: true });
+  await shoot(page, "report-light", { fullPage: true });
 
   const example = page.getByTestId("anomaly-example").first();
   await example.click();
@@ -55,14 +55,14 @@ test("from the list to the operations of an anomaly", async ({ page }) => {
   await expect(operations.first()).toBeVisible();
   await expect(operations.first()).toContainText(/ok|failed|timed out|never completed/);
   expect(page.url()).toMatch(/#anomaly=[^/]+\/0$/);
-  await page.screenshot({ path: `${SHOTS}/anomaly.png`, fullPage: true });
+  await shoot(page, "anomaly", { fullPage: true });
 
   await operations.first().locator(".op-link").first().click();
   const drawer = page.getByTestId("drawer");
   await expect(drawer.getByTestId("operation")).toBeVisible();
   const heading = await drawer.getByRole("heading", { level: 2 }).innerText();
   expect(page.url()).toContain(`op=${heading.replace(/\D/g, "")}`);
-  await page.screenshot({ path: `${SHOTS}/operation.png` });
+  await shoot(page, "operation");
 
   // The link alone shows the same again.
   await page.reload();
@@ -87,7 +87,7 @@ test("the first screen has the verdict, what to do with it, four facts and the p
   ])
     await expect(what).toBeInViewport({ ratio: 1 });
   await expect(hero.locator(".hero-facts dt")).toHaveText(["Promise", "Fault", "Extent", "Proof"]);
-  await page.screenshot({ path: `${SHOTS}/first-screen.png` });
+  await shoot(page, "first-screen");
 });
 
 // One finding takes three screens; how many a broken cluster shows differs from run to run.
@@ -164,7 +164,7 @@ test("the charts are drawn, zoom to a fault, and have a table", async ({ page })
     await windows.nth(1).click();
     await expect(page).toHaveURL(/from=\d+&to=\d+/);
     await expect(windows.nth(1)).toHaveAttribute("aria-pressed", "true");
-    await page.locator("#timeline").screenshot({ path: `${SHOTS}/fault.png` });
+    await shoot(page.locator("#timeline"), "fault");
     await windows.first().click();
     await expect(page).not.toHaveURL(/from=/);
     await drawn(page);
@@ -229,7 +229,7 @@ test("the pages read well in the dark, on a narrow screen, and to assistive tech
   await page.emulateMedia({ colorScheme: "dark" });
   await expectAccessible(page);
   await openInvalid(page, "#anomaly=lost-write/0");
-  await page.screenshot({ path: `${SHOTS}/report-dark.png`, fullPage: true });
+  await shoot(page, "report-dark", { fullPage: true });
   await expectAccessible(page);
   await page.emulateMedia({ colorScheme: "light" });
   await expectAccessible(page);
@@ -241,18 +241,18 @@ test("the pages read well in the dark, on a narrow screen, and to assistive tech
     await expect(page.locator(part).first()).toBeVisible();
   await page.setViewportSize({ width: 794, height: 1123 });
   await expectNoOverflow(page);
-  await page.screenshot({ path: `${SHOTS}/report-print.png`, fullPage: true });
+  await shoot(page, "report-print", { fullPage: true });
   await page.emulateMedia({ media: "screen" });
   await page.evaluate(() => dispatchEvent(new Event("afterprint")));
   await expect(page.locator("#figures table")).toHaveCount(0);
 
   await page.setViewportSize({ width: 400, height: 800 });
   await expectNoOverflow(page);
-  await page.screenshot({ path: `${SHOTS}/report-narrow.png`, fullPage: true });
+  await shoot(page, "report-narrow", { fullPage: true });
   await page.goto("/");
   await expect(page.locator(".run").first()).toBeVisible();
   await expectNoOverflow(page);
-  await page.screenshot({ path: `${SHOTS}/list-narrow.png`, fullPage: true });
+  await shoot(page, "list-narrow", { fullPage: true });
   expect(errors).toEqual([]);
 });
 
@@ -263,7 +263,7 @@ test("every verdict has a page that says so", async ({ page }) => {
     if (!run) continue;
     await page.goto(`/runs/${run.id}`);
     await expect(page.getByTestId("verdict")).toContainText(new RegExp(verdict, "i"));
-    await page.screenshot({ path: `${SHOTS}/verdict-${verdict}.png` });
+    await shoot(page, `verdict-${verdict}`);
   }
   expect(errors).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, type Page, test } from "@playwright/test";
 import { unzipSync } from "fflate";
-import { complaints, expectAccessibleInBoth, SHOTS } from "./support/page";
+import { complaints, expectAccessibleInBoth, shoot } from "./support/page";
 
 interface Listed {
   id: string;
@@ -41,7 +41,7 @@ test("a campaign is started from the browser and watched live", async ({ page })
   await page.getByRole("link", { name: "New campaign" }).click();
   // The plans that come along are accepted as they are.
   await expect(page.getByTestId("plan-ok")).toContainText("run");
-  await page.screenshot({ path: `${SHOTS}/use-plan.png`, fullPage: true });
+  await shoot(page, "use-plan", { fullPage: true });
   await expectAccessibleInBoth(page);
   const text = page.getByRole("textbox", { name: "Plan, as TOML" });
   await text.fill(PLAN.replace("rate = 200", 'rate = "fast"'));
@@ -60,14 +60,14 @@ test("a campaign is started from the browser and watched live", async ({ page })
   await expect
     .poll(() => numberIn(live.getByTestId("live-operations").innerText()), { timeout: 60_000 })
     .toBeGreaterThan(0);
-  await page.screenshot({ path: `${SHOTS}/use-live.png`, fullPage: true });
+  await shoot(page, "use-live", { fullPage: true });
 
   // The run's own page follows it to the verdict.
   await page.goto(own ?? "");
   await expect(page).toHaveURL(/\/runs\/from-the-browser/);
   await expect(page.getByTestId("verdict")).toContainText(/^(valid|unknown|invalid)/i, { timeout: 150_000 });
   await expect(page.locator("#timeline canvas").first()).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/use-verdict.png` });
+  await shoot(page, "use-verdict");
   await page.goto("/campaigns");
   await expect(page.getByRole("row", { name: /from-the-browser/ }).first()).toContainText("done", { timeout: 60_000 });
   await expectAccessibleInBoth(page);
@@ -92,7 +92,7 @@ test("choices are written into the plan, and what can be done to the cluster is 
   await expect(form.getByLabel("Workload")).toHaveValue("group");
   await expect(form.getByLabel("clock-skew", { exact: true })).toBeEnabled();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/use-form.png`, fullPage: true });
+  await shoot(page, "use-form", { fullPage: true });
   expect(errors).toEqual([]);
 });
 
@@ -134,7 +134,7 @@ test("an anomaly is found by search and followed to its operations, its fault an
   await expect(page).toHaveURL(/from=\d+&to=\d+/);
   await body.getByText("Broker log lines from 2 s before").click();
   await expect(body.getByRole("region", { name: "Broker log lines" }).getByRole("listitem").first()).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/use-anomaly.png`, fullPage: true });
+  await shoot(page, "use-anomaly", { fullPage: true });
 
   const meaning = page.locator("#anomalies .meaning").first();
   await meaning.getByText("Meaning, likely causes").click();
@@ -191,7 +191,7 @@ test("the evidence shows the same verdict from the disk with the network cut", a
   await expect(page.getByTestId("verdict")).toHaveText(told);
   await page.keyboard.press("n");
   await expect(page.locator(".example-body").getByTestId("operation").first()).toBeVisible();
-  await page.screenshot({ path: `${SHOTS}/use-evidence.png`, fullPage: true });
+  await shoot(page, "use-evidence", { fullPage: true });
   await expectAccessibleInBoth(page);
   expect(asked).toEqual([]);
   expect(errors).toEqual([]);
@@ -209,7 +209,7 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   expect((form.searchParams.get("title") ?? "").length).toBeLessThanOrEqual(80);
   for (const part of ["**Expected:**", "**Happened:**", "**Cause:**", "mermaid", "perjury run ", "perjury verify "])
     expect(form.searchParams.get("body")).toContain(part);
-  await page.screenshot({ path: `${SHOTS}/use-ticket.png` });
+  await shoot(page, "use-ticket");
 
   const known = page.getByTestId("known-finding").first();
   const name = await known.locator("b").innerText();
@@ -222,7 +222,7 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   await expect(row.getByRole("link", { name: "ticket 7" })).toBeVisible();
   await expect(row).toContainText(/testbed \d+\.\d+/);
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/use-findings.png` });
+  await shoot(page, "use-findings");
   await row.getByRole("link", { name }).click();
   await expect(page).toHaveURL(`/findings/${name}?cluster=testbed`);
   await expect(page.getByRole("link", { name: "ticket 7" })).toBeVisible();
@@ -230,7 +230,7 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   await expect(page.locator("#meaning")).toContainText("Likely causes");
   await expect(page.getByRole("row", { name: /e2e-broken/ }).first()).toBeVisible();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/use-finding.png`, fullPage: true });
+  await shoot(page, "use-finding", { fullPage: true });
   expect(errors).toEqual([]);
 });
 
@@ -241,7 +241,7 @@ test("the glossary explains every anomaly of the catalogue", async ({ page }) =>
   await expect(page.getByRole("article", { name: /lost-write/ }).first()).toContainText("Likely causes");
   await expect(page.getByText("A history that shows it").first()).toBeVisible();
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/use-glossary.png` });
+  await shoot(page, "use-glossary");
   expect(errors).toEqual([]);
 });
 
@@ -258,6 +258,6 @@ test("runs of the store are grouped, and two of them compared", async ({ page })
   await expect(page.getByRole("article", { name: "Run A" })).toBeVisible();
   await expect(page.locator("#settings")).toContainText("ack-before-replication");
   await expectAccessibleInBoth(page);
-  await page.screenshot({ path: `${SHOTS}/use-compare.png`, fullPage: true });
+  await shoot(page, "use-compare", { fullPage: true });
   expect(errors).toEqual([]);
 });

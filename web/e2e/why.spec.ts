@@ -1,7 +1,7 @@
 // The diagram of each family, from histories of the corpus that the server checks: on a desktop and on a phone.
 
 import { expect, type Page, test } from "@playwright/test";
-import { complaints, expectAccessibleInBoth, expectNoOverflow, SHOTS } from "./support/page";
+import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot } from "./support/page";
 
 const FAMILIES = [
   { history: "torn-transaction/one-partition-lost", lane: "coordinator", conclusion: /never receives offset 0/ },
@@ -44,7 +44,7 @@ for (const { history, lane, conclusion } of FAMILIES) {
       await expect(picture.locator(".space-time-event-damage").last()).toContainText(conclusion);
       await expect.poll(() => spoilt(page)).toEqual([]);
       await expectNoOverflow(page);
-      await picture.screenshot({ path: `${SHOTS}/diagram-${history.replace("/", "-")}-${width}.png` });
+      await shoot(picture, `diagram-${history.replace("/", "-")}-${width}`);
     }
     expect(complained).toEqual([]);
   });

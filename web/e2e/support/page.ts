@@ -1,9 +1,14 @@
 // What every walk needs: complaints of the browser, accessibility, width.
 
 import AxeBuilder from "@axe-core/playwright";
-import { expect, type Page } from "@playwright/test";
+import { expect, type Locator, type Page } from "@playwright/test";
 
-export const SHOTS = "test-results/screens";
+const SHOTS = "test-results/screens";
+
+/** Takes a screenshot if PERJURY_SCREENSHOTS is set. They are for people to look at: no test compares them. */
+export async function shoot(of: Page | Locator, name: string, options: { fullPage?: boolean } = {}): Promise<void> {
+  if (process.env["PERJURY_SCREENSHOTS"]) await of.screenshot({ path: `${SHOTS}/${name}.png`, ...options });
+}
 
 /** Collects everything that the browser complains about, violations of the content security policy among it. */
 export function complaints(page: Page): string[] {
@@ -34,8 +39,10 @@ export async function expectNoOverflow(page: Page): Promise<void> {
 }
 
 /** No violation as axe sees it, in the colours that are on. */
-export async function expectAccessible(page: Page): Promise<void> {
-  const { violations } = await new AxeBuilder({ page }).analyze();
+export async function expectAccessible(page: Page, only?: string[]): Promise<void> {
+  // Otherwise axe describes every element that passes, and opens a second page to join the results of frames, of which there are none.
+  const axe = new AxeBuilder({ page }).options({ resultTypes: ["violations"] }).setLegacyMode();
+  const { violations } = await (only ? axe.withRules(only) : axe).analyze();
   const named = violations.map(
     (v) =>
       `${v.id}: ${v.nodes
@@ -46,11 +53,10 @@ export async function expectAccessible(page: Page): Promise<void> {
   expect(named).toEqual([]);
 }
 
-/** The same in light and in dark. */
+/** The same in light and in dark, which differ only in their colours. */
 export async function expectAccessibleInBoth(page: Page): Promise<void> {
-  for (const colorScheme of ["light", "dark"] as const) {
-    await page.emulateMedia({ colorScheme });
-    await expectAccessible(page);
-  }
+  await page.emulateMedia({ colorScheme: "dark" });
+  await expectAccessible(page, ["color-contrast", "link-in-text-block"]);
   await page.emulateMedia({ colorScheme: "light" });
+  await expectAccessible(page);
 }

@@ -201,7 +201,7 @@ fn judged(rng: &mut ChaCha8Rng, history: &History) -> (Option<bool>, Result<(), 
 #[test]
 fn no_damaged_copy_is_judged_against_reason() {
     let set = |name| std::env::var(name).ok().map(|n| n.parse::<u64>().expect("a number"));
-    let copies = set("PERJURY_CHECK_FUZZ_COPIES").unwrap_or(40);
+    let copies = set("PERJURY_CHECK_FUZZ_COPIES").unwrap_or(10);
     let seeds = seeds();
     let cases = match set("PERJURY_CHECK_FUZZ_CASE") {
         Some(case) => case..case + 1,

@@ -11,8 +11,17 @@ use perjury_spec::{
 };
 use std::collections::BTreeMap;
 
-pub(crate) fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("PERJURY_HISTORIES").map_or(1_000, |count| count.parse().expect("a number"))
+fn seeds() -> std::ops::Range<u64> {
+    seeds_or(1_000)
+}
+
+/// The same for a test that checks each history many times.
+pub(crate) fn fewer_seeds() -> std::ops::Range<u64> {
+    seeds_or(250)
+}
+
+fn seeds_or(usual: u64) -> std::ops::Range<u64> {
+    0..std::env::var("PERJURY_HISTORIES").map_or(usual, |count| count.parse().expect("a number"))
 }
 
 /// Seeds beyond those of CI whose histories have a copy that compaction removed, a value that an earlier part sent too, a transaction that

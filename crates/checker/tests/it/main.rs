@@ -20,6 +20,7 @@ mod quirks;
 mod rules;
 mod shards;
 mod shrink;
+mod sim;
 mod stages;
 mod stream;
 mod support;

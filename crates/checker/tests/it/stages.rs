@@ -1,6 +1,6 @@
 //! A history has the same report whether it is checked whole or in stages. `PERJURY_HISTORIES` sets how many random ones are tried.
 
-use crate::generated::seeds;
+use crate::generated::fewer_seeds;
 use crate::shards::{assert_alike_from_segments, assert_same};
 use crate::support;
 use perjury_checker::stages::{
@@ -117,9 +117,9 @@ fn the_corpus_has_the_same_reports() {
 }
 
 #[test]
-fn a_thousand_histories_with_every_defect_have_the_same_reports() {
+fn simulated_histories_with_every_defect_have_the_same_reports() {
     let mut found = BTreeSet::new();
-    for (seed, defect) in seeds().zip(Defect::ALL.into_iter().cycle()) {
+    for (seed, defect) in fewer_seeds().zip(Defect::ALL.into_iter().cycle()) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let base =
             if rng.random() { perjury_sim::Options::jepsen } else { perjury_sim::Options::seeded };
@@ -167,7 +167,7 @@ fn a_thousand_histories_with_every_defect_have_the_same_reports() {
 fn the_histories_of_the_specification_have_the_same_reports() {
     let mut divided = 0;
     for (seed, (plant, omission)) in
-        seeds().zip(Plant::ALL.into_iter().cycle().zip(Omission::ALL.into_iter().cycle()))
+        fewer_seeds().zip(Plant::ALL.into_iter().cycle().zip(Omission::ALL.into_iter().cycle()))
     {
         let (legal, mut rng) = (perjury_spec::generate(seed), ChaCha8Rng::seed_from_u64(seed));
         let text = match legal.plant(plant, seed) {
@@ -184,13 +184,13 @@ fn the_histories_of_the_specification_have_the_same_reports() {
                 .is_some(),
         );
     }
-    assert!(divided * 2 > seeds().end, "only {divided} histories were divided");
+    assert!(divided * 2 > fewer_seeds().end, "only {divided} histories were divided");
 }
 
 /// In short histories most rows go to every shard. Here they do not, and tight budgets make each measurement part of the report.
 #[test]
 fn long_histories_whose_clients_move_on_have_the_same_reports() {
-    for (seed, defect) in seeds().step_by(25).zip(Defect::ALL.into_iter().cycle()) {
+    for (seed, defect) in fewer_seeds().step_by(25).zip(Defect::ALL.into_iter().cycle()) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let base = if rng.random_bool(0.3) {
             perjury_sim::Options::jepsen

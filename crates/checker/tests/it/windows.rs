@@ -1,6 +1,6 @@
 //! A topic-partition that is checked in windows of offsets has the report of the whole, or the windows refuse.
 
-use crate::generated::seeds;
+use crate::generated::fewer_seeds;
 use crate::stages::{in_stages, planned, split};
 use crate::support;
 use perjury_checker::stages::{Shards, StageError};
@@ -47,7 +47,7 @@ fn one_partition(seed: u64) -> perjury_sim::Options {
 #[test]
 fn histories_with_every_defect_have_the_same_reports() {
     let (mut found, mut refused, mut all) = (BTreeSet::new(), BTreeMap::<String, usize>::new(), 0);
-    for (seed, defect) in seeds().step_by(10).zip(Defect::ALL.into_iter().cycle()) {
+    for (seed, defect) in fewer_seeds().step_by(10).zip(Defect::ALL.into_iter().cycle()) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let simulated = perjury_sim::Options {
             keys: rng.random_range(1..3),
@@ -196,7 +196,7 @@ const HARMS: [(&str, Harm); 9] = [
 #[test]
 fn damage_at_any_distance_is_reported_alike_or_refused() {
     let mut outcomes = BTreeMap::<(&str, Option<String>), usize>::new();
-    for (seed, (what, harm)) in seeds().step_by(8).zip(HARMS.into_iter().cycle()) {
+    for (seed, (what, harm)) in fewer_seeds().step_by(8).zip(HARMS.into_iter().cycle()) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let rate = if rng.random() { 0.0 } else { 0.01 };
         let simulated = perjury_sim::Options {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::fs;
 
 /// Bugs that show within a few seconds under any machine load, each of a different kind.
-const BUGS: &str = "duplicate-on-retry,sequence-wrap,corrupt-record,index-mixup";
+const BUGS: [&str; 4] = ["duplicate-on-retry", "sequence-wrap", "corrupt-record", "index-mixup"];
 
 fn json(output: &std::process::Output) -> Value {
     serde_json::from_slice(&output.stdout)
@@ -27,63 +27,58 @@ fn a_miscount_fails_the_calibration(path: &std::path::Path, store: &str) {
 #[test]
 fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where_it_was_cut_short()
 {
-    let _turn = alone();
+    calibrated(&BUGS[2..], 1);
+}
+
+#[test]
+#[ignore = "ten runs: cargo xtask slow"]
+fn a_larger_calibration_does_the_same() {
+    calibrated(&BUGS, 6);
+}
+
+fn calibrated(bugs: &[&str], clean: usize) {
+    let (_turn, runs) = (alone(), bugs.len() + clean);
     let dir = tempfile::tempdir().unwrap();
     let store = dir.path().to_str().unwrap();
-    let asked = [
-        "calibrate",
-        "--quick",
-        "--store",
-        store,
-        "--seed",
-        "11",
-        "--seeds",
-        "1",
-        "--bugs",
-        BUGS,
-        "--workloads",
-        "queue",
-        "--clean",
-        "6",
-        "--parallel",
-        "3",
-        "--time-scale",
-        "200",
-        "--output",
-        "json",
-    ];
-    let first = perjury(&asked);
+    let asked = format!(
+        "calibrate --quick --seed 11 --seeds 1 --bugs {} --workloads queue --clean {clean} --parallel 3 --time-scale 200 --output json",
+        bugs.join(",")
+    );
+    let first = perjury(&Vec::from_iter(asked.split(' ').chain(["--store", store])));
     let result = json(&first);
     let said = stderr(&first);
     assert_eq!(first.status.code(), Some(0), "{said}");
     assert_eq!(result["schema"], "perjury.calibration/1");
-    assert_eq!((&result["complete"], &result["runs"]), (&Value::Bool(true), &Value::from(10)));
+    assert_eq!((&result["complete"], &result["runs"]), (&Value::Bool(true), &Value::from(runs)));
     assert_eq!(result["accused"]["found"], 0, "{said}");
-    assert_eq!(result["accused"]["runs"], 6);
-    assert_eq!(result["recounted"], 10);
+    assert_eq!(result["accused"]["runs"], clean);
+    assert_eq!(result["recounted"], runs);
     assert_eq!(result["miscounts"], serde_json::json!([]));
     let cells = result["cells"].as_array().unwrap();
-    assert_eq!(cells.len(), 4);
+    assert_eq!(cells.len(), bugs.len());
     for cell in cells {
         assert_eq!(cell["recall"]["found"], 1, "{cell}\n{said}");
         assert_eq!(cell["as_expected"], 1, "{cell}");
         let (ms, operations) = (&cell["median_ms"], &cell["median_operations"]);
         assert!(ms.as_u64().unwrap() > 0 && operations.as_u64().unwrap() > 0, "{cell}");
     }
-    assert!(said.contains("10 of 10 runs"), "progress is told: {said}");
+    assert!(said.contains(&format!("{runs} of {runs} runs")), "progress is told: {said}");
 
-    // Simulate an interruption: three of the lines are missing, and one is torn. Only those four runs are repeated.
+    // Simulate an interruption: a third of the lines are missing or torn. Only those runs are repeated.
     let folder = dir.path().join(".calibrations").join(result["id"].as_str().unwrap());
     let path = folder.join("outcomes.jsonl");
     let text = fs::read_to_string(&path).unwrap();
-    let kept: Vec<&str> = text.lines().take(6).collect();
+    let kept: Vec<&str> = text.lines().take(runs * 2 / 3).collect();
     fs::write(&path, format!("{}\n{{\"key\":\"torn", kept.join("\n"))).unwrap();
     let again = perjury(&["calibrate", "--resume", "--store", store, "--parallel", "3"]);
     let told = stdout(&again);
     assert_eq!(again.status.code(), Some(0), "{told}{}", stderr(&again));
-    assert!(told.contains("10 runs") && told.contains("1/1") && told.contains("0/"), "{told}");
+    assert!(
+        told.contains(&format!("{runs} runs")) && told.contains("1/1") && told.contains("0/"),
+        "{told}"
+    );
     let lines = fs::read_to_string(&path).unwrap();
-    assert_eq!(lines.lines().count(), 10);
+    assert_eq!(lines.lines().count(), runs);
     assert!(kept.iter().all(|line| lines.lines().any(|now| now == *line)), "kept lines stay");
 
     a_miscount_fails_the_calibration(&path, store);
@@ -94,7 +89,11 @@ fn a_reduced_calibration_finds_bugs_accuses_no_correct_cluster_and_goes_on_where
         &["--time-limit", "12s", "--nemesis", "pause", "--target", "follower", "--seed", "3"],
     );
     let stated = run.report["calibration"]["statement"].as_str().unwrap();
-    assert!(stated.starts_with("this plan finds ") && stated.contains("of 4 known"), "{stated}");
+    assert!(
+        stated.starts_with("this plan finds ")
+            && stated.contains(&format!("of {} known", bugs.len())),
+        "{stated}"
+    );
     assert!(run.report["calibration"]["chances"]["index-mixup"].as_f64().unwrap() > 0.0);
     assert!(processes_of(dir.path()).is_empty(), "nothing is left running");
     // Calibration runs are not listed among the runs.

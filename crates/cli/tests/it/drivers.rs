@@ -1,8 +1,8 @@
 //! Other clusters than the embedded one, the plan `raft-failover`, and the doctor.
 
 use crate::support::{
-    alone, binary, ended, ended_if_started, latest, left_out, perjury, processes_of, run, stderr,
-    stdout, turn,
+    binary, ended, ended_if_started, latest, left_out, perjury, processes_of, run, stderr, stdout,
+    turn,
 };
 use perjury_cluster::probe::{KafkaProbe, MetadataProbe, NewTopic};
 use rdkafka::admin::{AdminClient, AdminOptions, AlterConfig, ResourceSpecifier};
@@ -12,11 +12,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
-
-fn there(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|dir| dir.join(program).is_file())
-}
 
 fn goal<'a>(report: &'a Value, name: &str) -> &'a Value {
     let goals = report["goals"].as_array().unwrap();
@@ -42,37 +37,6 @@ fn raft_failover_on_the_testbed_reports_its_figures_against_their_goals() {
     let again = perjury(&["check", latest(store.path()).to_str().unwrap(), "--output", "json"]);
     let checked: Value = serde_json::from_slice(&again.stdout).unwrap();
     assert_eq!(checked["goals"], ran.report["goals"]);
-    assert_eq!(processes_of(store.path()), Vec::<i32>::new());
-}
-
-#[test]
-fn apache_kafka_keeps_its_promises_when_its_leader_is_killed() {
-    if !there("java") || !there("mvn") {
-        return left_out("Apache Kafka needs java and mvn");
-    }
-    let _turn = alone();
-    let store = tempfile::tempdir().unwrap();
-    let load = ["--time-limit", "30s", "--rate", "150", "--concurrency", "6", "--partitions", "1"];
-    let faults = ["--nemesis", "kill", "--target", "leader", "--nemesis-interval", "5s"];
-    let mut all = vec!["--cluster", "kafka", "--fault-duration", "12s", "--seed", "1"];
-    all.extend(load.into_iter().chain(faults));
-    let output = ended(
-        binary()
-            .args(["run", "--output", "json", "--store", store.path().to_str().unwrap()])
-            .args(all),
-    );
-    let said = stderr(&output);
-    let report: Value = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("no JSON ({error}): {said}"));
-    let broken = report["anomalies"].as_object().unwrap().values();
-    let broken = broken.filter(|anomaly| anomaly["judgement"] == "violation").count();
-    assert_eq!(broken, 0, "{report:#}");
-    assert!(report["counts"]["acknowledged"].as_u64().unwrap() > 0, "{said}");
-    assert!(said.contains("has yet to listen on its Kafka port"), "{said}");
-    let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
-    for seen in ["\"milestone\"", "\"raft-state\"", "Kafka Server started"] {
-        assert!(history.contains(seen), "the history has no {seen}");
-    }
     assert_eq!(processes_of(store.path()), Vec::<i32>::new());
 }
 

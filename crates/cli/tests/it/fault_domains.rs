@@ -80,6 +80,7 @@ const DISARMED_RUNS: usize = 10;
 const AT_A_TIME: usize = 5;
 
 #[test]
+#[ignore = "ten runs, and the suite has faults that do nothing: cargo xtask slow"]
 fn with_every_nemesis_replaced_by_a_no_op_ten_of_ten_runs_are_unknown() {
     let _turn = alone();
     let embedded = NodeCapabilities { peer_links: true, own_clock: true };

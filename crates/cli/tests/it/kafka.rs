@@ -1,7 +1,7 @@
 //! Apache Kafka: what it keeps, and what it loses and writes twice where its configuration allows that. The ignored runs take about a
 //! minute and a half each.
 
-use crate::support::{alone, binary, ended, processes_of, stderr};
+use crate::support::{alone, binary, ended, latest, processes_of, stderr};
 use serde_json::Value;
 
 fn run(args: &[&str]) -> Value {
@@ -17,6 +17,11 @@ fn run(args: &[&str]) -> Value {
     let report: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("no JSON ({error}): {said}"));
     assert_eq!(report["coverage"]["final_read"], "completed", "{said}\n{report:#}");
+    assert!(said.contains("has yet to listen on its Kafka port"), "{said}");
+    let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
+    for seen in ["\"milestone\"", "\"raft-state\"", "Kafka Server started"] {
+        assert!(history.contains(seen), "the history has no {seen}");
+    }
     assert_eq!(processes_of(store.path()), Vec::<i32>::new());
     report
 }
@@ -42,6 +47,17 @@ fn it_keeps_every_acknowledged_record_when_a_leader_is_killed() {
     let ledger = &report["ledger"];
     assert!(ledger["acknowledged"].as_u64() > Some(100), "{ledger}");
     assert_eq!((&ledger["present"], &ledger["duplicated"]), (&ledger["acknowledged"], &0.into()));
+}
+
+#[test]
+#[ignore = "starts Apache Kafka: needs java and mvn"]
+fn it_keeps_its_promises_when_a_killed_leader_stays_away_beyond_its_session() {
+    let load = ["--time-limit", "30s", "--rate", "150", "--concurrency", "6", "--partitions", "1"];
+    let faults = ["--nemesis", "kill", "--target", "leader", "--nemesis-interval", "5s"];
+    let report = run(&[&load[..], &faults, &["--fault-duration", "12s"]].concat());
+    assert_ne!(report["verdict"], "invalid", "{report:#}");
+    assert!(report["coverage"]["leader_kills"].as_u64() > Some(0), "{report:#}");
+    assert!(report["counts"]["acknowledged"].as_u64() > Some(0), "{report:#}");
 }
 
 #[test]

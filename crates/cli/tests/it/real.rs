@@ -10,6 +10,10 @@ use std::time::Duration;
 /// Enough load and faults for a verdict, little enough for two cores.
 const LOAD: [&str; 6] = ["--rate", "400", "--concurrency", "12", "--nemesis-interval", "2s"];
 
+/// For tests that do not depend on the traffic.
+const LIGHT: [&str; 8] =
+    ["--rate", "100", "--concurrency", "6", "--nemesis-interval", "2s", "--shape", "one-by-one"];
+
 fn with<'a>(args: &[&'a str]) -> Vec<&'a str> {
     LOAD.iter().chain(args).copied().collect()
 }
@@ -38,16 +42,19 @@ fn ack_before_replication_is_caught() {
 }
 
 #[test]
+#[ignore = "the suite checks a recorded run of this bug: cargo xtask slow"]
 fn duplicate_on_retry_is_caught() {
     caught("duplicate-on-retry", None, 15, &with(&["--nemesis", "kill", "--target", "leader"]));
 }
 
 #[test]
+#[ignore = "the suite checks a recorded run of this bug: cargo xtask slow"]
 fn expose_uncommitted_is_caught() {
     caught("expose-uncommitted", None, 15, &with(&["--nemesis", "kill", "--target", "leader"]));
 }
 
 #[test]
+#[ignore = "the suite checks a recorded run of this bug: cargo xtask slow"]
 fn forget_unsynced_is_caught() {
     caught("forget-unsynced", None, 15, &with(&["--nemesis", "kill", "--target", "all"]));
 }
@@ -81,8 +88,10 @@ fn faults_that_do_nothing_give_unknown() {
     let _turn = turn();
     for nemesis in ["noop", "none"] {
         let store = tempfile::tempdir().unwrap();
-        let ran =
-            run(store.path(), &with(&["--nemesis", nemesis, "--time-limit", "6s", "--seed", "5"]));
+        let ran = run(
+            store.path(),
+            &[&LIGHT[..], &["--nemesis", nemesis, "--time-limit", "6s", "--seed", "5"]].concat(),
+        );
         assert_eq!(ran.code, 2, "{nemesis}: {:#}", ran.report);
         assert!(ran.reasons().contains(&"no-fault-witnessed"), "{nemesis}: {:?}", ran.reasons());
     }
@@ -94,7 +103,7 @@ fn a_run_that_read_nothing_is_unknown() {
     let store = tempfile::tempdir().unwrap();
     let args =
         ["--poll-ratio", "0", "--final-time-limit", "0", "--time-limit", "8s", "--seed", "6"];
-    let ran = run(store.path(), &with(&args));
+    let ran = run(store.path(), &[&LIGHT[..], &args].concat());
     assert_eq!(ran.code, 2, "{:#}", ran.report);
     assert!(ran.reasons().contains(&"no-successful-read"), "{:?}", ran.reasons());
 }
@@ -194,7 +203,7 @@ fn a_disk_that_fills_up_ends_a_run_and_not_its_verdict() {
     let Some(disk) = SmallDisk::new(300) else { return support::left_out("mounting needs root") };
     let store = disk.0.path().join("store");
     let mut command = support::binary();
-    command.args(["run", "--time-limit", "120s", "--store", store.to_str().unwrap()]).args(LOAD);
+    command.args(["run", "--time-limit", "120s", "--store", store.to_str().unwrap()]).args(LIGHT);
     let full = disk.0.path().join("ballast");
     let filling = std::thread::spawn(move || {
         let history = store.join("latest/history.jsonl");

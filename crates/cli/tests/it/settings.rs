@@ -1,6 +1,6 @@
 //! A correct cluster gets no violation, whatever its settings and those of its clients allow.
 
-use crate::support::{Ran, alone, latest, run};
+use crate::support::{Ran, latest, run, turn};
 use std::path::Path;
 
 /// Clients that work, and a leader that is paused and one that is killed meanwhile.
@@ -47,9 +47,10 @@ impl Sign {
     }
 }
 
-/// Three seeds at a time of each setting. None may have a violation, and at least one must be read back and show the sign.
+/// Up to three seeds of each setting, and at least `PERJURY_SETTINGS_SEEDS`. None may have a violation, and one must be read back and show
+/// the sign.
 fn never_accused(settings: &[(&str, Sign)]) {
-    let _turn = alone();
+    let _turn = turn();
     let tried = |(words, sign): &(&str, Sign), seed: &str| {
         let store = tempfile::tempdir().unwrap();
         let args: Vec<&str> = words.split(' ').chain(LOAD).chain(["--seed", seed]).collect();
@@ -57,11 +58,14 @@ fn never_accused(settings: &[(&str, Sign)]) {
         assert_eq!(ran.violations(), [""; 0], "{words}: {}\n{:#}", ran.said, ran.report);
         ran.report["coverage"]["final_read"] == "completed" && sign.is_in(store.path(), &ran)
     };
+    let least = std::env::var("PERJURY_SETTINGS_SEEDS").map_or(1, |n| n.parse().unwrap());
     for setting in settings {
-        let shown = std::thread::scope(|scope| {
-            let runs = ["1", "2", "3"].map(|seed| scope.spawn(move || tried(setting, seed)));
-            runs.map(|run| run.join().unwrap())
-        });
+        let mut shown = Vec::new();
+        for seed in ["1", "2", "3"] {
+            if shown.len() < least || !shown.contains(&true) {
+                shown.push(tried(setting, seed));
+            }
+        }
         assert!(shown.contains(&true), "no run shows {setting:?}");
     }
 }

@@ -43,6 +43,7 @@ fn a_file_of_several_pieces_and_a_run_in_segments_have_the_report_of_the_whole()
 }
 
 #[test]
+#[ignore = "700,000 operations, and the checker's tests have windows: cargo xtask slow"]
 fn a_topic_partition_that_exceeds_the_memory_is_checked_in_windows() {
     let place = tempfile::tempdir().unwrap();
     let run = place.path().join("run");

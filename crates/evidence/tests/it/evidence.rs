@@ -144,8 +144,13 @@ fn what_a_stored_report_quotes_is_not_in_redacted_evidence() {
 }
 
 #[test]
-fn every_invalid_history_of_the_corpus_is_proved_plain_and_redacted() {
-    for path in support::invalid() {
+fn invalid_histories_of_every_anomaly_are_proved_plain_and_redacted() {
+    let mut paths = support::invalid();
+    // Most of the time goes into packing the same page. The corpus has a folder for each anomaly.
+    if std::env::var_os("PERJURY_WHOLE_CORPUS").is_none() {
+        paths.dedup_by(|one, other| one.parent() == other.parent());
+    }
+    for path in paths {
         let name = path.display().to_string();
         let text = std::fs::read(&path).unwrap();
         let history = jsonl::read(text.as_slice(), &name, &ReadOptions::default()).unwrap();

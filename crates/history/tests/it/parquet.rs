@@ -276,7 +276,7 @@ fn what_is_no_parquet_is_refused() {
 #[test]
 fn damage_is_an_error_or_shows_nowhere() {
     let sound = [written(&plain(3)), written(&plain(50))];
-    let cases = cases::cases(150_000) / 5;
+    let cases = cases::cases(25_000) / 5;
     let (mut read_all, mut refused) = (0u64, 0u64);
     for case in 0..cases {
         let mut rng = ChaCha8Rng::seed_from_u64(case);

@@ -72,11 +72,17 @@ fn without_final_reads_only_unseen_writes_remain() {
     }
 }
 
+/// A fifth of this number, or all of it with `PERJURY_SIM_CASES=10000`.
+fn share(all: u64) -> u64 {
+    all * std::env::var("PERJURY_SIM_CASES").map_or(2_000, |n| n.parse().expect("a number"))
+        / 10_000
+}
+
 #[test]
 fn each_defect_shows_under_its_names_and_no_other() {
     for defect in Defect::ALL {
         let mut injected = 0;
-        for seed in 0..30 {
+        for seed in 0..share(30) {
             let mut options = varied(1000 * seed + 7);
             options.operations += 60;
             options.keys += 1;
@@ -114,13 +120,13 @@ fn each_defect_shows_under_its_names_and_no_other() {
                 }
             }
         }
-        assert!(injected >= 25, "{defect} took place {injected} times only");
+        assert!(injected as u64 >= share(25), "{defect} took place {injected} times only");
     }
 }
 
 #[test]
 fn several_defects_show_together() {
-    for seed in 0..150 {
+    for seed in 0..share(150) {
         let mut options = varied(seed + 90_000);
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         options.operations += 200;

@@ -7,7 +7,7 @@ mod page;
 mod reader;
 
 use crate::support::{left_out, perjury, stderr};
-use page::{Page, Step};
+use page::{Page, Step, Typed};
 use reader::Reader;
 use std::path::{Path, PathBuf};
 
@@ -32,6 +32,10 @@ fn root() -> PathBuf {
 
 /// Does what a page says, from top to bottom. If a command shows something else, the last run before it is tried again.
 pub(crate) fn follow(path: &str) {
+    follow_some(path, |_| true);
+}
+
+fn follow_some(path: &str, is_entered: impl Fn(&Typed) -> bool) {
     let page = Page::parse(&std::fs::read_to_string(root().join(path)).unwrap());
     for mention in &page.mentions {
         let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
@@ -45,7 +49,7 @@ pub(crate) fn follow(path: &str) {
     while let Some(step) = page.steps.get(next) {
         match step {
             Step::Save { name, text } => reader.save(name, text),
-            Step::Type(typed) if BUILDS.contains(&typed.line.as_str()) => {}
+            Step::Type(typed) if BUILDS.contains(&typed.line.as_str()) || !is_entered(typed) => {}
             Step::Type(typed) if typed.line.starts_with("perjury app ") && path != APPLICATIONS => {
                 let guide = std::fs::read_to_string(root().join(APPLICATIONS)).unwrap();
                 assert!(guide.contains(&typed.line), "{path}: the guide lacks `{}`", typed.line);
@@ -84,7 +88,13 @@ fn readme() {
 
 #[test]
 fn getting_started() {
-    follow("web/manual/getting-started.md");
+    follow_some("web/manual/getting-started.md", |typed| !typed.starts_kafka());
+}
+
+#[test]
+#[ignore = "the suite kills one leader of Apache Kafka already: cargo xtask slow"]
+fn getting_started_with_apache_kafka() {
+    follow_some("web/manual/getting-started.md", Typed::starts_kafka);
 }
 
 #[test]

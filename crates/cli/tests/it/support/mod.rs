@@ -21,7 +21,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 pub(crate) const HEADER: &str = "{\"perjury\":\"history\",\"format\":\"1.0\"}\n";
 
 /// How many clusters the tests of one binary have at a time: their clients wait most of the time, on two cores.
-const AT_A_TIME: usize = 2;
+const AT_A_TIME: usize = 3;
 static TAKEN: Mutex<usize> = Mutex::new(0);
 static LET_GO: Condvar = Condvar::new();
 
@@ -42,7 +42,7 @@ fn take(count: usize) -> Turn {
     Turn(count)
 }
 
-/// A slot shared with one other test.
+/// A slot shared with other tests.
 pub(crate) fn turn() -> Turn {
     take(1)
 }
@@ -58,7 +58,7 @@ fn say(what: &str, text: &str) {
     std::io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
-/// Says that this machine cannot run this test. `.ci/run` does not count it as passed.
+/// Says that this machine cannot run this test. `cargo xtask test` does not count it as passed.
 pub(crate) fn left_out(why: &str) {
     say("left out", why);
 }
@@ -195,8 +195,10 @@ pub(crate) fn kept(seed: u64, time_limit_s: u64, args: &[&str], more: impl Fn(&P
 
 /// A cluster with this bug is caught breaking this promise, or any where none is named.
 pub(crate) fn caught(bug: &str, anomaly: Option<&str>, time_limit_s: u64, args: &[&str]) {
+    // The first violation may be another than the one that is named.
+    let until_the_first: &[&str] = if anomaly.is_none() { &["--fail-fast"] } else { &[] };
     let attempt = |store: &Path, tried: &[&str]| {
-        let ran = run(store, &[args, &["--bug", bug], tried].concat());
+        let ran = run(store, &[args, &["--bug", bug], until_the_first, tried].concat());
         ran.ended_with(1)?;
         let found = ran.violations();
         if found.is_empty() || anomaly.is_some_and(|name| !found.contains(&name)) {

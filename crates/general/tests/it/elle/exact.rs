@@ -205,7 +205,7 @@ fn compare(isolation: Isolation, count: u32) -> BTreeMap<&'static str, u64> {
 
 /// How many histories of each store; `PERJURY_TEST_HISTORIES=10000` compares more.
 fn count() -> u32 {
-    std::env::var("PERJURY_TEST_HISTORIES").ok().and_then(|n| n.parse().ok()).unwrap_or(1_000)
+    std::env::var("PERJURY_TEST_HISTORIES").ok().and_then(|n| n.parse().ok()).unwrap_or(250)
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Histories too long for the exhaustive checker: the monitors against the search, two algorithms without a line in
 //! common, and histories that are linearizable because a real object made them.
 
-use crate::support::{replay, rng};
+use super::support::{replay, rng};
 use perjury_linear::budget::Limits;
 use perjury_linear::op::Op;
 use perjury_linear::outcome::Answer;

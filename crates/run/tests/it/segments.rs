@@ -86,7 +86,7 @@ fn killed_at_twenty_random_moments_a_recorder_has_lost_nothing_that_it_acknowled
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("history.jsonl");
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "recorder", "--ignored", "--nocapture"])
+            .args(["--exact", "segments::recorder", "--ignored", "--nocapture"])
             .env(FOLDER, folder.path())
             .stdout(Stdio::piped())
             .spawn()

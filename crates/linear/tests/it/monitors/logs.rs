@@ -1,6 +1,6 @@
 //! The monitor of append logs, batch and streaming form, against an exhaustive checker on many tiny histories.
 
-use crate::support::{cases, compare, cut, oracle, pick_shape, rng};
+use super::support::{cases, compare, cut, oracle, pick_shape, rng};
 use perjury_linear::budget::Unlimited;
 use perjury_linear::log::{self, Cell, Holes, Log, LogCall, LogStream};
 use perjury_linear::op::Op;

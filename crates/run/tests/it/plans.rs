@@ -1,7 +1,7 @@
 //! The plan that each of some sixty command lines resolves to, and that a plan file with the same settings gives the same.
 //!
 //! `plans.jsonl` holds the arguments, and where their plan differs from that of the first line (a JSON merge patch, RFC 7396). After an
-//! intended change, `PERJURY_PINS=write cargo test --package perjury-run --test plans` regenerates it.
+//! intended change, `PERJURY_PINS=write cargo xtask test plans::` regenerates it.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use clap::Parser;

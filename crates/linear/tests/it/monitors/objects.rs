@@ -4,7 +4,7 @@
 //! Where the answer is yes, the certificate is replayed; where it is no, the reported event must be the first at which
 //! the exhaustive checker says no.
 
-use crate::support::{cases, compare, cut, pick_shape, rng};
+use super::support::{cases, compare, cut, pick_shape, rng};
 use perjury_linear::budget::Unlimited;
 use perjury_linear::op::{Op, OpRef};
 use perjury_linear::outcome::Answer;

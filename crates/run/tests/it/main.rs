@@ -1,0 +1,4 @@
+//! The plans that settings resolve to, and histories in segments.
+
+mod plans;
+mod segments;
