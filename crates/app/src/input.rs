@@ -98,7 +98,7 @@ impl Feed {
                 id: record.id,
                 partition: record.place(),
                 offset,
-                key: record.key.clone(),
+                key: perjury_cluster::inherited().mask(&record.key),
             });
         }
         Ok(inputs)

@@ -137,7 +137,8 @@ impl AppPlan {
                 "a ticket has room for {PROGRAM_LINES_MAX} lines of 200 bytes"
             )));
         }
-        let program = lines.into_iter().map(|(_, line)| line.replace('\t', "    ")).collect();
+        let shown = |line: &str| perjury_cluster::inherited().mask(line).replace('\t', "    ");
+        let program = lines.iter().map(|(_, line)| shown(line)).collect();
         Ok(Application { program, ..self.application() })
     }
 
@@ -177,13 +178,14 @@ impl AppPlan {
         all
     }
 
-    /// Its commands and its template of values: the texts into which the user's shell may have put a secret.
+    /// The texts into which the user's shell may have put a secret.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let commands = self.effects.iter_mut().filter_map(|source| match source {
-            Source::Command(command) => Some(command),
-            Source::Topic(_) | Source::File(_) => None,
+        let sources = self.effects.iter_mut().filter_map(|source| match source {
+            Source::Command(text) | Source::File(text) => Some(text),
+            Source::Topic(_) => None,
         });
-        commands.chain([&mut self.run]).chain(&mut self.reset).chain(&mut self.value)
+        let optional = [&mut self.reset, &mut self.value, &mut self.key, &mut self.pattern];
+        sources.chain([&mut self.run]).chain(optional.into_iter().flatten())
     }
 
     /// Whether nothing says that trials share state.

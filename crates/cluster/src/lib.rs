@@ -84,6 +84,7 @@ pub use local::{LocalProcesses, RunContext};
 pub use logs::{LineReader, LogCapture, LogFact, LogRing, log_level, prefixed, without_colour};
 pub use node::NodeId;
 pub use operations::Operated;
+pub use own_topics::INTERNAL_TOPICS;
 pub use placement::{DISK_MIB, NodeCapabilities, Placement};
 pub use probe::{ClusterMetadata, KafkaProbe, MetadataProbe};
 pub use process::{ManagedProcess, ProcessSpec, SpawnError};

@@ -281,16 +281,16 @@ impl LogCapture {
                     break;
                 }
             }
-            let mut text = String::from_utf8_lossy(&line);
+            let mut text = without_colour(&String::from_utf8_lossy(&line));
+            // The fact is read first: a variable's value or another topic's name may be a word in the line.
+            let fact = self.reader.and_then(|read| read(&text));
             if self.masks_environment {
-                text = crate::shell::inherited().mask(&text).into();
+                text = crate::shell::inherited().mask(&text);
             }
             // Servers print their configuration at their start.
             let text = secrets.text(&text);
-            // The fact is read first: another topic may have the name of a word in the line.
-            let fact = self.reader.and_then(|read| read(&without_colour(&text)));
             let text = match self.events.own_topics() {
-                Some(own) => own.mask(&without_colour(&text)),
+                Some(own) => own.mask(&text),
                 None => text.into_owned(),
             };
             // A full disk must not block the node on a full pipe, so reading continues.
@@ -299,7 +299,7 @@ impl LogCapture {
             {
                 tracing::error!(node = %self.node, %error, "cannot write a node's log file");
             }
-            self.keep(stream, &text, fact);
+            self.keep(stream, text, fact);
         }
     }
 
@@ -315,8 +315,7 @@ impl LogCapture {
         Ok(())
     }
 
-    fn keep(&self, stream: LogStream, text: &str, fact: Option<LogFact>) {
-        let plain = without_colour(text);
+    fn keep(&self, stream: LogStream, plain: String, fact: Option<LogFact>) {
         if let Some(level) = log_level(&plain) {
             self.emit(level, stream, &plain);
         }

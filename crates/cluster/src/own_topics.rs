@@ -6,7 +6,8 @@ use perjury_history::note::Observation;
 use std::collections::BTreeSet;
 
 /// Kafka's own topics. Their leaders are the coordinators and the controller.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__cluster_metadata"];
+pub const INTERNAL_TOPICS: [&str; 3] =
+    ["__consumer_offsets", "__transaction_state", "__cluster_metadata"];
 
 /// The topics of a run, and the names of the others that it has come across.
 #[derive(Debug)]
@@ -21,7 +22,7 @@ impl OwnTopics {
     }
 
     fn has(&self, topic: &str) -> bool {
-        topic.starts_with(&self.prefix) || INTERNAL.contains(&topic)
+        topic.starts_with(&self.prefix) || INTERNAL_TOPICS.contains(&topic)
     }
 
     /// Takes the other topics out of a broker's answer.

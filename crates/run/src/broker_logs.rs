@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, FixedOffset, NaiveDateTime, TimeDelta, Utc};
 use perjury_cluster::drivers::kafka::read_line;
-use perjury_cluster::{ClusterNote, LogFact, without_colour};
+use perjury_cluster::{ClusterNote, INTERNAL_TOPICS, LogFact, without_colour};
 use perjury_history::note::Note;
 use perjury_history::{Event, F, History, HistoryBuilder, Kind, Payload};
 use std::collections::BTreeSet;
@@ -59,13 +59,19 @@ pub fn with_broker_logs(
     let last = (0..history.len()).rev().find_map(|row| history.time(row));
     let (started, last) = started.zip(last).ok_or(BrokerLogError::Untimed)?;
     let run = (started.to_utc(), started.to_utc() + TimeDelta::nanoseconds(last));
+    // The brokers also log other people's topics.
+    let is_own = |topic: &str, partition: i32| {
+        INTERNAL_TOPICS.contains(&topic)
+            || history.key_id(&format!("{topic}-{partition}").into()).is_some()
+    };
     let mut notes = Vec::new();
     for argument in arguments {
         let named =
             argument.split_once('=').and_then(|(id, path)| Some((Some(id.parse().ok()?), path)));
         let (id, path) = named.unwrap_or((None, argument));
         let failed = |why| BrokerLogError::File { path: path.into(), why };
-        let log = read(Path::new(path), run, zone).map_err(|error| failed(error.to_string()))?;
+        let log =
+            read(Path::new(path), run, zone, is_own).map_err(|error| failed(error.to_string()))?;
         let node = Some(log.broker(id, run).map_err(failed)?);
         for (at, fact, line) in log.facts {
             let at = (at - run.0).num_nanoseconds().map(|ns| ns.max(0).cast_unsigned());
@@ -97,6 +103,7 @@ fn read(
     path: &Path,
     (from, to): (DateTime<Utc>, DateTime<Utc>),
     zone: FixedOffset,
+    is_own: impl Fn(&str, i32) -> bool,
 ) -> io::Result<Log> {
     let (mut reader, mut log) = (BufReader::new(File::open(path)?), Log::default());
     let (mut bytes, secrets) = (Vec::new(), perjury_secrets::Secrets::new());
@@ -110,7 +117,7 @@ fn read(
                 .iter()
                 .find_map(|own| line.split_once(own)?.1.split(']').next()?.parse::<i32>().ok()),
         );
-        let fact = read_line(&line).filter(|fact| matches!(fact, LogFact::Replica(..)));
+        let fact = read_line(&line).filter(|fact| matches!(fact, LogFact::Replica(topic, partition, _) if is_own(topic, *partition)));
         match fact.and_then(|fact| Some((time_of(&line, zone)?, fact))) {
             Some((at, fact)) if (from - SLACK..=to + SLACK).contains(&at) => {
                 log.facts.push((at, fact, secrets.text(&line).into_owned()))
@@ -141,7 +148,7 @@ impl Log {
     ) -> Result<i32, String> {
         let shown = |at: DateTime<Utc>| at.format("%Y-%m-%d %H:%M:%S UTC");
         match (self.facts.is_empty(), self.outside, Vec::from_iter(self.ids.iter().copied().chain(named).collect::<BTreeSet<_>>()).as_slice()) {
-            (true, None, _) => Err("it has no dated line of Apache Kafka about a replica; give server.log and state-change.log as plain text, at level INFO".into()),
+            (true, None, _) => Err("it has no dated line of Apache Kafka about a partition of the history; give server.log and state-change.log as plain text, at level INFO".into()),
             (true, Some(at), _) => Err(format!(
                 "the run lasted from {} to {}, but its last line about a replica is from {}; if the broker's time is not UTC, give --broker-log-zone",
                 shown(from), shown(to), shown(at)
@@ -166,7 +173,7 @@ mod tests {
         let header =
             Header { started: Some("2026-03-01T10:00:00.000Z".into()), ..Header::default() };
         let mut builder = HistoryBuilder::new(header);
-        let row = r#"{"index":0,"time":60000000000,"process":"nemesis","type":"info","f":"kill"}"#;
+        let row = r#"{"index":0,"time":60000000000,"process":0,"type":"invoke","f":"send","value":[["send","t-0",1]]}"#;
         builder.push(&serde_json::from_str(row).unwrap());
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
@@ -196,6 +203,8 @@ mod tests {
         assert!(added("1=", &text, 2).unwrap_err().contains("[1, 2]"));
         let stamped = format!("2026-03-01T10:00:03.250000000Z 12:00:03.249 {CUTS}\n");
         assert_eq!(added("3=", &stamped, 2), Ok(vec![(3, 3_250)]));
+        let shared = stamped.replace("t-0", "payroll-0") + &stamped;
+        assert_eq!(added("3=", &shared, 2), Ok(vec![(3, 3_250)]));
         assert!(added("", &stamped, 0).unwrap_err().contains("ID=FILE"));
         assert!(added("", "hello\n", 0).unwrap_err().contains("no dated line"));
     }

@@ -209,7 +209,7 @@ pub(super) async fn follow(
     journal: Arc<UndoJournal>,
 ) -> io::Result<()> {
     let Ok(text) = node.commands.get(Action::Logs) else { return Ok(()) };
-    let mut has_warned = false;
+    let (capture, mut has_warned) = (capture.masking_environment(), false);
     loop {
         let mut helper =
             Helper::start(&mut shell(text, &node).map_err(io::Error::other)?, &journal)?;
@@ -286,7 +286,7 @@ mod tests {
     #[tokio::test]
     async fn the_command_for_logs_is_run_again_and_ends_with_its_follower() {
         let dir = tempfile::tempdir().unwrap();
-        let line = "[UnifiedLog partition=t-0, dir=/data] Truncating to offset {node}";
+        let line = "[UnifiedLog partition=t-0, dir=$PATH] Truncating to offset {node}";
         let again =
             format!("test -e {0} && sleep 600; touch {0}", dir.path().join("once").display());
         let text =
@@ -301,7 +301,7 @@ mod tests {
         for _ in 0..2 {
             let note = tokio::time::timeout(COMMAND_LIMIT, notes.recv()).await.unwrap().unwrap();
             assert!(
-                matches!(note.seen, crate::Observation::Replica(said) if said.line.ends_with("offset 7"))
+                matches!(note.seen, crate::Observation::Replica(said) if said.line.ends_with("$PATH]] Truncating to offset 7"))
             );
         }
         assert_eq!(crate::undo::pending(&path).unwrap().len(), 1);

@@ -31,12 +31,13 @@ pub(crate) struct InSharedRun {
     pub(crate) is_withheld: bool,
 }
 
-/// Whether a run tested an application. An upload has no plan, and a run that has not begun has no history.
+/// Whether a run may have tested an application. An upload has no plan, and a run that has not begun has no history.
 fn is_of_application(run: &RunDir) -> bool {
-    let plan =
-        std::fs::read(run.plan_path()).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    let header = run.header().ok().flatten();
-    header.iter().chain(&plan).any(|fields| !fields[Application::FIELD].is_null())
+    let (Ok(header), Ok(plan)) = (run.header(), run.plan::<serde_json::Value>()) else {
+        return true;
+    };
+    let known = Vec::from_iter(header.into_iter().chain(plan));
+    known.is_empty() || known.iter().any(|fields| !fields[Application::FIELD].is_null())
 }
 
 impl FromRequestParts<AppState> for InSharedRun {

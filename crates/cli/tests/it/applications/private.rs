@@ -87,6 +87,7 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
         let [run, reset, effects, value, inherited, filed, name] = &secrets;
         let name = format!("V{name}");
         fs::write(home.join("client.properties"), format!("login={filed}\n")).unwrap();
+        fs::write(home.join("program"), format!("login({inherited})\n")).unwrap();
         let mut echo = |secret: &str| {
             let before = ["", "-p", "--token=", "DB_PASS=", "-u me:", "redis://:", "So. "]
                 .choose(rng)
@@ -105,6 +106,10 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
             format!("--reset={}; exit {reset_ends_with}", echo(reset)),
             format!("--effects=command:{}", echo(effects)),
             format!("--value={{id}} {value}"),
+            format!("--key={{key}} {inherited}"),
+            format!("--pattern=([0-9]+) (?:{inherited})?"),
+            format!("--effects=file:{{dir}}/{inherited}"),
+            "--attach=program".into(),
         ];
         let options = options.each_ref().map(String::as_str);
         said(home, &[(&name, inherited)], &[&APP[..], &options].concat(), 2);
