@@ -69,26 +69,27 @@ pub fn decide(trace: &Trace, mut budget: u64) -> Decision {
     best
 }
 
-/// Refutes a trace, if that takes at most `budget` steps. The row is that of the answer which the earlier ones rule out: [`decide`] looks
+/// Decides a trace within `budget` steps, with any execution that it has. The row of a refutation
+/// is that of the answer which the earlier ones rule out: [`decide`] looks
 /// ahead, and so may fail sooner. Finding it takes the budget once more for each halving of the trace.
-pub fn refute(trace: &Trace, budget: u64) -> Option<Refutation> {
-    let refuted = |trace: &Trace| match joined(trace, &BTreeSet::new(), &mut { budget }) {
-        Decision::Illegal(refutation) => Some(refutation),
-        _ => None,
-    };
-    let mut first = refuted(trace)?;
+pub fn refute(trace: &Trace, budget: u64) -> Decision {
+    let decided = |trace: &Trace| joined(trace, &BTreeSet::new(), &mut { budget });
+    let whole = decided(trace);
+    let Decision::Illegal(mut first) = whole else { return whole };
     let operations = trace.partitions.iter().flat_map(|partition| &partition.operations);
     let rows: Vec<Row> =
         Vec::from_iter(BTreeSet::from_iter(operations.filter_map(|one| one.completed)));
     let (mut low, mut high) = (0, rows.len());
     while low < high {
         let middle = low.midpoint(high);
-        match refuted(&trace.until(rows[middle])) {
-            Some(sooner) => (first, high) = (Refutation { row: rows[middle], ..sooner }, middle),
-            None => low = middle + 1,
+        match decided(&trace.until(rows[middle])) {
+            Decision::Illegal(sooner) => {
+                (first, high) = (Refutation { row: rows[middle], ..sooner }, middle)
+            }
+            _ => low = middle + 1,
         }
     }
-    Some(first)
+    Decision::Illegal(first)
 }
 
 /// Searches each partition. Where one needs a transaction to commit, all are searched again with either outcome as a fact.
@@ -229,9 +230,11 @@ mod tests {
         let mut tried = 0;
         for seed in 0..100 {
             let legal = generate(seed);
-            assert_eq!(refute(&legal.trace, BUDGET), None, "seed {seed}");
+            assert!(matches!(refute(&legal.trace, BUDGET), Decision::Legal(_)), "seed {seed}");
             let Some(broken) = legal.plant(Plant::Phantom, seed) else { continue };
-            let Some(refutation) = refute(&broken.trace, BUDGET / 20) else { continue };
+            let Decision::Illegal(refutation) = refute(&broken.trace, BUDGET / 20) else {
+                continue;
+            };
             let [was, is] =
                 [&legal, &broken].map(|one| &one.trace.partitions[refutation.partition].operations);
             let changed = was.iter().zip(is).find(|(was, is)| was != is);

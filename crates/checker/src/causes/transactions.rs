@@ -34,7 +34,19 @@ pub(super) fn prove(
     if name == names::TORN_TRANSACTION {
         chain.extend(passed(ctx, example));
     }
-    let (cause, why) = if violated(names::ZOMBIE_WRITE) {
+    let served = || {
+        let why = format!(
+            "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
+        );
+        (cause::ABORTED_RECORDS_SERVED, why)
+    };
+    // Where aborted records are served for good, a read proves neither a commit nor an open transaction.
+    let is_of_reads = matches!(name, names::G1A | names::EARLY_READ)
+        && violated(names::G1A)
+        && !violated(names::TORN_TRANSACTION);
+    let (cause, why) = if is_of_reads && ctx.around.final_read.is_some() && are_served(ctx, &key)? {
+        served()
+    } else if violated(names::ZOMBIE_WRITE) {
         let why = "A producer kept writing after another one had taken over its transactional id: it was not fenced.";
         (cause::OLD_PRODUCER_ACCEPTED, why.to_owned())
     } else if violated(names::HANGING_TRANSACTION) {
@@ -59,11 +71,8 @@ pub(super) fn prove(
             "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
         );
         (cause::MARKERS_DIFFER, why)
-    } else if name == names::G1A && !violated(names::TORN_TRANSACTION) && are_served(ctx, &key)? {
-        let why = format!(
-            "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
-        );
-        (cause::ABORTED_RECORDS_SERVED, why)
+    } else if is_of_reads && are_served(ctx, &key)? {
+        served()
     } else {
         return None;
     };
@@ -106,10 +115,15 @@ fn was_aborted_there(ctx: &Context<'_>, example: &Example) -> Option<bool> {
 /// Whether consumers received most of the aborted records in a topic-partition.
 fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
     let key = ctx.key_named(name)?;
+    // What is served only while its transaction is open does not reach the final read.
+    let is_served = |slot| match ctx.around.final_read {
+        Some(_) => ctx.sightings(key).returned(slot),
+        None => ctx.index.key(key).was_polled(slot),
+    };
     let (mut served, mut hidden) = (0u64, 0u64);
     for row in ctx.index.data_completions().filter(|row| ctx.history.kind(*row) == Kind::Fail) {
         ctx.index.for_each_write(row, |to, slot, offset| {
-            if to == key && ctx.index.key(key).was_polled(slot) {
+            if to == key && is_served(slot) {
                 served += 1;
             } else if to == key && offset.is_some() {
                 hidden += 1;

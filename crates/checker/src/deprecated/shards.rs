@@ -74,7 +74,7 @@ pub fn check_shard(
         ..Division::default()
     };
     let (recording, around) = observations::read(shard, options);
-    let mut survey = Survey::of(&recording, &around, |_| 0);
+    let mut survey = Survey::of(&recording, &around);
     survey.counts.polled_records = all.iter().map(|(.., records)| records).sum();
     let numbers: Vec<u32> = (0..).take(shard.len()).collect();
     let holding = Holding { division: &division, history: shard, numbers: &numbers, window: None };

@@ -2,24 +2,31 @@
 //!
 //! A record is one acknowledged send. The first of these that applies is its fate:
 //! 1. *present* if the final read returned it;
-//! 2. *lost* if reads prove that (see `facts::losses` and `facts::passed_over`);
+//! 2. *lost* if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
 //! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*;
 //! 4. *removed* if a client asked to delete it or its topic;
 //! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
 //! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
 //!    *removed* if reads passed it and compaction allows that;
 //! 7. *undetermined*.
+//!
+//! Damage counts on the same conditions as the cases of a rule: the history has its premises, and no execution of Kafka does without it.
+//! Each lost record says what shows its loss, and a rule reports it by that.
 
 use super::Context;
+use super::executions::Opinion;
 use super::index::{KeyIndex, Sign, Slot, is_partly_answered};
 use super::losses::{self, bound};
 use super::passed_over::Class;
-use super::retention::{Beginning, Shown};
+use super::premises::{OF_COPIES, OF_LOSS};
+use super::retention::Beginning;
+use super::risks::Rows;
 use super::sightings::Sightings;
+use super::terms::{Since, Terms};
 use crate::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Spans};
 use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
-use perjury_history::{KeyId, Kind, MopRef};
+use perjury_history::{Acks, KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
@@ -29,9 +36,24 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Present,
-    Lost,
+    Lost(Proof),
     Removed,
     Undetermined,
+}
+
+/// What shows that a record is lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// Reads, by this row if it is known: `lost-write`, `lost-tail` or `truncated-log`.
+    Reads(Option<usize>),
+    /// No later record has its key: `lost-last-value`.
+    LastValue,
+    /// The start of the log: `lost-head`.
+    Start(Beginning),
+    /// Another record at its offset: `inconsistent-offsets`.
+    Replaced,
+    /// Only the final read: `lost-tail`.
+    FinalRead,
 }
 
 /// One acknowledged send.
@@ -53,6 +75,12 @@ pub(crate) struct Damaged {
     pub(crate) writer: usize,
     /// Whether a consumer had received it.
     pub(crate) was_read: bool,
+    pub(crate) slot: Slot,
+    pub(crate) offset: Option<i64>,
+    /// What was promised from its send until the damage was seen.
+    pub(crate) terms: Terms,
+    /// A duplicate has none.
+    pub(crate) proof: Option<Proof>,
 }
 
 /// The fates of the records of one topic-partition.
@@ -66,6 +94,8 @@ pub(crate) struct KeyFates {
     pub(crate) lost: Vec<Damaged>,
     /// The duplicated records.
     pub(crate) duplicated: Vec<Damaged>,
+    /// Whether some of that damage would break a promise.
+    accuses: bool,
     /// The values that nobody read and that are lost or removed, so that nobody ever will.
     gone_unread: FxHashSet<Slot>,
     /// In a window, the offsets that its page lists only in part.
@@ -119,27 +149,39 @@ struct Irregular {
 
 /// The fates of the records of this shard, in the order of its topic-partitions' ids.
 pub(crate) fn find(ctx: &Context<'_>) -> Vec<KeyFates> {
-    let (sightings, irregular, proved) = (Sightings::find(ctx), irregular(ctx), proved_lost(ctx));
-    ctx.index.map_keys(ctx.options.threads, |id, key| {
+    let (irregular, proved) = (irregular(ctx), proved_lost(ctx));
+    let account = |id: KeyId, is_explained: bool| {
         let log = Log {
             ctx,
             id,
-            key,
+            key: ctx.index.key(id),
             name: ctx.key(id),
             read: ctx.around.final_read.as_ref(),
-            seen: &sightings[id.index()],
+            seen: ctx.sightings(id),
             proved: &proved,
             starts: ctx.beginnings().rising(id),
             furthest: OnceCell::new(),
+            is_settled: OnceCell::new(),
             is_topic_deleted: ctx.around.is_deleted(ctx.history.key(id))
-                && sightings[id.index()].span().is_none(),
+                && ctx.sightings(id).span().is_none(),
+            is_explained,
         };
         log.account(&irregular[id.index()])
-    })
+    };
+    let mut all = ctx.index.map_keys(ctx.options.threads, |id, _| account(id, false));
+    let opinions = ctx.opinions(all.iter().filter(|one| one.accuses).map(|one| one.id).collect());
+    for one in all.iter_mut().filter(|one| one.accuses) {
+        if let Some(Opinion::Explained { is_cut: false, .. }) = opinions.get(&one.id) {
+            *one = account(one.id, true);
+        }
+    }
+    all
 }
 
-/// The values that reads prove to be lost.
-fn proved_lost(ctx: &Context<'_>) -> FxHashSet<(KeyId, Slot)> {
+/// The proofs of losses by value, and by offset too where they hold for one record with that value.
+type Proved = FxHashMap<(KeyId, Slot, Option<i64>), Proof>;
+
+fn proved_lost(ctx: &Context<'_>) -> Proved {
     // Jepsen also calls a record lost that lies before the offset where a consumer began.
     let passed = match ctx.options.contract {
         Contract::Kafka => ctx.lost().to_vec(),
@@ -156,9 +198,15 @@ fn proved_lost(ctx: &Context<'_>) -> FxHashSet<(KeyId, Slot)> {
         .iter()
         .filter(|(id, slot, _, excuse)| excuse.is_none() || !is_hidden(*id, *slot));
     let truncated = ctx.passed().iter().filter(|passed| passed.class == Class::Truncated);
-    let passed = passed.iter().map(|lost| (lost.key, lost.slot));
-    let tails = tails.map(|(id, slot, ..)| (*id, *slot));
-    passed.chain(tails).chain(truncated.map(|passed| (passed.key, passed.slot))).collect()
+    let truncated = truncated.map(|one| ((one.key, one.slot, None), Proof::Reads(Some(one.poll))));
+    let tails = tails.map(|(id, slot, ..)| ((*id, *slot, None), Proof::Reads(None)));
+    let passed = passed.iter().map(|lost| ((lost.key, lost.slot, None), Proof::Reads(lost.missed)));
+    let last = ctx.lost_last_values().iter().map(|lost| {
+        let offset =
+            lost.last.offset.filter(|_| ctx.index.key(lost.id).was_sent_again(lost.last.slot));
+        ((lost.id, lost.last.slot, offset), Proof::LastValue)
+    });
+    truncated.chain(tails).chain(passed).chain(last).collect()
 }
 
 /// The irregular sends of every topic-partition, by its id. Most histories have none, and their rows are not visited.
@@ -180,7 +228,9 @@ fn irregular(ctx: &Context<'_>) -> Vec<Irregular> {
             let is_acknowledged = kind == Kind::Ok && (done || !is_partly);
             let (own, key) = (&mut all[id.index()], ctx.index.key(id));
             own.recreated += u64::from(is_acknowledged && recreated.contains(&id));
-            let Some(slot) = key.slot_of(value).filter(|slot| key.was_sent_again(*slot)) else {
+            let Some(slot) =
+                key.slot_of_record(offset, value).filter(|slot| key.was_sent_again(*slot))
+            else {
                 continue;
             };
             *own.attempts.entry(slot).or_default() += 1;
@@ -201,13 +251,17 @@ struct Log<'a> {
     name: String,
     read: Option<&'a FinalRead>,
     seen: &'a Sightings,
-    proved: &'a FxHashSet<(KeyId, Slot)>,
+    proved: &'a Proved,
     /// The starts of the log, ascending.
     starts: Vec<Beginning>,
     /// The highest offset that anybody read.
     furthest: OnceCell<Option<i64>>,
     /// Whether a client asked to delete the topic, and no final read shows that it is still there.
     is_topic_deleted: bool,
+    /// See [`Log::is_settled`].
+    is_settled: OnceCell<bool>,
+    /// Whether an execution of Kafka gives its answers, and so keeps every promise.
+    is_explained: bool,
 }
 
 impl Log<'_> {
@@ -224,7 +278,7 @@ impl Log<'_> {
                 let is_own = self.key.has_older(record.slot)
                     || !self.ctx.was_written_again(self.key, record.slot);
                 if copies.len() > 1 && is_own {
-                    page.enter_copies(&[record], &copies);
+                    self.enter_copies(&mut page, &[record], &copies);
                 }
             }
         }
@@ -293,16 +347,83 @@ impl Log<'_> {
             let own = self.key.own_places(slot).into_iter().map(|place| self.key.offset_at(place));
             let own = own.filter(|offset| copies.binary_search(offset).is_ok()).count();
             let surplus = own.saturating_sub(attempts).min(present.len());
-            page.enter_copies(&present[..surplus], &copies);
+            self.enter_copies(page, &present[..surplus], &copies);
         }
     }
 
-    fn enter(&self, page: &mut Page, record: Record, fate: Fate, was_read: bool) {
+    fn damaged(&self, record: Record, was_read: bool, proof: Option<Proof>) -> Damaged {
+        let (ctx, Record { slot, offset, writer, .. }) = (self.ctx, record);
+        let seen = match proof {
+            Some(Proof::Reads(by)) => by,
+            Some(Proof::Start(start)) => Some(start.row),
+            Some(Proof::LastValue | Proof::Replaced | Proof::FinalRead) => None,
+            None => self.key.read_beyond(slot),
+        };
+        let rows = Rows { first: ctx.began(writer), last: seen.unwrap_or(usize::MAX).max(writer) };
+        Damaged {
+            writer,
+            was_read,
+            slot,
+            offset,
+            terms: ctx.terms(Some(self.id), &[writer], rows, Since::Operations),
+            proof,
+        }
+    }
+
+    #[inline]
+    fn enter(&self, page: &mut Page, record: Record, mut fate: Fate, was_read: bool) {
+        if let Fate::Lost(proof) = fate {
+            let lost = self.damaged(record, was_read, Some(proof));
+            if self.counts(page, &lost) { page.lost.push(lost) } else { fate = Fate::Undetermined }
+        }
         page.enter(record, fate, was_read);
-        if matches!(fate, Fate::Lost | Fate::Removed) && self.key.first_read(record.slot).is_none()
+        if matches!(fate, Fate::Lost(_) | Fate::Removed)
+            && self.key.first_read(record.slot).is_none()
         {
             page.gone_unread.insert(record.slot);
         }
+    }
+
+    /// These present records are duplicated, and their value is at these offsets.
+    fn enter_copies(&self, page: &mut Page, records: &[Record], offsets: &[i64]) {
+        let mut all =
+            Vec::from_iter(records.iter().map(|record| self.damaged(*record, true, None)));
+        all.retain(|one| self.counts(page, one));
+        offsets
+            .iter()
+            .filter(|_| !all.is_empty())
+            .for_each(|offset| page.offsets.copies.add(*offset));
+        page.fates.duplicated += all.len() as u64;
+        page.duplicated.extend(all);
+    }
+
+    /// Whether the history proves this damage.
+    fn counts(&self, page: &mut Page, damaged: &Damaged) -> bool {
+        let (ctx, promises, writer) = (self.ctx, self.ctx.promises, damaged.writer);
+        // An acknowledged send may have been aborted, or have gone to a member of a share group who is not in the history.
+        let is_shown = match damaged.proof {
+            Some(Proof::LastValue)
+                if ctx.clock_doubt.is_some()
+                    && !ctx.clocks.are_of_one(
+                        ctx.history,
+                        self.read.map(|read| read.begin).into_iter().chain([writer]),
+                    ) =>
+            {
+                false
+            }
+            Some(_) => !promises.aborts_apart && !promises.shares && ctx.lacking(OF_LOSS).is_none(),
+            None => ctx.lacking(OF_COPIES).is_none(),
+        };
+        let accuses = match damaged.proof {
+            // The specification lets a copy that nobody saw supersede a record.
+            Some(Proof::LastValue) => false,
+            Some(_) => {
+                promises.durable(if damaged.was_read { Some(Acks::All) } else { ctx.acks(writer) })
+            }
+            None => promises.writes_once(ctx.history, writer) && !promises.unclean(),
+        };
+        page.accuses |= is_shown && accuses;
+        is_shown && !(accuses && self.is_explained)
     }
 
     /// Whether the last look at the log found this record, whose value identifies it.
@@ -333,10 +454,18 @@ impl Log<'_> {
 
     /// Whether an operation that began after the row `since` found or wrote another value at this offset.
     fn is_replaced(&self, slot: Slot, offset: i64, since: usize) -> bool {
+        let ctx = self.ctx;
+        let is_durable = |slot| {
+            let acks = self.key.writer_at(slot, offset).and_then(|writer| ctx.acks(writer));
+            acks.or(ctx.promises.config.acks).is_none_or(|acks| acks == Acks::All)
+        };
         // The newest come last, and usually the first of them decides.
         let others = self.key.rivals_at(self.key.index_from(offset)).iter().rev();
         others.map(|other| Slot(*other)).filter(|other| *other != slot).any(|other| {
-            let sent = self.key.sent_at(other).filter(|_| !self.key.was_sent_again(other));
+            // A former leader may acknowledge on its own an offset that is committed elsewhere.
+            let displaces = is_durable(other) || !(is_durable(slot) || self.key.was_polled(slot));
+            let sent =
+                self.key.sent_at(other).filter(|_| displaces && !self.key.was_sent_again(other));
             sent.max(self.seen.at(other, offset).map(|seen| seen.invoked)) > Some(since)
         })
     }
@@ -345,21 +474,20 @@ impl Log<'_> {
         if is_there && self.read.is_some() {
             return Fate::Present;
         }
-        let fate = self.proved_fate(record).unwrap_or_else(|| match self.read {
+        self.proved_fate(record).unwrap_or_else(|| match self.read {
             Some(read) => self.by_final_read(record, read),
             None if is_there => Fate::Present,
             None => self.by_last_look(record),
-        });
-        // An acknowledged send may have been aborted, or have gone to a member of a share group who is not in the history.
-        let is_doubtful = self.ctx.promises.aborts_apart || self.ctx.promises.shares;
-        if fate == Fate::Lost && is_doubtful { Fate::Undetermined } else { fate }
+        })
     }
 
     /// The fate that follows from reads past the record, from a deletion, or from the start of the log.
     fn proved_fate(&self, record: Record) -> Option<Fate> {
         let (ctx, id, Record { slot, offset, writer, is_shared }) = (self.ctx, self.id, record);
-        if !self.proved.is_empty() && self.proved.contains(&(id, slot)) {
-            return Some(Fate::Lost);
+        if let Some(proof) =
+            self.proved.get(&(id, slot, offset)).or_else(|| self.proved.get(&(id, slot, None)))
+        {
+            return Some(Fate::Lost(*proof));
         }
         let is_deleted = |by: Option<usize>| match offset.filter(|_| is_shared) {
             Some(at) => ctx.removals().is_cut(id, at.saturating_add(1), by.unwrap_or(usize::MAX)),
@@ -374,13 +502,13 @@ impl Log<'_> {
             return (self.is_topic_deleted || is_deleted(None)).then_some(Fate::Removed);
         };
         let by = Some(start.row);
-        Some(if is_deleted(by) || ctx.beginnings().explain(ctx, id, slot, by).is_some() {
-            Fate::Removed
-        } else if start.shown == Shown::Reported {
-            Fate::Lost
-        } else {
-            // Compaction leaves the start of a log where it is, and moves only the first record that a consumer receives.
-            self.compacted(slot).unwrap_or(Fate::Lost)
+        if is_deleted(by) {
+            return Some(Fate::Removed);
+        }
+        Some(match ctx.beginnings().explain(ctx, id, slot, by) {
+            Some(excuse) if excuse.need.is_some() => Fate::Undetermined,
+            Some(_) => Fate::Removed,
+            None => self.compacted(slot).unwrap_or(Fate::Lost(Proof::Start(*start))),
         })
     }
 
@@ -390,8 +518,13 @@ impl Log<'_> {
             return Fate::Undetermined;
         }
         self.compacted(record.slot).unwrap_or_else(|| {
-            let is_lost = self.is_overwritten(record) || !self.may_be_overtaken(record, read);
-            if is_lost { Fate::Lost } else { Fate::Undetermined }
+            if self.is_overwritten(record) {
+                Fate::Lost(Proof::Replaced)
+            } else if self.may_be_overtaken(record, read) {
+                Fate::Undetermined
+            } else {
+                Fate::Lost(Proof::FinalRead)
+            }
         })
     }
 
@@ -402,17 +535,30 @@ impl Log<'_> {
         let Some(offset) = record.offset else {
             // Whether a durable record is missing without a trace is for the rules to prove: it would be a violation.
             return reached.zip(read.targets.get(name)).is_some_and(|(at, target)| at >= target)
-                && !promises.hides_uncommitted
-                && !promises.durable(self.ctx.acks(record.writer));
+                && self.is_settled()
+                && !self.ctx.lasts(record.writer);
         };
-        // A recorder reports the target as reached when nothing more arrives. Past the last record that it received, that says nothing,
+        // A run's recorder reports the target as reached when nothing more arrives. Past the last record that it received, that says nothing,
         // unless compaction empties the end of the log.
         let is_believed = || {
             self.seen.span().is_some_and(|(_, highest)| offset <= highest)
                 || reached < read.targets.get(name)
                 || promises.is_compacted(name)
+                || (read.completed && losses::reaches_targets(self.ctx))
         };
         self.seen.came_by(offset) || (reached.is_some_and(|at| offset < *at) && is_believed())
+    }
+
+    /// Whether no transaction can have been open and have hidden the end of the log from the final read.
+    fn is_settled(&self) -> bool {
+        let (ctx, key) = (self.ctx, self.key);
+        let may_be_open = |row: usize| {
+            ctx.promises.atomic(ctx.history.f(row)) && ctx.history.kind(row) != Kind::Fail
+        };
+        let unread =
+            key.slots().filter(|slot| !self.seen.returned(*slot) || key.was_sent_again(*slot));
+        let mut writers = unread.filter_map(|slot| key.writer(slot).or(key.open_writer(slot)));
+        !ctx.hides_uncommitted(key) || *self.is_settled.get_or_init(|| !writers.any(may_be_open))
     }
 
     /// Whether the start of the log may have overtaken the final read, which then missed the record or was reset past it.
@@ -443,7 +589,7 @@ impl Log<'_> {
     fn by_last_look(&self, record: Record) -> Fate {
         let Some(offset) = record.offset else { return Fate::Undetermined };
         if self.is_overwritten(record) {
-            return Fate::Lost;
+            return Fate::Lost(Proof::Replaced);
         }
         let furthest = || bound(self.key).map(|(place, _)| self.key.offset_at(place));
         let is_passed = Some(offset) < *self.furthest.get_or_init(furthest);
@@ -460,6 +606,7 @@ impl Log<'_> {
 /// The ledger of one topic-partition while it is written.
 #[derive(Default)]
 struct Page {
+    accuses: bool,
     fates: Fates,
     offsets: Offsets,
     lost: Vec<Damaged>,
@@ -470,36 +617,26 @@ struct Page {
 impl Page {
     fn enter(&mut self, record: Record, fate: Fate, was_read: bool) {
         self.fates.acknowledged += 1;
-        match fate {
-            Fate::Present => self.fates.present += 1,
-            Fate::Removed => self.fates.removed += 1,
-            Fate::Undetermined => self.fates.undetermined += 1,
-            Fate::Lost => {
-                self.fates.lost += 1;
-                self.fates.lost_after_read += u64::from(was_read);
-                self.lost.push(Damaged { writer: record.writer, was_read });
+        let Fates { present, lost, removed, undetermined, lost_after_read, .. } = &mut self.fates;
+        let (at, count) = match fate {
+            Fate::Present => (0, present),
+            Fate::Lost(_) => {
+                *lost_after_read += u64::from(was_read);
+                (1, lost)
             }
-        }
+            Fate::Removed => (2, removed),
+            Fate::Undetermined => (3, undetermined),
+        };
+        *count += 1;
         if let Some(offset) = record.offset {
-            self.offsets.by_fate[fate as usize].add(offset);
+            self.offsets.by_fate[at].add(offset);
         }
-    }
-
-    /// These present records are duplicated, and their value is at these offsets.
-    fn enter_copies(&mut self, records: &[Record], offsets: &[i64]) {
-        if records.is_empty() {
-            return;
-        }
-        self.fates.duplicated += records.len() as u64;
-        let damaged = records.iter().map(|one| Damaged { writer: one.writer, was_read: true });
-        self.duplicated.extend(damaged);
-        offsets.iter().for_each(|offset| self.offsets.copies.add(*offset));
     }
 
     fn close(self, id: KeyId, key: String, is_of_window: bool) -> KeyFates {
-        let Page { fates, offsets, lost, duplicated, gone_unread } = self;
+        let Page { accuses, fates, offsets, lost, duplicated, gone_unread } = self;
         let all = is_of_window.then(|| offsets.clone());
         let ledger = PartitionLedger { key, fates, offsets: offsets.into() };
-        KeyFates { id, ledger, lost, duplicated, gone_unread, offsets: all }
+        KeyFates { id, accuses, ledger, lost, duplicated, gone_unread, offsets: all }
     }
 }

@@ -4,6 +4,7 @@
 //! been in force from the previous report until the next one.
 
 use super::retention::Retention;
+use super::risks::Rows;
 use crate::observations::{Described, configuration, topic};
 use crate::options::Options;
 use perjury_history::Configuration;
@@ -22,6 +23,22 @@ impl Period {
     /// Whether these settings may have been in force at some time from one row to another.
     fn overlaps(&self, (first, last): (usize, usize)) -> bool {
         self.rows.0 <= last && first <= self.rows.1
+    }
+}
+
+/// The weakest settings of durability that a topic had for some time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Durability {
+    unclean: Option<bool>,
+    min_in_sync: Option<u32>,
+    fsync: Option<bool>,
+}
+
+impl Durability {
+    pub(super) fn apply(self, config: &mut Configuration) {
+        config.unclean_leader_election = self.unclean;
+        config.min_insync_replicas = self.min_in_sync;
+        config.fsync_before_ack = self.fsync;
     }
 }
 
@@ -68,8 +85,15 @@ impl InForce {
     }
 
     /// What the topic of this key promised from one row to another.
-    pub(crate) fn during(&self, key: &str, rows: (usize, usize)) -> Configuration {
-        together(self.of(key).into_iter().filter(|period| period.overlaps(rows)))
+    pub(super) fn during(&self, key: &str, rows: Rows) -> Durability {
+        let mut periods = self.of(key);
+        periods.retain(|period| period.overlaps((rows.first, rows.last)));
+        let all = || periods.iter().map(|period| &period.config);
+        Durability {
+            unclean: all().filter_map(|one| one.unclean_leader_election).max(),
+            min_in_sync: all().filter_map(|one| one.min_insync_replicas).min(),
+            fsync: all().filter_map(|one| one.fsync_before_ack).min(),
+        }
     }
 
     /// What retention may have deleted of the topic of this key from one row to another.

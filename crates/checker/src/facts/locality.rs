@@ -5,7 +5,7 @@
 //! Every such relation has an end in some window's own zones, so each window looks only there.
 
 use super::Context;
-use super::index::{KeyIndex, Misnamed, Sign, Slot, is_partly_answered};
+use super::index::{KeyIndex, Misnamed, Slot, is_partly_answered};
 use super::promises::Promises;
 use crate::observations::{
     FaultTimeline, Field, Recorder, Recording, Window, offsets_shown, seeks, unplaced_keys,
@@ -72,7 +72,7 @@ fn has_unique_values(ctx: &Context<'_>, window: &Window<'_>) -> bool {
     }
     all.sort_unstable();
     all.is_sorted_by(|one, next| one < next)
-        && ctx.index.key(window.all.key).slots_with(Sign::Repeated).len() == 0
+        && ctx.index.key(window.all.key).first_repeated().is_none()
 }
 
 /// Each operation has offsets, which are close to one another, and for a send close to the end of the log.

@@ -24,6 +24,7 @@ const NEXT_SHOWN: usize = 2;
 pub(super) struct Lookups {
     pub(super) keeping: Keeping,
     ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
+    first_uses: OnceLock<Vec<OnceLock<usize>>>,
     seeks: OnceLock<Seeks>,
     position_commits: OnceLock<PositionCommits>,
     /// The rows in which each process seeks or assigns.
@@ -51,6 +52,19 @@ impl Context<'_> {
     pub(crate) fn end_of(&self, id: KeyId) -> Option<i64> {
         let ends = self.lookups.ends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
         *ends[id.index()].get_or_init(|| self.find_end(id))
+    }
+
+    /// The row before which nothing was sent to a topic-partition or read from it.
+    pub(super) fn first_use(&self, id: KeyId) -> usize {
+        self.history.window().inspect(|window| window.refuse("a fault may have cut its log"));
+        let all =
+            self.lookups.first_uses.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
+        let key = self.index.key(id);
+        let began = |slot| match key.senders(slot) {
+            [] => key.sent_at(slot).or(key.first_read(slot)),
+            senders => senders.iter().map(|one| one.invoked).min(),
+        };
+        *all[id.index()].get_or_init(|| key.slots().map(began).min().flatten().unwrap_or(0))
     }
 
     /// Why a log may be longer than [`Context::end_of`] says.

@@ -13,7 +13,7 @@ use super::walk::{Gap, Start};
 use crate::observations::{Ends, Field, FinalRead, HIGH_WATERMARK, Recorder};
 use crate::options::Contract;
 use crate::points::{Points, by_name, figure};
-use perjury_history::{IsolationLevel, KeyId, Kind, MopRef, Process};
+use perjury_history::{Acks, IsolationLevel, KeyId, Kind, MopRef, Process};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -26,6 +26,8 @@ pub(crate) struct Lost {
     pub(crate) slot: Slot,
     /// The completion that sent it.
     pub(crate) writer: usize,
+    /// The poll that came by its offset, if it has one.
+    pub(crate) missed: Option<usize>,
 }
 
 /// Why a record of the operation that ended in this row may be lost.
@@ -160,7 +162,7 @@ fn is_left_out(ctx: &Context<'_>, id: KeyId, slot: Slot, writer: usize) -> bool 
             && (before.map_or(0, |place| place + 1)..=to).all(follows)
             && (from..to).all(is_read)
     };
-    behind.is_some_and(is_whole) && ctx.promises.of_case(ctx.history, None, &[writer]).keeps_order()
+    behind.is_some_and(is_whole) && ctx.promised_to(writer).keeps_order()
 }
 
 /// By place the rows of the first and the last poll that went past it, or found it taken by something else, as far as the history shows from
@@ -171,13 +173,21 @@ fn went_past(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> [Vec<u32>; 2] {
     let is_moved = |gap: &&Gap| gap.first > 0 && ctx.may_reset(id, gap.first, gap.row as usize);
     let mut passages: Vec<Gap> = passages.iter().filter(|gap| !is_moved(gap)).copied().collect();
     passages.sort_unstable_by_key(|passage| passage.row);
-    let last = cover(key.len(), passages.iter().rev().copied());
+    let mut last = cover(key.len(), passages.iter().rev().copied());
     let mut rows = cover(key.len(), passages.into_iter());
     for (place, slots) in key.conflicts() {
         let reads = slots.iter().filter_map(|slot| key.first_read(Slot(*slot)));
         let first = reads.min().and_then(|row| u32::try_from(row).ok());
         let row = &mut rows[place as usize];
         *row = first.unwrap_or(NONE).min(*row);
+        if ctx.may_be_cut(Some(id), usize::MAX) {
+            let seen = slots
+                .iter()
+                .filter_map(|slot| ctx.sightings(id).at(Slot(*slot), key.offset_at(place)));
+            let rows =
+                seen.filter_map(|seen| u32::try_from(seen.row).ok()).chain([last[place as usize]]);
+            last[place as usize] = rows.filter(|row| *row != NONE).max().unwrap_or(NONE);
+        }
     }
     [rows, last]
 }
@@ -193,6 +203,84 @@ fn wrote(ctx: &Context<'_>, writer: usize, together: bool) -> bool {
     ctx.is_ok(writer) || (together && ctx.index.must_have_committed(writer))
 }
 
+/// What reads have covered of one log.
+struct Reads<'a> {
+    ctx: &'a Context<'a>,
+    contract: Contract,
+    id: KeyId,
+    key: &'a KeyIndex,
+    bound: u32,
+    passed: OnceCell<[Vec<u32>; 2]>,
+    stretches: OnceCell<Points<(), 2>>,
+    turns: OnceCell<BTreeMap<u32, Points<(), 2>>>,
+}
+
+impl Reads<'_> {
+    /// The loss of a value that nobody read.
+    fn loss(&self, slot: Slot) -> Option<Lost> {
+        let Reads { ctx, key, .. } = *self;
+        if self.contract == Contract::Jepsen || !key.was_sent_again(slot) {
+            let together = |writer| ctx.promises.may_be_atomic(ctx.history.f(writer));
+            let writer = key.writer(slot).filter(|w| wrote(ctx, *w, together(*w)))?;
+            return self.missing(slot, writer, key.first_and_last(slot));
+        }
+        // Each send that took effect is missing at its own offset.
+        let written =
+            key.senders(slot).iter().filter(|one| one.is_committed && wrote_all(ctx, one.row));
+        let missing = written.filter_map(|one| {
+            let place = one.offset.map(|offset| key.index_from(offset));
+            place
+                .is_none_or(|place| (place as usize) < key.len())
+                .then(|| self.missing(slot, one.row, place.zip(place)))?
+        });
+        missing.max_by_key(|lost| (ctx.lasts(lost.writer), lost.writer))
+    }
+
+    /// The loss of the record of this send, if it would have been read at its first and last place, and stays in its log.
+    fn missing(&self, slot: Slot, writer: usize, places: Option<(u32, u32)>) -> Option<Lost> {
+        let Reads { ctx, id, key, .. } = *self;
+        let lost = Lost { key: id, slot, writer, missed: None };
+        if self.contract == Contract::Jepsen {
+            return (places?.1 <= self.bound && !ctx.may_be_gone(id, slot, None)).then_some(lost);
+        }
+        let Some((first, last)) = places else {
+            return self.has_no_place(slot, writer).then_some(lost);
+        };
+        let polls = self.passed.get_or_init(|| went_past(ctx, id, key)).iter();
+        let mut polls = polls
+            .map(|rows| rows[first as usize].max(rows[last as usize]))
+            .filter(|by| *by != NONE)
+            .map(|by| by as usize);
+        // An earlier poll may have seen a log that was cut since.
+        let is_earlier = |by: usize| ctx.began(by) < writer && ctx.may_be_cut(Some(id), writer);
+        let missed = polls.find(|by| !is_earlier(*by) && !ctx.may_be_gone(id, slot, Some(*by)))?;
+        Some(Lost { missed: Some(missed), ..lost })
+    }
+
+    /// Whether other records were read wherever one without an offset can be.
+    fn has_no_place(&self, slot: Slot, writer: usize) -> bool {
+        let Reads { ctx, id, key, .. } = *self;
+        if ctx.history.recorder == Recorder::Printed {
+            let Some(Process::Client(producer)) = ctx.history.process(writer) else { return false };
+            let turns = self.turns.get_or_init(|| turns(ctx, id, key)).get(&producer);
+            return turns
+                .is_some_and(|turns| turns.all().at_most(0, writer).above(1, writer).exists());
+        }
+        // A record that nobody acknowledges may arrive after any other, so only a final read can miss it.
+        let is_on_its_way = ctx.acks(writer).or(ctx.promises.config.acks) == Some(Acks::None)
+            && (ctx
+                .around
+                .final_read
+                .as_ref()
+                .is_none_or(|read| !read.completed || read.begin < writer)
+                || ctx.may_be_gone(id, slot, None));
+        let all = self.stretches.get_or_init(|| stretches(ctx, id, key));
+        let there = ctx.index.taken_by(writer).filter(|_| !is_on_its_way).unwrap_or(usize::MAX);
+        ctx.invoked(writer).is_some_and(|sent| all.all().at_most(0, sent).above(1, there).exists())
+            || is_left_out(ctx, id, slot, writer)
+    }
+}
+
 /// Everything that is lost by the definition of this contract, by key and slot.
 pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
     let per_key = ctx.index.map_keys(ctx.options.threads, |id, key| {
@@ -200,56 +288,9 @@ pub(crate) fn lost(ctx: &Context<'_>, contract: Contract) -> Vec<Lost> {
         let Some((bound, _)) = (unread.len() > 0).then(|| bound(key)).flatten() else {
             return Vec::new();
         };
-        let (rows, stretches, turns) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
-        // Whether it would have been read, and stays in its log.
-        let is_missing = |slot: Slot, writer: usize, places: Option<(u32, u32)>| match places {
-            Some((_, last)) if contract == Contract::Jepsen => {
-                last <= bound && !ctx.may_be_gone(id, slot, None)
-            }
-            Some((first, last)) => {
-                rows.get_or_init(|| went_past(ctx, id, key)).iter().any(|rows| {
-                    let by = rows[first as usize].max(rows[last as usize]);
-                    by != NONE && !ctx.may_be_gone(id, slot, Some(by as usize))
-                })
-            }
-            None if contract == Contract::Jepsen => false,
-            None if ctx.history.recorder == Recorder::Printed => {
-                let Some(Process::Client(producer)) = ctx.history.process(writer) else {
-                    return false;
-                };
-                let turns = turns.get_or_init(|| self::turns(ctx, id, key)).get(&producer);
-                turns.is_some_and(|turns| turns.all().at_most(0, writer).above(1, writer).exists())
-            }
-            None => {
-                let all = stretches.get_or_init(|| self::stretches(ctx, id, key));
-                let sent = ctx.invoked(writer);
-                let there = ctx.index.taken_by(writer).unwrap_or(usize::MAX);
-                sent.is_some_and(|sent| all.all().at_most(0, sent).above(1, there).exists())
-                    || is_left_out(ctx, id, slot, writer)
-            }
-        };
-        let lost = unread.filter_map(|slot| {
-            if contract == Contract::Kafka && key.was_sent_again(slot) {
-                // Nobody ever read the value, so each send that took effect is missing at its own offset.
-                let missing = key.senders(slot).iter().filter(|one| {
-                    let place = one.offset.map(|offset| key.index_from(offset));
-                    one.is_committed
-                        && wrote_all(ctx, one.row)
-                        && place.is_none_or(|place| (place as usize) < key.len())
-                        && is_missing(slot, one.row, place.zip(place))
-                });
-                let missing = missing.map(|one| (ctx.promises.durable(ctx.acks(one.row)), one.row));
-                return missing.max().map(|(_, writer)| Lost { key: id, slot, writer });
-            }
-            let together = |writer| ctx.promises.may_be_atomic(ctx.history.f(writer));
-            let writer = key.writer(slot).filter(|w| wrote(ctx, *w, together(*w)))?;
-            is_missing(slot, writer, key.first_and_last(slot)).then_some(Lost {
-                key: id,
-                slot,
-                writer,
-            })
-        });
-        lost.collect()
+        let (passed, stretches, turns) = Default::default();
+        let reads = Reads { ctx, contract, id, key, bound, passed, stretches, turns };
+        unread.filter_map(|slot| reads.loss(slot)).collect()
     });
     per_key.into_iter().flatten().collect()
 }
@@ -290,7 +331,7 @@ pub(crate) fn before_starts(ctx: &Context<'_>) -> Vec<(KeyId, u64)> {
             starts.get(passed_by[last as usize] as usize).is_some_and(|start| {
                 owed_from(start) <= key.sent_at(*slot)
                     && wrote_all(ctx, writer)
-                    && ctx.promises.durable(ctx.acks(writer))
+                    && ctx.lasts(writer)
                     && !ctx.may_be_gone(id, *slot, Some(start.gap.row as usize))
                     && ctx.lost().binary_search_by_key(&(id, *slot), |l| (l.key, l.slot)).is_err()
             })
@@ -330,9 +371,7 @@ impl End<'_> {
             let is_back = || highest()[self.id.index()] >= offset;
             is_beyond && ctx.options.contract == Contract::Kafka && !is_back()
         } else if offset.is_some() {
-            // Perjury's recorder also reports a target as reached when nothing more arrives, as behind an open transaction.
-            let is_passed = sees_all(ctx) || !ctx.history.is_run();
-            is_beyond || (ctx.overall.has_reads && is_passed && !self.may_be_gone(slot))
+            is_beyond || (ctx.overall.has_reads && reaches_targets(ctx) && !self.may_be_gone(slot))
         } else {
             *self.whole.get_or_init(|| was_read_whole(key, self.reached)) && !self.may_be_gone(slot)
         };
@@ -396,6 +435,12 @@ fn highest_since(ctx: &Context<'_>, begin: usize) -> Vec<Option<i64>> {
         *highest = group.highest().max(*highest);
     }
     highest
+}
+
+/// Whether the final read came as far as it says. Perjury's recorder also reports a target as reached when nothing more arrives, as behind
+/// an open transaction.
+pub(super) fn reaches_targets(ctx: &Context<'_>) -> bool {
+    sees_all(ctx) || !ctx.history.is_run()
 }
 
 /// Whether consumers are shown every record, also those of open transactions.

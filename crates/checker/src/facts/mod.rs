@@ -6,54 +6,64 @@ pub(crate) mod counts;
 pub(crate) mod deliveries;
 pub(crate) mod dependencies;
 pub(crate) mod excuse;
+pub(crate) mod executions;
 pub(crate) mod expiry;
 pub(crate) mod fates;
 pub(crate) mod in_force;
 pub(crate) mod index;
+pub(crate) mod last_values;
 pub(crate) mod locality;
 pub(crate) mod lookups;
 pub(crate) mod losses;
+pub(crate) mod outages;
 pub(crate) mod overall;
 pub(crate) mod passed_over;
 mod position_commits;
 pub(crate) mod positions;
+pub(crate) mod premises;
 mod producers;
 pub(crate) mod promises;
 pub(crate) mod questions;
 pub(crate) mod removals;
 pub(crate) mod retention;
+pub(crate) mod risks;
 mod seeks;
 mod sentences;
 mod sightings;
 pub(crate) mod survey;
 pub(crate) mod suspicions;
-pub(crate) mod tally;
+pub(crate) mod terms;
 pub(crate) mod trace;
 pub(crate) mod walk;
 
 use self::deliveries::Deliveries;
+use self::executions::Executions;
 use self::fates::KeyFates;
 use self::index::{Index, KeyIndex, Misnamed, Slot};
+use self::last_values::LostLastValue;
 use self::lookups::Lookups;
 use self::losses::{Lost, LostTail};
+use self::outages::Outages;
 use self::overall::Overall;
 use self::passed_over::Passed;
 use self::positions::Positions;
 use self::promises::Promises;
 use self::removals::Removals;
 use self::retention::Beginnings;
-use self::tally::At;
+use self::sightings::Sightings;
 use self::walk::{Keep, Walk};
 use crate::observations::{
     Clocks, FaultTimeline, Field, Observed, Recorder, Recording, Settings, unplaced_keys,
     writes_count,
 };
 use crate::options::{Contract, Options};
-use crate::report::Availability;
 use perjury_history::Claim;
 use perjury_history::{Acks, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
+
+/// Where a case is: its row and its topic-partition. Nothing for one that another shard counts.
+pub(crate) type At = Option<(usize, Option<KeyId>)>;
 
 /// The inputs of every analysis.
 pub(crate) struct Context<'a> {
@@ -67,22 +77,25 @@ pub(crate) struct Context<'a> {
     pub(crate) walk: Walk,
     /// Faults, leaders, final read.
     pub(crate) around: &'a FaultTimeline,
-    /// How the faults affected clients. It is measured beside the other facts, and filled in afterwards.
-    pub(crate) availability: Availability,
+    /// Whether time goes back, so that no duration can be measured. That is found beside the other facts, and filled in afterwards.
+    pub(crate) is_time_reversed: bool,
     /// What the configuration promises.
     pub(crate) promises: &'a Promises,
     /// The options of the check.
     pub(crate) options: &'a Options,
-    /// How sends continued after the last fault. It is filled in with `availability`.
+    /// How sends continued after the last fault. It is filled in likewise.
     pub(crate) progress: availability::Progress,
     /// The clocks that timed the clients.
     pub(crate) clocks: Clocks,
+    /// Why they may disagree, as the end of a sentence.
+    pub(crate) clock_doubt: Option<&'static str>,
     /// What all shards show together.
     pub(crate) overall: Overall,
     /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
     pub(crate) described: Mutex<BTreeMap<usize, String>>,
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
+    lost_last_values: OnceLock<Vec<LostLastValue>>,
     passed: OnceLock<Vec<Passed>>,
     fates: OnceLock<Vec<KeyFates>>,
     observed: Observed,
@@ -96,7 +109,10 @@ pub(crate) struct Context<'a> {
     removals: OnceLock<Removals>,
     beginnings: OnceLock<Beginnings>,
     deliveries: OnceLock<Deliveries>,
+    sightings: OnceLock<Vec<Sightings>>,
     lookups: Lookups,
+    executions: Executions,
+    outages: OnceLock<Outages>,
 }
 
 /// The tables by key before their logs are ordered, and the acknowledgements that were taken out of them.
@@ -107,6 +123,10 @@ fn tables(
     options: &Options,
 ) -> (Vec<KeyIndex>, Vec<Misnamed>) {
     let mut tables = Index::tables(history, options.threads);
+    if options.contract == Contract::Kafka {
+        index::identify(history, promises, &mut tables);
+        index::mark_older_than_ends(history, &mut tables);
+    }
     index::mark_tombstones(history, &mut tables, options.contract);
     tables.iter_mut().for_each(|table| table.is_by_place = options.contract == Contract::Kafka);
     index::mark_unplaced(history, &mut tables, options.contract);
@@ -145,7 +165,7 @@ impl<'a> Context<'a> {
         let overall = Overall::find(&index, around);
         let mut observed = Observed::read(history, |row| offsets_taken(&index, promises, row));
         observed.forget(|key| around.is_recreated(key));
-        index.mark_older(&observed, options.contract);
+        index.mark_older(options.contract);
         let may_be_compacted = options.contract == Contract::Kafka
             && promises.says_nothing_of_topics()
             && overall.names_keys;
@@ -158,8 +178,6 @@ impl<'a> Context<'a> {
         let may_lose = options.contract == Contract::Kafka
             && (promises.asks_for_less || !promises.durable(None));
         let keep = Keep {
-            examples: options.examples_max,
-            skips: if is_removing || may_lose { usize::MAX } else { options.examples_max },
             // What a client printed may begin anywhere, wherever it began to read.
             from_beginning: promises.config.from_beginning == Some(true)
                 && history.first() == 0
@@ -175,13 +193,16 @@ impl<'a> Context<'a> {
         let walk =
             Positions::find(history, options).walk((&index, &observed), options.threads, keep);
 
-        Context {
+        let facts = Context {
             history,
             index,
             misnamed,
             walk,
             around,
-            availability: Availability::default(),
+            is_time_reversed: false,
+            clock_doubt: None,
+            executions: Executions::default(),
+            outages: OnceLock::new(),
             promises,
             options,
             progress: availability::Progress::default(),
@@ -191,6 +212,7 @@ impl<'a> Context<'a> {
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),
             passed: OnceLock::new(),
+            lost_last_values: OnceLock::new(),
             fates: OnceLock::new(),
             observed,
             is_removing,
@@ -199,8 +221,10 @@ impl<'a> Context<'a> {
             removals: OnceLock::new(),
             beginnings: OnceLock::new(),
             deliveries: OnceLock::new(),
+            sightings: OnceLock::new(),
             lookups: Lookups::default(),
-        }
+        };
+        Context { clock_doubt: facts.doubt_clocks(), ..facts }
     }
 
     /// Where a case is, if this shard counts it. The join counts those that are about no topic-partition with records.
@@ -232,9 +256,19 @@ impl<'a> Context<'a> {
         self.lost_tails.get_or_init(|| losses::lost_tails(self))
     }
 
+    /// All lost last values of record keys, found once.
+    pub(crate) fn lost_last_values(&self) -> &[LostLastValue] {
+        self.lost_last_values.get_or_init(|| last_values::find(self))
+    }
+
     /// What became of the acknowledged records of each topic-partition, found once.
     pub(crate) fn fates(&self) -> &[KeyFates] {
         self.fates.get_or_init(|| fates::find(self))
+    }
+
+    /// The last looks at a topic-partition, found once.
+    pub(crate) fn sightings(&self, id: KeyId) -> &Sightings {
+        &self.sightings.get_or_init(|| Sightings::find(self))[id.index()]
     }
 
     /// All values that polls skipped, found once.
@@ -349,7 +383,7 @@ impl<'a> Context<'a> {
         }
         let was_read = key.first_read(slot).is_some() && !is_shared;
         key.writer(slot).is_some_and(|writer| {
-            let lasts = || self.is_ok(writer) && self.promises.durable(self.acks(writer));
+            let lasts = || self.is_ok(writer) && self.lasts(writer);
             self.index.must_have_committed(writer) && (was_read || lasts())
         })
     }
@@ -361,7 +395,7 @@ impl<'a> Context<'a> {
             return self.was_there(key, slot);
         }
         let writer = key.writer_at(slot, key.offset_at(place));
-        writer.is_some_and(|writer| self.promises.durable(self.acks(writer)))
+        writer.is_some_and(|writer| self.lasts(writer))
     }
 
     /// Whether transactions write to this topic-partition, and consumers are not shown what may be aborted.
@@ -373,9 +407,8 @@ impl<'a> Context<'a> {
     /// written. Until then, and after an open transaction, `read_committed` consumers see nothing.
     pub(crate) fn was_visible(&self, key: &KeyIndex, slot: Slot, by: usize) -> bool {
         // Records that only the leader has are visible to nobody.
-        let sent = key.writer(slot).is_some_and(|sent| {
-            sent < by && self.is_ok(sent) && self.promises.durable(self.acks(sent))
-        });
+        let sent =
+            key.writer(slot).is_some_and(|sent| sent < by && self.is_ok(sent) && self.lasts(sent));
         let hides = self.hides_uncommitted(key);
         let is_stable = |read: usize| {
             self.promises.isolation(self.history, read) != Some(IsolationLevel::ReadUncommitted)
@@ -458,6 +491,15 @@ impl<'a> Context<'a> {
     /// The row of the invocation of the operation that completed at `row`.
     pub(crate) fn invoked(&self, row: usize) -> Option<usize> {
         self.history.pair(row)
+    }
+
+    /// The row before which the operation of this row had not begun.
+    pub(crate) fn began(&self, row: usize) -> usize {
+        match self.history.pair(row) {
+            Some(other) => other.min(row),
+            None if self.index.is_data_completion(row) => 0,
+            None => row,
+        }
     }
 
     /// The acks that the operation at `row` asked for, if the history says so for each operation.

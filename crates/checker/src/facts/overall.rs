@@ -54,10 +54,7 @@ impl Message for OddValues {}
 
 pub(crate) const ODD_VALUES: Question<(), OddValues> = Question::new("odd values", |ctx, ()| {
     let Context { history, index, .. } = ctx;
-    let repeated = |(id, key): (KeyId, &KeyIndex)| {
-        let slot = key.slots_with(Sign::Repeated).find(|slot| !key.is_tombstone(*slot))?;
-        Some((id, history.value(key.value(slot))))
-    };
+    let repeated = |(id, key): (KeyId, &KeyIndex)| Some((id, history.value(key.first_repeated()?)));
     let retyped = |(id, key): (KeyId, &KeyIndex)| {
         key.conflicts().find_map(|(_, slots)| {
             let values = || slots.iter().map(|slot| history.value(key.value(Slot(*slot))));

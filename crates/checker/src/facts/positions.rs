@@ -6,7 +6,6 @@
 use super::excuse::Excuse;
 use super::index::Index;
 use super::suspicions::jumps::{self, Between};
-use super::tally::Tally;
 use super::walk::{Jump, Keep, Walk};
 use crate::observations::{Field, Observed, Op, Recorder, Recording, reads_count};
 use crate::options::{Contract, Options};
@@ -69,31 +68,23 @@ impl Positions {
         threads: usize,
         keep: Keep,
     ) -> Walk {
+        let mut walk = Walk::run(index, threads, keep);
         if self.events.is_empty() && !self.has_fields {
-            return Walk::run(index, threads, keep);
+            return walk;
         }
-        let all = Keep { examples: usize::MAX, skips: usize::MAX, ..keep };
-        let mut walk = Walk::run(index, threads, all);
-        let excuse = |jump: &Jump| self.excuse(index, observed, jump);
-        let legal = walk.poll_skip.cases().filter(|jump| excuse(jump).is_some());
-        let legal: FxHashSet<_> =
-            legal.map(|jump| (jump.key.index(), jump.row, landing(index, jump))).collect();
+        let mut legal = FxHashSet::default();
+        for jump in walk.poll_skip.iter_mut().chain(&mut walk.poll_back) {
+            let excuse = self.excuse(index, observed, jump);
+            if excuse.is_some() && jump.delta > 1 {
+                legal.insert((jump.key.index(), jump.row, landing(index, jump)));
+            }
+            jump.excuse = Excuse::either(excuse, || jump.excuse);
+        }
         for (key, passages) in walk.passages.iter_mut().enumerate() {
             passages
                 .retain(|gap| gap.first == 0 || !legal.contains(&(key, gap.row, Some(gap.end))));
         }
-        let cut = |tally: Tally<Jump>| tally.rejudged(keep.examples, |_, own| own);
-        let judge = |jump: &Jump, own: Option<Excuse>| Excuse::either(excuse(jump), || own);
-        Walk {
-            poll_skip: walk.poll_skip.rejudged(keep.skips, judge),
-            poll_back: walk.poll_back.rejudged(keep.examples, judge),
-            int_poll_skip: walk.int_poll_skip.rejudged(keep.skips, |_, own| own),
-            int_poll_back: cut(walk.int_poll_back),
-            int_send_skip: cut(walk.int_send_skip),
-            int_send_back: cut(walk.int_send_back),
-            send_back: cut(walk.send_back),
-            ..walk
-        }
+        walk
     }
 
     /// Why the second poll of a jump need not continue after the first.

@@ -20,14 +20,26 @@ pub(super) struct Producers {
     pub(super) retry: bool,
 }
 
+/// The weakest settings among the producers of some operations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Weakest {
+    /// Less than `acks=all`.
+    acks: Option<Acks>,
+    /// The `retries` of one without idempotence, which may be unstated.
+    retries: Option<Option<u64>>,
+}
+
 impl Producers {
     /// Those of a history with this configuration. `has_ids` says that only some operations are transactions.
     pub(super) fn of(history: &Recording<'_>, config: &Configuration, has_ids: bool) -> Self {
         let is_idempotent_by_default =
             config.idempotence != Some(false) || (config.transactional == Some(true) && !has_ids);
         let resend = history.uses_librdkafka();
+        // Idempotence requires retries (Kafka producer configuration, `enable.idempotence`).
         let is_assumed = !history.claims.states(Claim::DefiniteFailures)
-            && (resend || (config.retries.is_none() && history.retries_by_default()));
+            && (resend
+                || (config.retries.is_none()
+                    && (history.retries_by_default() || config.idempotence == Some(true))));
         let mut all = Producers {
             is_idempotent_by_default,
             is_idempotent: is_idempotent_by_default || has_ids,
@@ -104,19 +116,22 @@ impl Promises {
         self.producers.differ || (self.has_transactions && !self.may_be_atomic(&F::Send))
     }
 
-    /// Adopts the weakest settings of the producers of these operations.
-    pub(super) fn narrow_to(&mut self, history: &Recording<'_>, rows: &[usize]) {
+    /// The weakest settings of the producers of these operations.
+    pub(super) fn weakest(&self, history: &Recording<'_>, rows: &[usize]) -> Weakest {
         if !self.producers.differ {
-            return;
+            return Weakest::default();
         }
         let senders = || rows.iter().copied().filter(|row| writes_count(history.f(*row)));
         let acks = senders().filter_map(|row| self.acks(history, row).or(self.config.acks));
         let weak = acks.filter(|acks| *acks != Acks::All).max_by_key(|acks| *acks == Acks::None);
         let plain = senders().filter(|row| !self.is_idempotent_at(history, *row));
         let retries = plain.map(|row| history.settings(row).or(&self.config).retries);
-        let retries = retries.max_by_key(|retries| *retries != Some(0));
-        if weak.is_some() {
-            (self.config.acks, self.asks_for_all) = (weak, false);
+        Weakest { acks: weak, retries: retries.max_by_key(|retries| *retries != Some(0)) }
+    }
+
+    pub(super) fn adopt(&mut self, Weakest { acks, retries }: Weakest) {
+        if acks.is_some() {
+            (self.config.acks, self.asks_for_all) = (acks, false);
         }
         if let Some(retries) = retries {
             self.config.retries = retries;

@@ -12,18 +12,20 @@
 //! destroy stored data (power loss, a lost or damaged disk) are another matter: with a single in-sync replica
 //! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
 //! if all replicas were hit at once (Kafka design, replication). Each fault kind declares whether it destroys data
-//! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use ([`Effect`]).
+//! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use
+//! ([`Effect`](crate::observations::Effect)). `facts::risks` says how far such a fault reaches.
 
 use super::excuse::Excuse;
 use super::in_force::InForce;
 use super::producers::Producers;
 use super::retention::Retention;
+use super::risks::{Harms, Risks, Rows};
 use super::suspicions::writes;
 use crate::observations::leaves_open;
 use crate::observations::topic;
 use crate::observations::{
-    Described, Effect, Fault, FaultTimeline, Field, Levels, Op, Recorder, Recording,
-    commits_without_offsets, has_rebalance_log, is_used,
+    Described, FaultTimeline, Field, Levels, Op, Recorder, Recording, commits_without_offsets,
+    has_rebalance_log, is_used,
 };
 use crate::options::{Budgets, Options};
 use perjury_history::Claim;
@@ -39,7 +41,9 @@ pub(crate) struct Promises {
     /// The configuration of the history's header, completed by the options.
     pub(crate) config: Configuration,
     /// The settings of each topic.
-    in_force: Arc<InForce>,
+    pub(super) in_force: Arc<InForce>,
+    /// Whether those that determine durability differed between topics, or changed.
+    pub(super) topics_differ: bool,
     /// The declared budgets.
     pub(crate) budgets: Budgets,
     /// Whether consumers subscribe and the history says when their group moved partitions.
@@ -57,8 +61,10 @@ pub(crate) struct Promises {
     pub(crate) asks_for_all: bool,
     /// Whether some operation asked for less by itself.
     pub(crate) asks_for_less: bool,
-    /// Whether an unclean election was requested, which topic settings do not prevent.
-    pub(crate) elects_unclean: bool,
+    /// The faults that may cut a committed log.
+    pub(super) risks: Arc<Risks>,
+    /// What they may have done. Only the promises of [one case](Promises::under) have any.
+    pub(crate) harms: Harms,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
     /// Whether a dump shows that records which were read had been aborted.
@@ -71,7 +77,6 @@ pub(crate) struct Promises {
     pub(crate) hides_uncommitted: bool,
     /// The `isolation.level` of the consumers that say it by themselves, and that of all others.
     isolation: (Arc<Levels>, Option<IsolationLevel>),
-    storage_faults: StorageFaults,
     /// Whether only transactional ids show that there are transactions, so that not every operation is one.
     pub(super) is_transactional_by_ids: bool,
     pub(super) producers: Producers,
@@ -82,60 +87,6 @@ const IDS: &str = "transactional ids in the history";
 
 const STORAGE: &str = "A fault can destroy unsynced data, and no remaining replica is guaranteed to have the record: min.insync.replicas \
                        does not promise a second copy, or all replicas were hit at once (KIP-966; Kafka design, replication).";
-
-/// The data that faults may have destroyed in the nodes' storage.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum StorageFaults {
-    None,
-    /// Unsynced data of some replicas.
-    Some,
-    /// Unsynced data of all in-sync replicas at once.
-    OfAll,
-}
-
-impl StorageFaults {
-    /// Those that the header or the rows name.
-    fn of(history: &Recording<'_>, around: &FaultTimeline, config: &Configuration) -> Self {
-        let taking = || around.faults.iter().filter(|fault| fault.effect == Effect::TakesData);
-        let by_others =
-            around.foreign.iter().filter(|f| f.effect == Effect::TakesData).map(|f| f.nodes).max();
-        let is_named = by_others.is_some() || history.asks_to_take_data();
-        if taking().next().is_none() && !is_named {
-            return StorageFaults::None;
-        }
-        // Faults that began while this one lasted hit their nodes at the same time.
-        let together = |one: &Fault| -> BTreeSet<i32> {
-            let end = around.end_of(one);
-            let meanwhile = taking()
-                .filter(|other| other.start >= one.start && (end.is_none() || other.start <= end));
-            meanwhile.flat_map(|other| other.nodes.iter().copied()).collect()
-        };
-        let is_all = |hit: usize| {
-            hit == usize::MAX || config.replication_factor.is_some_and(|all| hit >= all as usize)
-        };
-        // Replicas with another fault at that time may have been out of sync. A wrong clock does not make a follower lag.
-        let is_all_in_sync = |one: &Fault| {
-            let mut hit = together(one);
-            let is_enough = hit.len() >= config.min_insync_replicas.unwrap_or(1).max(2) as usize;
-            let is_on = |other: &&Fault| {
-                other.start <= one.start
-                    && other.effect != Effect::MovesClocks
-                    && around.end_of(other).is_none_or(|end| Some(end) >= one.start)
-            };
-            hit.extend(
-                around.faults.iter().filter(is_on).flat_map(|other| other.nodes.iter().copied()),
-            );
-            is_enough && is_all(hit.len())
-        };
-        if by_others.is_some_and(is_all)
-            || taking().any(|one| is_all(together(one).len()) || is_all_in_sync(one))
-        {
-            StorageFaults::OfAll
-        } else {
-            StorageFaults::Some
-        }
-    }
-}
 
 impl Promises {
     /// The promises of this history under these options. Settings count as the cluster described them, whatever was asked for;
@@ -181,9 +132,9 @@ impl Promises {
         let is_weak = matches!(config.acks, Some(Acks::None | Acks::Leader));
         let asks_for_all = |row: usize| is_weak && history.acks(row) == Some(Acks::All);
         let asks_for_less = |row: usize| !is_weak && is_plain(history, row);
-        let storage_faults = StorageFaults::of(history, around, &config);
         let retention = Retention::of(&config);
         Promises {
+            topics_differ: in_force.differs(),
             in_force: Arc::new(in_force),
             retention,
             expires: retention.is_at_work(around.end),
@@ -193,7 +144,8 @@ impl Promises {
             asks_for_less: [Field::Acks, Field::Idempotence]
                 .into_iter()
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
-            elects_unclean: around.elects_unclean,
+            risks: Arc::new(Risks::of(history, around, &config)),
+            harms: Harms::default(),
             has_transactions,
             has_dumped_aborts: history.printed.has_aborted_reads(),
             has_plain_sends: is_transactional_by_ids
@@ -210,44 +162,13 @@ impl Promises {
             isolation,
             budgets: budgets(history.budgets(), &config, options.budgets),
             config,
-            storage_faults,
         }
     }
 
     /// These promises with the settings of the most durable topic, if topics differ or changed. Each case is then checked against
-    /// what was in force for it ([`Promises::of_case`]).
+    /// what was in force for it ([`Promises::under`]).
     pub(crate) fn strongest(mut self) -> Self {
         self.in_force.strengthen(&mut self.config);
-        self
-    }
-
-    /// Whether cases may have been promised different things.
-    pub(crate) fn differ(&self) -> bool {
-        self.producers.differ || self.in_force.differs()
-    }
-
-    /// What was promised in one case: by the settings of its topic meanwhile, and to the producers of these operations.
-    pub(crate) fn of_case(
-        &self,
-        history: &Recording<'_>,
-        key: Option<&str>,
-        rows: &[usize],
-    ) -> Self {
-        let mut own = self.clone();
-        let (first, last) = (rows.iter().min(), rows.iter().max());
-        if let (Some(key), Some(rows)) = (key, first.copied().zip(last.copied())) {
-            own = own.during(key, rows);
-        }
-        own.narrow_to(history, rows);
-        own
-    }
-
-    /// These promises with the settings that the topic of a key had from one row to another.
-    pub(crate) fn during(mut self, key: &str, rows: (usize, usize)) -> Self {
-        let there = self.in_force.during(key, rows);
-        self.config.unclean_leader_election = there.unclean_leader_election;
-        self.config.min_insync_replicas = there.min_insync_replicas;
-        self.config.fsync_before_ack = there.fsync_before_ack;
         self
     }
 
@@ -374,24 +295,30 @@ impl Promises {
 
     /// Whether a replica that is not in sync may become leader.
     pub(crate) fn unclean(&self) -> bool {
-        self.config.unclean_leader_election == Some(true) || self.elects_unclean
+        self.config.unclean_leader_election == Some(true) || self.harms.elects_unclean
     }
 
     /// Whether a fault destroyed storage that held the only copy.
     pub(crate) fn storage_at_risk(&self) -> bool {
-        let alone = self.config.min_insync_replicas.is_none_or(|n| n < 2)
-            || self.config.replication_factor == Some(1);
-        let is_at_risk = match self.storage_faults {
-            StorageFaults::None => false,
-            StorageFaults::Some => alone,
-            StorageFaults::OfAll => true,
-        };
-        is_at_risk && self.config.fsync_before_ack != Some(true)
+        self.is_cut_by(Harms { elects_unclean: false, ..self.harms })
     }
 
-    /// Whether a fault destroyed unsynced data of all in-sync replicas at once.
-    pub(crate) fn hit_all_storage(&self) -> bool {
-        self.storage_faults == StorageFaults::OfAll
+    /// Whether such faults may take committed records.
+    pub(super) fn is_cut_by(&self, harms: Harms) -> bool {
+        let alone = || {
+            self.config.min_insync_replicas.is_none_or(|n| n < 2)
+                || self.config.replication_factor == Some(1)
+        };
+        let is_hit = harms.hits_all || (harms.hits_some && alone());
+        harms.elects_unclean || (is_hit && self.config.fsync_before_ack != Some(true))
+    }
+
+    /// Whether the records that were acknowledged in this row stay for good: that was promised, and no fault since may have taken them.
+    pub(crate) fn lasts(&self, history: &Recording<'_>, writer: usize) -> bool {
+        let since = |_| Rows::since(history.pair(writer).map_or(0, |other| other.min(writer)));
+        let harms = self.risks.first.map(since).map(|rows| self.risks.during(rows, &|_| true));
+        self.durable(self.acks(history, writer))
+            && !harms.is_some_and(|harms| self.is_cut_by(harms))
     }
 
     /// Whether consumers subscribe, so that rebalances may move them.

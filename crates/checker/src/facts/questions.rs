@@ -3,7 +3,6 @@
 //! The join does not wait either: it notes a question that a shard has yet to answer, goes on without, and runs again in the next round.
 
 use super::Context;
-use crate::catalogue::Rules;
 use crate::observations::{Asked, Letter, Message, give_up, locked};
 use std::collections::BTreeSet;
 
@@ -63,8 +62,7 @@ impl Context<'_> {
 
     /// A question as it is sent.
     pub(crate) fn asked(&self, name: &str, about: impl Message) -> Asked {
-        let has_all_rules = self.options.rules == Rules::default();
-        Asked { has_all_rules, name: name.to_owned(), about: self.history.seal(about) }
+        Asked { name: name.to_owned(), about: self.history.seal(about) }
     }
 
     /// Whether an answer is missing, so that this round gives no report. A question that builds on it would be asked in vain.

@@ -109,7 +109,11 @@ impl Removals {
         let mut last = BTreeMap::new();
         for mop in ctx.history.mops(row) {
             let MopRef::Send { key: id, value, offset, .. } = mop else { continue };
-            let slot = ctx.index.key(id).slot_of(value).filter(|_| !self.whole.contains(&id));
+            let slot = ctx
+                .index
+                .key(id)
+                .slot_of_record(offset, value)
+                .filter(|_| !self.whole.contains(&id));
             let Some(send) = slot.and_then(|slot| keyed(ctx, (id, slot), (row, offset), tombstone))
             else {
                 continue;
@@ -196,7 +200,7 @@ impl Removals {
 }
 
 /// Whether the operation that ends in this row is a transaction that certainly did not commit.
-fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
+pub(super) fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
     let is_open = |error: &OpError| ctx.promises.leaves_open(error) || error.leaves_commit_open();
     ctx.history.kind(row) == Kind::Fail
         && ctx.promises.atomic(ctx.history.f(row))

@@ -191,6 +191,8 @@ pub(crate) struct Beginnings {
     later: OnceLock<BTreeMap<KeyId, Vec<(Beginning, i64)>>>,
     /// The places of records that were too old for retention when they were written.
     old: FxHashSet<(KeyId, i64)>,
+    /// Those of records whose producers set their timestamps, if nothing shows how long ago these are.
+    undated: FxHashSet<(KeyId, i64)>,
     /// The row from which on a fault may have moved the clocks of brokers.
     clocks_moved: Option<usize>,
 }
@@ -223,7 +225,7 @@ impl Beginnings {
         if ctx.history.window().is_none() {
             all.read(ctx, true);
         }
-        all.old = old(ctx);
+        (all.old, all.undated) = (old(ctx), undated(ctx));
         let moves_clocks = |fault: &&Fault| fault.effect == Effect::MovesClocks;
         let own = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
         let foreign = ctx.around.foreign.iter().find(|fault| fault.effect == Effect::MovesClocks);
@@ -330,8 +332,17 @@ impl Beginnings {
 
     /// The beginnings of a log that were higher than all that were seen before, in order.
     pub(crate) fn rising(&self, id: KeyId) -> Vec<Beginning> {
+        self.rising_among(id, |shown| shown != Shown::Held)
+    }
+
+    /// The same among those that the cluster reported.
+    pub(crate) fn reported(&self, id: KeyId) -> Vec<Beginning> {
+        self.rising_among(id, |shown| shown == Shown::Reported)
+    }
+
+    fn rising_among(&self, id: KeyId, counts: fn(Shown) -> bool) -> Vec<Beginning> {
         let mut all = self.of_key(id).to_vec();
-        all.retain(|seen| seen.shown != Shown::Held);
+        all.retain(|seen| counts(seen.shown));
         all.order_by_key(|seen| seen.row);
         let mut highest = 0;
         all.retain(|seen| {
@@ -373,6 +384,11 @@ impl Beginnings {
             () if retention.may_shorten(self.records_after(ctx, id, place)) => {
                 Excuse::by(&[&RETENTION_BY_SIZE])
             }
+            () if retention.has_age_limit()
+                && place.is_some_and(|offset| self.undated.contains(&(id, offset))) =>
+            {
+                Excuse::by(&[&RETENTION_BY_AGE]).needing(Claim::OneClock)
+            }
             () => return None,
         };
         let was_there = |by: usize| {
@@ -384,6 +400,7 @@ impl Beginnings {
                 let is_leaders =
                     seen.shown == Shown::Reported || !ctx.promises.reads_from_followers();
                 is_leaders
+                    && ctx.clocks.agree(ctx.history, [by, seen.row])
                     && !is_below(seen.offset)
                     && (is_settled(ctx, by)
                         || !ctx.around.may_have_moved(ctx.history, by, seen.row))
@@ -464,6 +481,26 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
         }
     });
     old
+}
+
+/// The places of records with their producers' own timestamps, in the logs in which no other record has one that shows the present.
+fn undated(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
+    let is_open = |id: KeyId| {
+        !ctx.history.claims.states(Claim::OneClock)
+            && ctx.promises.log_append_time(&ctx.key(id)) != Some(true)
+    };
+    let given = ctx.producer_timestamps().into_iter().filter(|(id, ..)| is_open(*id));
+    let (mut all, mut dated) =
+        (FxHashSet::from_iter(given.map(|(id, offset, _)| (id, offset))), FxHashSet::default());
+    if !all.is_empty() {
+        ctx.for_each_meta(|id, offset, _, meta| {
+            dated.extend(
+                offset.filter(|at| meta.ts.is_some() && !all.contains(&(id, *at))).map(|_| id),
+            );
+        });
+    }
+    all.retain(|(id, _)| !dated.contains(id));
+    all
 }
 
 /// What retention may have deleted of a log from the time at which this record was sent to the row `by`.

@@ -3,7 +3,7 @@
 use super::Context;
 use super::index::kept;
 use super::index::{KeyIndex, Sign, Slot};
-use crate::observations::{reads_count, seeks};
+use crate::observations::{Op, seeks, sought};
 use perjury_history::{F, Kind, Process, RecordsRef};
 use std::collections::BTreeMap;
 
@@ -21,8 +21,14 @@ pub(crate) struct Sighting {
 pub(crate) struct Sightings {
     /// By slot, whether the final read returned the value. Empty if it returned nothing.
     returned: Vec<bool>,
-    /// The lowest and the highest offset that each client of the final read received.
+    /// The lowest and the highest offset that each client of the final read received since it last sought.
     spans: BTreeMap<Option<Process>, (i64, i64)>,
+    /// The same before their seeks.
+    earlier: Vec<(i64, i64)>,
+    /// Whether one of them sought anything but the beginning.
+    pub(crate) has_sought: bool,
+    /// Whether the final read returned a record without its offset.
+    pub(crate) lacks_offsets: bool,
     /// Whether a client of the final read was moved to the beginning of the log.
     has_rewound: bool,
     /// By slot, whether the value needs an offset to identify its record, or shares one. Empty if none does.
@@ -43,13 +49,24 @@ impl Sightings {
         let has_ambiguous = all.iter().any(|one| !one.ambiguous.is_empty());
         let Some(from) = has_ambiguous.then_some(0).or(begin) else { return all };
         let mut known = vec![0; ctx.history.stretches_len()];
-        let is_meant = |f: &F| reads_count(f) || *f == F::Assign;
-        for row in ctx.history.client_rows(is_meant, Kind::is_completion).filter(|row| *row >= from)
+        let is_meant = |op: Op| matches!(op, Op::Poll | Op::Txn | Op::Assign) || op.is_seek();
+        for row in ctx.history.client_ops(is_meant, Kind::is_completion).filter(|row| *row >= from)
         {
             let invoked = ctx.invoked(row).unwrap_or(row);
             let is_final = begin.is_some_and(|begin| invoked > begin);
+            // Later polls show what is there as well, but what the final read has reached is not about their consumers.
+            let is_within = is_final && ctx.around.final_read.as_ref().is_some_and(|read| read.end < read.begin || row < read.end);
+            if is_final && ctx.history.op(row).is_seek() {
+                for (id, _) in ctx.index.keys() {
+                    let Some(offset) = sought(ctx.history, row, &ctx.key(id)) else { continue };
+                    let own = &mut all[id.index()];
+                    let span = own.spans.remove(&ctx.history.process(row));
+                    own.has_sought |= is_within && (span.is_some() || offset > Some(0));
+                    own.earlier.extend(span);
+                }
+            }
             if *ctx.history.f(row) == F::Assign {
-                if is_final && ctx.is_ok(row) && seeks(ctx.history, row) {
+                if is_within && ctx.is_ok(row) && seeks(ctx.history, row) {
                     ctx.index.named(row).iter().for_each(|id| all[id.index()].has_rewound = true);
                 }
                 continue;
@@ -79,6 +96,7 @@ impl Sightings {
         self.returned.resize(key.slots().len(), false);
 
         for (offset, value) in group.iter().skip(noted) {
+            self.lacks_offsets |= offset.is_none();
             if let Some(slot) = key.slot_of_record(offset, value) {
                 self.returned[slot.at()] = true;
             }
@@ -112,18 +130,19 @@ impl Sightings {
 
     /// Whether one client of the final read came by this offset.
     pub(crate) fn came_by(&self, offset: i64) -> bool {
-        self.spans.values().any(|(low, high)| (*low..=*high).contains(&offset))
+        self.spans.values().chain(&self.earlier).any(|(low, high)| (*low..=*high).contains(&offset))
     }
 
     /// The lowest and the highest offset that the final read returned.
     pub(crate) fn span(&self) -> Option<(i64, i64)> {
-        let spans = self.spans.values().copied().filter(|(low, high)| low <= high);
+        let spans =
+            self.spans.values().chain(&self.earlier).copied().filter(|(low, high)| low <= high);
         spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
     }
 
-    /// Whether the final read began at the beginning of the log.
+    /// Whether the final read began at the beginning of the log, and went on from there.
     pub(crate) fn began_at_start(&self) -> bool {
-        self.has_rewound || self.came_by(0)
+        (self.has_rewound || self.came_by(0)) && !self.has_sought
     }
 
     /// Whether the value is at several offsets, shares its offset with another, or was sent several times.

@@ -1,10 +1,10 @@
-//! What takes every row of a history and none of its tables: counts, coverage, and how sends fared over time.
+//! What takes every row of a history and none of its tables: counts, coverage, and how sends went on after the faults.
 //!
 //! The surveys of consecutive pieces add up to that of the whole.
 
-use super::availability::{Progress, Streams};
+use super::availability::Progress;
 use super::counts::{self, OkOps};
-use crate::observations::{FaultTimeline, Message, Recording, Renumber};
+use crate::observations::{FaultTimeline, Recording};
 use crate::report::Counts;
 use perjury_history::Kind;
 use serde::{Deserialize, Serialize};
@@ -21,23 +21,16 @@ pub(crate) struct Survey {
     pub(crate) demanded: Vec<u64>,
     /// How sends continued once all faults were healed.
     pub(crate) progress: Progress,
-    pub(crate) sends: Streams,
 }
 
 impl Survey {
-    /// `open` says how many sends were open before these rows: to a topic-partition, or to any.
-    pub(crate) fn of(
-        history: &Recording<'_>,
-        around: &FaultTimeline,
-        open: impl Fn(Option<&str>) -> u64,
-    ) -> Self {
+    pub(crate) fn of(history: &Recording<'_>, around: &FaultTimeline) -> Self {
         Survey {
             invocations: history.client_rows(|_| true, |kind| kind == Kind::Invoke).count() as u64,
             counts: counts::completions(history),
             ok: OkOps::count(history, &bands(around)),
             demanded: history.demands().iter().map(|one| history.done(one)).collect(),
             progress: Progress::after_faults(history, around),
-            sends: Streams::of(history, around, open),
         }
     }
 
@@ -49,18 +42,11 @@ impl Survey {
         self.demanded.resize(next.demanded.len(), 0);
         self.demanded.iter_mut().zip(next.demanded).for_each(|(all, more)| *all += more);
         self.progress.append(next.progress);
-        self.sends.append(next.sends);
     }
 
     /// How many operations the whole history has.
     pub(crate) fn operations(&self, history: &Recording<'_>) -> u64 {
         self.invocations.max(history.operations())
-    }
-}
-
-impl Message for Survey {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.sends.renumber(with);
     }
 }
 

@@ -7,12 +7,11 @@ use crate::facts::promises::Promises;
 use crate::facts::questions::Question;
 use crate::ledger::{Answer, Fates};
 use crate::names;
-use crate::observations::FaultTimeline;
 use crate::observations::Message;
 use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
-use perjury_history::{Acks, KeyId};
+use perjury_history::Acks;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -59,9 +58,9 @@ impl Weakness {
         let is_at_risk = promises.storage_at_risk();
         let all = [
             (Weakness::UncleanSetting, promises.config.unclean_leader_election == Some(true)),
-            (Weakness::UncleanRequest, promises.elects_unclean),
-            (Weakness::OneCopy, is_at_risk && !promises.hit_all_storage()),
-            (Weakness::NoFsync, is_at_risk && promises.hit_all_storage()),
+            (Weakness::UncleanRequest, promises.harms.elects_unclean),
+            (Weakness::OneCopy, is_at_risk && !promises.harms.hits_all),
+            (Weakness::NoFsync, is_at_risk && promises.harms.hits_all),
         ];
         all.into_iter().filter(|(_, applies)| *applies).map(|(weakness, _)| weakness)
     }
@@ -123,13 +122,13 @@ impl Allowances {
         let mut own = Allowances::default();
         for key in ctx.fates() {
             for record in &key.lost {
-                let (promises, acks) = in_force(ctx, key.id, record);
+                let (promises, acks) = in_force(ctx, record);
                 // A consumer receives only what every in-sync replica has, whatever the producer waited for.
                 let acks = acks.filter(|_| !record.was_read);
                 own.lost.add(1, acks.into_iter().chain(Weakness::of_logs(&promises)));
             }
             for record in &key.duplicated {
-                let (promises, acks) = in_force(ctx, key.id, record);
+                let (promises, acks) = in_force(ctx, record);
                 let retries = !promises.is_idempotent() && !promises.sends_once();
                 let of_logs = Weakness::of_logs(&promises);
                 if retries {
@@ -161,16 +160,6 @@ impl Allowances {
         lost.into_iter().chain(twice).collect()
     }
 
-    /// Why the verdict cannot be valid if the ledger has lost records that no setting allows, although no rule has proved a violation.
-    pub(crate) fn unexplained(&self, fates: &Fates) -> Option<String> {
-        let records = fates.lost.checked_sub(self.lost.records).filter(|records| *records > 0)?;
-        Some(format!(
-            "The ledger has {} that no setting allows, and the reads do not prove that the cluster is at fault. Read the topics once more \
-             from their beginnings.",
-            words::counted(records, "lost record", "lost records")
-        ))
-    }
-
     fn remedy(&self) -> Option<String> {
         let all = self.lost.by.iter().chain(&self.duplicated.by).chain(&self.in_the_way);
         let all: BTreeSet<&Weakness> = all.gather();
@@ -189,17 +178,9 @@ impl Allowances {
 /// What was promised for a record from its acknowledgement on, and the weakness of that acknowledgement.
 fn in_force<'a>(
     ctx: &'a Context<'_>,
-    id: KeyId,
     record: &Damaged,
 ) -> (std::borrow::Cow<'a, Promises>, Option<Weakness>) {
-    let promises = if ctx.promises.differ() {
-        let rows = (record.writer, ctx.history.len() - 1);
-        let own =
-            ctx.promises.of_case(ctx.history, None, &[record.writer]).during(&ctx.key(id), rows);
-        std::borrow::Cow::Owned(own)
-    } else {
-        std::borrow::Cow::Borrowed(ctx.promises)
-    };
+    let promises = ctx.promises.under(record.terms);
     let acks = Weakness::of_acks(ctx.acks(record.writer).or(promises.config.acks));
     (promises, acks)
 }
@@ -207,14 +188,14 @@ fn in_force<'a>(
 /// The answer of a report that has its verdict; none without a ledger.
 pub(crate) fn write(
     report: &Report,
-    around: &FaultTimeline,
+    availability: Option<String>,
     allowed: &Allowances,
 ) -> Option<Answer> {
     let fates = &report.ledger.as_ref()?.fates;
     Some(Answer {
         tone: tone(report.verdict, fates),
         records: records(report, fates, allowed).join(" "),
-        availability: availability(report, around),
+        availability,
         remedy: allowed.remedy(),
     })
 }
@@ -279,29 +260,24 @@ fn already_read(fates: &Fates) -> Option<String> {
     ))
 }
 
-/// The longest time for which producers waited in vain, and the fault that it overlaps.
-fn availability(report: &Report, around: &FaultTimeline) -> Option<String> {
-    let felt = report.availability.faults.iter().zip(&around.faults).rev();
-    let worst = felt
-        .filter_map(|(felt, fault)| Some((felt.longest_gap_ms?, fault)))
-        .max_by_key(|(ms, _)| *ms);
-    let overall = report.availability.longest_gap_ms;
-    let long =
-        |ms: u64| words::duration(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
-    match worst.filter(|(ms, _)| *ms > 0 && Some(*ms) >= overall) {
-        Some((ms, fault)) => {
-            let which = fault
-                .key
-                .as_ref()
-                .map_or_else(|| "All writes".into(), |key| format!("Writes to {key}"));
-            Some(format!(
-                "{which} were unavailable for up to {}, when {}.",
-                long(ms),
+/// The longest outage of any topic-partition, and the fault that it overlaps.
+pub(crate) fn outage(ctx: &Context<'_>) -> Option<String> {
+    const NS_PER_MS: i64 = 1_000_000;
+    let worst = ctx.outages().worst().filter(|outage| outage.ns >= NS_PER_MS)?;
+    // In whole milliseconds, as the report's figures have it.
+    let (key, long) = (ctx.key(worst.key()), words::duration(worst.ns - worst.ns % NS_PER_MS));
+    let overlapping =
+        ctx.around.faults.iter().filter(|fault| ctx.outages().during(fault) == Some(worst));
+    Some(
+        match overlapping.min_by_key(|fault| fault.start.map(|start| start.abs_diff(worst.began())))
+        {
+            Some(fault) => format!(
+                "Writes to {key} were unavailable for up to {long}, when {}.",
                 fault.phrase()
-            ))
-        }
-        None => overall
-            .filter(|ms| *ms > 0)
-            .map(|ms| format!("The longest wait without any acknowledged write was {}.", long(ms))),
-    }
+            ),
+            None => {
+                format!("The longest wait without any acknowledged write was {long}, on {key}.")
+            }
+        },
+    )
 }

@@ -19,11 +19,11 @@
 //! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
 //! violation still beats unknown, because analyses use the order of rows.
 
-use super::confirm;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::excuse::Need;
+use crate::facts::executions::Opinion;
 use crate::facts::index::Slot;
 use crate::facts::losses;
 use crate::facts::questions::Question;
@@ -31,6 +31,7 @@ use crate::facts::survey::Survey;
 use crate::names;
 use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
 use crate::options::{Contract, Options};
+use crate::par::attempt;
 use crate::report::{Coverage, ReasonDetail};
 use crate::words;
 use perjury_history::{KeyId, Kind, Problem, ProblemKind, wellformed};
@@ -55,6 +56,18 @@ pub(crate) struct CoverageCheck {
 }
 
 impl CoverageCheck {
+    /// The result of an [`attempt`]. A panic becomes the reason `checker-panic`.
+    pub(crate) fn noted<T>(&mut self, what: &str, done: Result<T, String>) -> Option<T> {
+        let message =
+            |text| format!("The analysis {what} panicked, so its result is unknown: {text}.");
+        done.map_err(|text| self.reason("checker-panic", message(text))).ok()
+    }
+
+    /// Runs `work` as an [`attempt`] whose result is [noted](Self::noted).
+    pub(crate) fn guarded<T>(&mut self, what: &str, work: impl FnOnce() -> T) -> Option<T> {
+        self.noted(what, attempt(work))
+    }
+
     /// Adds a reason, once for each code.
     pub(crate) fn reason(&mut self, code: &str, message: impl Into<String>) {
         if !self.reasons.iter().any(|r| r.code == code) {
@@ -75,7 +88,8 @@ pub(crate) fn lone_shard(history: &Recording<'_>) -> Option<ReasonDetail> {
 /// Judges whether the history shows enough. `kafka` is false for general histories, of which sends, polls and final reads
 /// are not demanded.
 pub(crate) fn gate(
-    (history, survey): (&Recording<'_>, &Survey),
+    history: &Recording<'_>,
+    survey: &Survey,
     around: &FaultTimeline,
     options: &Options,
     kafka: bool,
@@ -315,10 +329,21 @@ pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
 pub(crate) const UNREAD: Question<(), Vec<(KeyId, String)>> =
     Question::new("unread", |ctx, ()| unread(ctx));
 
-/// The topic-partitions that the final reads of a run did not read to the end, each with a phrase.
+/// The topic-partitions that the final reads did not read in full, each with a phrase.
 fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
-    let read = ctx.around.final_read.as_ref().filter(|read| read.completed && ctx.history.is_run());
-    let Some(read) = read else { return Vec::new() };
+    let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
+        return Vec::new();
+    };
+    let open = ctx
+        .fates()
+        .iter()
+        .filter(|one| ctx.sightings(one.id).has_sought && one.ledger.fates.undetermined > 0);
+    let mut behind = Vec::from_iter(
+        open.map(|one| (one.id, format!("they sought past records of {}", one.ledger.key))),
+    );
+    if !ctx.history.is_run() {
+        return behind;
+    }
     let mut highest = vec![i64::MIN; ctx.index.keys_len()];
     let is_read = |row: &usize| {
         ctx.is_ok(*row) && ctx.index.is_data(*row) && reads_count(ctx.history.f(*row))
@@ -328,7 +353,6 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
         let highest = &mut highest[group.key.index()];
         *highest = group.highest().unwrap_or(i64::MIN).max(*highest);
     }
-    let mut behind = Vec::new();
     for (id, key) in ctx.index.keys() {
         let name = ctx.key(id);
         let Some(target) = read.targets.get(&name) else {
@@ -394,22 +418,21 @@ pub(crate) const SUPERSEDED: Question<(), u64> = Question::new("superseded", |ct
     count
 });
 
-pub(crate) const BEFORE_STARTS: Question<(), Vec<(KeyId, u64)>> =
-    Question::new("before starts", |ctx, ()| {
-        let is_asked = ctx.options.contract == Contract::Kafka
-            && ctx.options.rules.looks_for(names::LOST_WRITE);
-        if !is_asked || ctx.history.is_run() {
-            return Vec::new();
-        }
-        losses::before_starts(ctx)
-    });
+pub(crate) const BEFORE_STARTS: Question<(), u64> = Question::new("before starts", |ctx, ()| {
+    let is_asked =
+        ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for(names::LOST_WRITE);
+    if !is_asked || ctx.history.is_run() {
+        return 0;
+    }
+    let doubtful = losses::before_starts(ctx);
+    let opinions = ctx.opinions(doubtful.iter().map(|(id, _)| *id).collect());
+    let is_legal = |id| matches!(opinions.get(id), Some(Opinion::Explained { ruling, .. }) if ruling.need.is_none());
+    doubtful.iter().filter(|(id, _)| !is_legal(id)).map(|(_, count)| count).sum()
+});
 
 /// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
 pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
-    let doubtful: BTreeMap<KeyId, u64> = ctx.gather(&BEFORE_STARTS).flatten().gather();
-    let legal = confirm::legal_anyway(ctx, doubtful.keys().copied().collect());
-    let open = doubtful.iter().filter(|(id, _)| !legal.contains(id));
-    let count: u64 = open.map(|(_, count)| count).sum();
+    let count: u64 = ctx.gather(&BEFORE_STARTS).sum();
     let remedy = match ctx.promises.config.from_beginning {
         None => "Say where consumers start: --config auto.offset.reset=earliest, or latest",
         Some(_) => "Record where it started: give its assign seek_to_beginning, or an offset",

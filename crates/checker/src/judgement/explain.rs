@@ -17,6 +17,8 @@ pub(crate) struct SummaryWriter<'a> {
     pub(crate) around: &'a FaultTimeline,
     pub(crate) rules: &'a Rules,
     pub(crate) allowances: &'a Allowances,
+    /// The sentence about the longest outage.
+    pub(crate) outage: Option<String>,
 }
 
 impl SummaryWriter<'_> {

@@ -1,19 +1,17 @@
 //! The judgement: which cases are violations, and whether the history has enough coverage for a verdict.
 
 pub(crate) mod answer;
-pub(crate) mod cases;
-pub(crate) mod clocks;
 pub(crate) mod confidence;
-pub(crate) mod confirm;
 mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;
+pub(crate) mod found;
 pub(crate) mod goals;
+pub(crate) mod judge;
 pub(crate) mod open;
-mod places;
-pub(crate) mod refute;
 mod story;
+pub(crate) mod values;
 mod verdict;
 
 pub(crate) use contract::Judge;
-pub(crate) use verdict::{conclude, record};
+pub(crate) use verdict::{Entries, conclude};

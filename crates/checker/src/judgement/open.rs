@@ -1,20 +1,15 @@
 //! Cases that the history cannot decide. They make the verdict unknown, and its reason names what would settle them.
-//!
-//! Most rules argue from absence: nobody sent this, nothing moved the consumer, no disk was lost. That proves something only if the history
-//! would show the thing. [`lacking`] says which claims each anomaly rests on; a rule that sees a sign against a claim in a single case says
-//! so itself, with [`Excuse::unless`](crate::facts::excuse::Excuse::unless).
 
-use super::contract::Judge;
 use super::coverage::CoverageCheck;
-use crate::catalogue::{Budget, Clause, Entry};
+use super::found::Found;
+use crate::catalogue::{Clause, Entry};
 use crate::facts::Context;
-use crate::facts::excuse::{Need, Ruling};
+use crate::facts::excuse::Need;
 use crate::facts::questions::Question;
 use crate::observations::Recording;
-use crate::options::Contract;
-use crate::report::{ClaimReport, Judgement};
-use crate::rules::Found;
-use crate::{names, words};
+use crate::report::ClaimReport;
+use crate::rules::{Clock, Rule};
+use crate::words;
 use perjury_history::Claim;
 
 impl CoverageCheck {
@@ -38,92 +33,27 @@ impl CoverageCheck {
     }
 }
 
-/// The first claim that the cases of this anomaly rest on and that does not hold.
-fn lacking(ctx: &Context<'_>, entry: &Entry) -> Option<Claim> {
-    use Clause as C;
-    let (history, clause) = (ctx.history, entry.clause);
-    let of_commits =
-        matches!(clause, C::GroupPosition | C::GroupCommits | C::GroupDelivery | C::ExactlyOnce);
-    let of_loss = matches!(clause, C::Durability | C::Atomicity | C::LastValue);
-    let of_polls = of_loss
-        || of_commits
-        || matches!(
-            clause,
-            C::PositionBetweenPolls
-                | C::NoSkipBetweenPolls
-                | C::Deletion
-                | C::Budget(Budget::Delivery)
-        );
-    let of_values = matches!(
-        clause,
-        C::Once | C::NoAbortedReads | C::NoOwnUncommitted | C::NoCircularReads | C::RealTimeOrder
-    ) || matches!(entry.name, names::EARLY_READ | names::WRONG_ACKNOWLEDGED_OFFSET);
-    let of_members = matches!(clause, C::GroupOwnership | C::GroupFencing | C::Assignment);
-    let of_time = matches!(clause, C::Budget(_) | C::TransactionTimeout);
-    let of_logs = !of_time
-        && !matches!(
-            clause,
-            C::Integrity
-                | C::Assignment
-                | C::NoAbortedReads
-                | C::NoOwnUncommitted
-                | C::NoCircularReads
-        );
-    // Somebody else may have sent the record, the same value, or a later value of its record key.
-    let of_sends = entry.name == names::PHANTOM_READ
-        || (of_values && !history.claims.has(Claim::UniqueValues))
-        || (of_logs && ctx.promises.config.compacted == Some(true));
-    let of_start = of_commits && entry.name != names::COMMIT_REGRESSION;
-    let all = [
-        (Claim::AllProducers, of_sends && history.lacks(Claim::AllProducers)),
-        (Claim::AllCommits, of_commits && history.lacks(Claim::AllCommits)),
-        (
-            Claim::AllPolls,
-            (of_commits && history.lacks(Claim::AllPolls))
-                || (of_polls && history.lacks_amid(Claim::AllPolls)),
-        ),
-        (
-            Claim::StartedEmpty,
-            (of_start || entry.name == names::DUPLICATE) && history.lacks_amid(Claim::StartedEmpty),
-        ),
-        (Claim::AllSeeks, (of_polls || of_members) && history.lacks_amid(Claim::AllSeeks)),
-        (Claim::OneConsumer, (of_polls || of_members) && history.lacks(Claim::OneConsumer)),
-        (Claim::AllFaults, of_logs && history.lacks_amid(Claim::AllFaults)),
-        (Claim::WholeValues, !of_time && !of_members && history.lacks(Claim::WholeValues)),
-    ];
-    all.into_iter().find(|(_, is_lacking)| *is_lacking).map(|(claim, _)| claim)
-}
+const ASSUMED: &str = "The order of rows counts as real time. If they were merged from several machines by their Unix times, give each \
+                       client's `host` in its rows.";
 
-/// The same cases, but none counts as a violation if a claim that they rest on does not hold. What stays open becomes a reason.
-pub(crate) fn by_claims(
-    ctx: &Context<'_>,
-    judge: &Judge<'_>,
-    entry: &Entry,
-    mut found: Found,
-    gate: &mut CoverageCheck,
-) -> Found {
-    let is_asked =
-        judge.options.contract == Contract::Kafka && judge.options.rules.looks_for(entry.name);
-    if found.count == 0 || !is_asked {
-        return found;
+/// Says what the verdict on an anomaly takes for granted, or waits for.
+pub(super) fn ask(ctx: &Context<'_>, rule: &Rule, found: &Found, coverage: &mut CoverageCheck) {
+    let (is_timed, is_violated) = (!matches!(rule.clock, Clock::None), found.violations() > 0);
+    let is_assumed = is_violated && is_timed && ctx.clocks.are_unix && ctx.clock_doubt.is_none();
+    if is_assumed && !coverage.notes.iter().any(|note| note == ASSUMED) {
+        coverage.notes.push(ASSUMED.into());
     }
-    let rule = judge.rule_for(entry, found.was_read);
-    let mut open = found.open.clone();
-    match (rule.judgement, rule.need, lacking(ctx, entry)) {
-        (_, Some(need), _) => open.add(need, found.sound),
-        (Judgement::Violation, _, Some(claim)) => {
-            let rule = format!("The case is a violation only if {}.", claim.meaning());
-            let ruling =
-                Ruling { judgement: Judgement::Unspecified, rule, need: Some(claim.into()) };
-            let sound = found.sound_examples();
-            found.cases[..sound].iter_mut().for_each(|case| case.excuse(ruling.clone()));
-            open.add(claim.into(), std::mem::take(&mut found.sound));
-        }
-        (Judgement::Violation, ..) if found.sound == 0 => {}
-        _ => return found,
+    for (need, cases) in found.open().into_iter().filter(|_| !is_violated) {
+        let message = match ctx.clock_doubt.filter(|_| is_timed && need == Claim::OneClock.into()) {
+            Some(why) => format!(
+                "Operations of different clients are in an impossible order ({}), but {why}: clocks that disagree may explain it. \
+                 Clients that share a clock can say so with the same `host` in their rows, and --assume one-clock says it of all.",
+                rule.entry.name
+            ),
+            None => question(rule.entry, need, cases),
+        };
+        coverage.waits_for(need, message);
     }
-    open.iter().for_each(|(need, cases)| gate.waits_for(need, question(entry, need, cases)));
-    found
 }
 
 /// Which cases are open, and how to settle them.

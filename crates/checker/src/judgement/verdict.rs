@@ -1,85 +1,152 @@
 //! Derives the verdict of a report from the judged cases.
 
-use super::contract::Judge;
 use super::coverage::CoverageCheck;
 use super::explain::SummaryWriter;
-use super::{answer, places};
-use crate::catalogue::{self, Entry, Origin};
-use crate::facts::excuse::Ruling;
-use crate::names;
-use crate::options::Contract;
-use crate::report::{Anomaly, Example, Judgement, Report, RuleReport, Verdict};
-use crate::rules::Found;
-use perjury_history::History;
-use std::collections::BTreeSet;
+use super::found::{Found, Listed};
+use super::judge::{self, Findings};
+use super::{answer, open};
+use crate::catalogue;
+use crate::facts::Context;
+use crate::facts::executions::Unsearched;
+use crate::report::{Anomaly, Judgement, Report, RuleReport, Verdict};
+use crate::rules::cycles::Cycles;
+use crate::rules::{Rule, impossible_answer};
+use crate::{names, words};
+use perjury_history::KeyId;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Judges what was found and puts it into the report. Returns the verdict of the analysis.
-pub(crate) fn record(
-    judge: &Judge<'_>,
-    (history, report): (&History, &mut Report),
-    entry: &Entry,
-    analysis: &str,
-    found: Found,
-) -> Verdict {
-    if found.count == 0 || !judge.options.rules.looks_for(entry.name) {
-        return Verdict::Valid;
+/// Puts judged cases into a report.
+pub(crate) struct Entries<'a> {
+    pub(crate) ctx: &'a Context<'a>,
+    pub(crate) report: &'a mut Report,
+    pub(crate) coverage: &'a mut CoverageCheck,
+}
+
+impl Entries<'_> {
+    /// Enters what the rules found in all shards, and takes it out of these. Returns whether all of it is legal.
+    pub(crate) fn of_rules(&mut self, shards: &mut [Findings]) -> bool {
+        let mut shards = Vec::from_iter(shards.iter_mut().map(|shard| shard.of_rules.drain(..)));
+        let (mut is_legal, mut unconfirmed) = (true, Vec::new());
+        for rule in judge::running(self.ctx) {
+            let (name, found) =
+                (rule.entry.name, self.merged(rule, shards.iter_mut().filter_map(Iterator::next)));
+            is_legal &= found.as_ref().is_some_and(Found::is_legal);
+            if self.ctx.options.rules.looks_for(name) {
+                unconfirmed.extend(found.iter().flat_map(|found| &found.unsearched));
+                let verdict = found.map_or(Verdict::Unknown, |found| self.enter(rule, name, found));
+                self.report.analyses.insert(name.into(), verdict);
+            }
+        }
+        self.name_unsearched(&unconfirmed);
+        is_legal
     }
-    let rule = judge.rule_for(entry, found.was_read);
-    let prohibited = match judge.options.contract {
-        Contract::Kafka => found.sound,
-        Contract::Jepsen if entry.origin == Origin::Jepsen => found.count,
-        Contract::Jepsen => 0,
-    };
-    let is_broken = rule.judgement == Judgement::Violation && prohibited > 0;
-    let places = places::of(history, &found, is_broken && prohibited < found.count);
-    let (mut examples, excuses): (Vec<_>, Vec<_>) =
-        found.cases.into_iter().map(|case| (case.example, case.excuse)).unzip();
-    examples.iter_mut().for_each(Example::abridge);
-    let (judgement, violations, text) = match rule.judgement {
-        Judgement::Violation if prohibited > 0 => {
-            // If there are violations, each legal case says why it is not one.
-            for (example, excuse) in examples.iter_mut().zip(excuses) {
-                if let Some(Ruling { judgement, rule, .. }) = excuse
-                    && prohibited < found.count
-                {
-                    let text = format!(" This case is {}: {rule}", judgement.as_str());
-                    example.sentence.push_str(&text);
+
+    /// Judges and enters the cycles, if their search ended. Returns whether all are legal.
+    pub(crate) fn of_cycles(&mut self, searched: Option<Cycles<'_>>) -> bool {
+        let (mut verdict, mut is_legal) = (Verdict::Unknown, true);
+        if let Some(Cycles { found, given_up }) = searched {
+            verdict = if given_up.is_some() { Verdict::Unknown } else { Verdict::Valid };
+            for (rule, cases) in found {
+                let found = judge::judged(self.ctx, &rule, cases, &BTreeMap::new());
+                let is_asked = self.ctx.options.rules.looks_for(rule.entry.name);
+                is_legal &= found.is_legal() || (!is_asked && self.ctx.history.is_shrunk());
+                if is_asked {
+                    verdict = verdict.and(self.enter(&rule, "cycles", found));
                 }
             }
-            (Judgement::Violation, prohibited, rule.rule)
+            given_up.into_iter().for_each(|why| self.coverage.reason("cycle-search-timeout", why));
         }
-        Judgement::Violation => {
-            let (judgement, rule) = together(excuses);
-            let is_open = found.open.iter().next().is_some();
-            let judgement = if is_open { Judgement::Unspecified } else { judgement };
-            (judgement, 0, rule)
+        self.report.analyses.insert("cycles".into(), verdict);
+        is_legal
+    }
+
+    /// Enters what the specification says of a history that would be valid otherwise.
+    pub(crate) fn of_specification(&mut self, shards: Vec<Findings>) {
+        let rule = &impossible_answer::RULE;
+        let Some(found) =
+            self.merged(rule, shards.into_iter().filter_map(|shard| shard.impossible))
+        else {
+            return;
+        };
+        self.name_unsearched(&found.unsearched);
+        if found.count() > 0 {
+            let verdict = self.enter(rule, rule.entry.name, found);
+            self.report.analyses.insert(rule.entry.name.into(), verdict);
         }
-        other => (other, 0, rule.rule),
-    };
-    let anomaly = Anomaly {
-        count: found.count,
-        violations,
-        judgement,
-        rule: text,
-        title: entry.title.into(),
-        analysis: analysis.into(),
-        examples,
-        places,
-        harmless: false,
-    };
-    report.anomalies.insert(entry.name.into(), anomaly);
-    if judgement == Judgement::Violation { Verdict::Invalid } else { Verdict::Valid }
+    }
+
+    fn merged(
+        &mut self,
+        rule: &Rule,
+        shards: impl Iterator<Item = Result<Found, String>>,
+    ) -> Option<Found> {
+        let all =
+            shards.reduce(|one, other| Ok(one?.merge(other?, self.ctx.options.examples_max)))?;
+        self.coverage.noted(rule.entry.name, all)
+    }
+
+    /// Returns the verdict of the analysis. Open cases become reasons of the whole.
+    fn enter(&mut self, rule: &Rule, analysis: &str, found: Found) -> Verdict {
+        let Some(first) = found.listed.first() else { return Verdict::Valid };
+        open::ask(self.ctx, rule, &found, self.coverage);
+        let (count, violations, places) =
+            (found.count(), found.violations(), found.places(self.ctx.history));
+        let (judgement, text) = if violations > 0 {
+            (Judgement::Violation, first.ruling.rule.clone())
+        } else {
+            together(&found.listed)
+        };
+        let example = |Listed { mut example, ruling, .. }| {
+            example.abridge();
+            // Beside violations, each other case says why it is not one.
+            if violations > 0 && ruling.judgement != Judgement::Violation {
+                example.sentence +=
+                    &format!(" This case is {}: {}", ruling.judgement.as_str(), ruling.rule);
+            }
+            example
+        };
+        let anomaly = Anomaly {
+            count,
+            violations,
+            judgement,
+            rule: text,
+            title: rule.entry.title.into(),
+            analysis: analysis.into(),
+            examples: found.listed.into_iter().map(example).collect(),
+            places,
+            harmless: false,
+        };
+        self.report.anomalies.insert(rule.entry.name.into(), anomaly);
+        if violations > 0 { Verdict::Invalid } else { Verdict::Valid }
+    }
+
+    fn name_unsearched(&mut self, all: &[(Unsearched, KeyId)]) {
+        for (why, text) in [
+            (Unsearched::TooLarge, "there is too much to search for an execution of Kafka"),
+            (Unsearched::OverBudget, "the search for an execution of Kafka used up its budget"),
+            (
+                Unsearched::Unspecified,
+                "the history says too little to search for an execution of Kafka",
+            ),
+        ] {
+            let mut ids = BTreeSet::new();
+            ids.extend(all.iter().filter(|(own, _)| *own == why).map(|(_, id)| *id));
+            let names = Vec::from_iter(ids.into_iter().map(|id| self.ctx.key(id)));
+            let note = format!("Only the rules checked {}: {text}.", words::list_some(&names, 8));
+            self.coverage.notes.extend((!names.is_empty()).then_some(note));
+        }
+    }
 }
 
 /// What makes all cases legal, each reason once. Nothing is documented to allow them all where one of them is unspecified.
-fn together(excuses: Vec<Option<Ruling>>) -> (Judgement, String) {
+fn together(listed: &[Listed]) -> (Judgement, String) {
     let mut seen = BTreeSet::new();
-    let mut reasons: Vec<Ruling> = excuses.into_iter().flatten().collect();
-    reasons.retain(|excuse| seen.insert(excuse.rule.clone()));
-    let is_allowed = reasons.iter().all(|excuse| excuse.judgement == Judgement::Allowed);
-    let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
-    let rules: Vec<String> = reasons.into_iter().map(|excuse| excuse.rule).collect();
-    (judgement, rules.join(" "))
+    let rules = listed.iter().map(|one| one.ruling.rule.as_str()).filter(|rule| seen.insert(*rule));
+    let is_allowed = listed.iter().all(|one| one.ruling.judgement == Judgement::Allowed);
+    (
+        if is_allowed { Judgement::Allowed } else { Judgement::Unspecified },
+        Vec::from_iter(rules).join(" "),
+    )
 }
 
 /// Draws the conclusion and writes headline and story.
@@ -96,7 +163,7 @@ pub(crate) fn conclude(
     report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
     report.worst_first = report.by_severity().into_iter().map(|(n, _)| n.to_owned()).collect();
     mark_harmless(&mut report);
-    report.answer = answer::write(&report, writer.around, writer.allowances);
+    report.answer = answer::write(&report, writer.outage.clone(), writer.allowances);
     report.headline = writer.headline(&report);
     report.story = writer.story(&report);
     report

@@ -31,6 +31,8 @@ pub(crate) struct Fault {
     pub(crate) start: Option<i64>,
     /// When it was healed; nothing if it never was.
     pub(crate) healed: Option<i64>,
+    /// The row that says so.
+    pub(crate) healed_in: Option<usize>,
     /// Whether an independent observation proves that it took effect.
     pub(crate) witnessed: bool,
     /// Why that is believed, or not.
@@ -53,6 +55,7 @@ impl Fault {
             row,
             start,
             healed: None,
+            healed_in: None,
             witnessed: false,
             why: None,
             hit_leader: false,
@@ -192,8 +195,8 @@ pub(crate) struct FaultTimeline {
     pub(super) rests_on_opaque: AtomicBool,
     /// The rows of that nemesis.
     pub(crate) foreign: Vec<ForeignFault>,
-    /// Whether an unclean election was requested.
-    pub(crate) elects_unclean: bool,
+    /// The rows of the requests for unclean elections.
+    pub(crate) unclean_elections: Vec<usize>,
     /// The first row that may have removed records, topics or offsets, without naming them in a known form.
     pub(crate) unfollowed: Option<usize>,
     /// The changes of leaders, in order: when it was seen, and the topic-partition.
@@ -300,6 +303,9 @@ impl FaultTimeline {
         if self.faults[at].effect == Effect::Opaque {
             self.first_opaque.get_or_insert(row);
         }
+        if note.phase == FaultPhase::Healed {
+            self.faults[at].healed_in = Some(row);
+        }
         self.faults[at].goes_on(note, time, leading);
     }
 
@@ -318,7 +324,7 @@ impl FaultTimeline {
         if fault.effect == Effect::Opaque {
             self.first_opaque.get_or_insert(row);
         }
-        self.elects_unclean |= elects_unclean(op, value);
+        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
         if matches!(op, Op::DeleteRecords | Op::DeleteGroups | Op::RemoveOffsets | Op::OtherRemoval)
         {
             self.unfollowed.get_or_insert(row);
@@ -373,7 +379,7 @@ impl FaultTimeline {
         if !(kind.is_completion() && may_be_done) {
             return;
         }
-        self.elects_unclean |= elects_unclean(op, value);
+        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
         let has_offsets =
             value.is_some_and(|value| value.is_object() && !value["topic"].is_string());
         if op == Op::OtherRemoval || (op == Op::DeleteRecords && !has_offsets) {

@@ -22,15 +22,23 @@ pub(crate) enum Effect {
     Opaque,
 }
 
+/// The faults that damage files, in their [`normal`] form. A broker may come across the damage at any later time.
+const CORRUPTING: &str = "bitflip corrupt corruptdata corruptdisk corruptfile corruptlog copyfilechunks bitflipfilechunks restorefilechunks \
+     truncatefilechunks diskerror diskfailure restoresnapshot truncate truncatefile truncatelog";
+
+/// Whether the fault of this name may still cost records after it is healed.
+pub(crate) fn corrupts(name: &str) -> bool {
+    named(&[((), CORRUPTING)], &normal(name)).is_some()
+}
+
 /// The names of faults in Jepsen and in other tools, in their [`normal`] form.
-const NAMES: [(Effect, &str); 5] = [
+const NAMES: [(Effect, &str); 6] = [
+    (Effect::TakesData, CORRUPTING),
     (
         Effect::TakesData,
-        "bitflip corrupt corruptdata corruptdisk corruptfile corruptlog copyfilechunks bitflipfilechunks restorefilechunks \
-         truncatefilechunks deletedata deletedatadir diskerror diskfailure diskloss erasedata erasedisk hardreboot lazyfs \
-         losedata losedisk losetail loseunfsyncedwrites loseunsynced poweroff poweroffall powercut powercycle powerfailure \
-         powerloss powerlossall poweroutage reboot rebootall restoresnapshot truncate truncatefile truncatelog wipe wipeall \
-         wipedata wipedisk wipenode",
+        "deletedata deletedatadir diskloss erasedata erasedisk hardreboot lazyfs losedata losedisk losetail loseunfsyncedwrites \
+         loseunsynced poweroff poweroffall powercut powercycle powerfailure powerloss powerlossall poweroutage reboot rebootall wipe \
+         wipeall wipedata wipedisk wipenode",
     ),
     (
         Effect::TakesDown,

@@ -2,7 +2,7 @@
 
 use super::values::to_text;
 use super::{Field, Move, Recorder, Recording, moves, sought};
-use perjury_history::{F, Kind, Process, Scalar};
+use perjury_history::{F, Kind, MopRef, Process, Scalar};
 use std::collections::BTreeMap;
 
 /// A member was assigned a topic-partition.
@@ -221,8 +221,16 @@ impl Members {
         let Some(member) = self.by_process.get_mut(&process) else { return };
         member.seeks.clear();
         if history.kind(row) != Kind::Ok {
+            // After an abort a member stays where it was, or goes to the committed offset, in what the transaction did not read.
+            let is_listed = history.kind(row) == Kind::Fail
+                && *history.f(row) == F::Txn
+                && history.mops(row).len() > 0
+                && !history.mops(row).any(|mop| matches!(mop, MopRef::Poll(None)));
+            let was_read = |key: &str| {
+                history.polled(row).any(|group| history.key(group.key).to_string() == key)
+            };
+            member.stood.retain(|key, _| is_listed && !was_read(key) && !moved.contains_key(key));
             member.waiting.clear();
-            member.stood.clear();
             return;
         }
         let is_clear = |key: &String| match moved.get(key) {

@@ -36,7 +36,7 @@ pub(crate) use commits::{Commits, Range};
 pub(crate) use errors::{ends_producer, has_failed, leaves_open, says_transaction_ended};
 pub(crate) use faults::{Described, Fault, FaultTimeline, FinalRead};
 pub(crate) use fields::{Field, RecordKey};
-pub(crate) use foreign::Effect;
+pub(crate) use foreign::{Effect, corrupts};
 pub(crate) use header::Recorder;
 pub(crate) use keys::{is_renamed, is_used, topic, topic_of, unplaced_keys};
 pub(crate) use letters::{Letter, Message, Renumber, Row, give_up};

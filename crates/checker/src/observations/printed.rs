@@ -1,7 +1,6 @@
 //! What the reader of printed files noted besides sends and polls.
 
 use super::{Op, Recorder, Recording};
-use crate::catalogue::{Entry, files};
 use perjury_history::printed::{Batch, Remark};
 use std::collections::BTreeMap;
 
@@ -44,9 +43,8 @@ impl Printed {
 }
 
 impl Recording<'_> {
-    /// Whether a history of this kind can show the anomaly at all.
-    pub(crate) fn can_show(&self, entry: &Entry) -> bool {
-        let is_of_printed = || files::OF_PRINTED.iter().any(|one| one.name == entry.name);
-        entry.clause.is_of_clusters() && (self.recorder == Recorder::Printed || !is_of_printed())
+    /// Whether it was made of what Kafka's tools or an application printed.
+    pub(crate) fn is_printed(&self) -> bool {
+        self.recorder == Recorder::Printed
     }
 }

@@ -87,8 +87,6 @@ impl From<&perjury_history::RecordMeta> for Details {
 /// A question of the join to a shard.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Asked {
-    /// Whether it is about a check for all anomalies, or only for those of the options.
-    pub(crate) has_all_rules: bool,
     pub(crate) name: String,
     pub(crate) about: Letter,
 }

@@ -4,10 +4,9 @@
 //! poll returns records on both sides of an offset that was acknowledged to a transaction that failed or has no outcome, unless the
 //! log may have lost or removed that record. The walk misses this, since the sends of failed operations are not in the version order.
 
-use super::Found;
+use super::{Case, Cases, Tally};
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::observations::{Recorder, moves, reads_count, writes_count};
 use crate::options::Contract;
 use crate::words::capital;
@@ -39,10 +38,10 @@ fn aborted(ctx: &Context<'_>) -> BTreeMap<(KeyId, i64), (Slot, usize)> {
     all
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let aborted = aborted(ctx);
     if aborted.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
     let history = ctx.history;
     // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says.
@@ -52,7 +51,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             && ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
             && moves(history, *row).is_empty()
     };
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, super::int_poll_skip::RULE);
     for row in history.client_rows(reads_count, |kind| kind == Kind::Ok).filter(sees_all) {
         for group in history.polled(row).filter(|group| group.consecutive_from().is_none()) {
             let (id, key) = (group.key, ctx.index.key(group.key));
@@ -68,12 +67,12 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                         || !(ctx.may_be_moved() || ctx.may_be_gone(id, *slot, Some(row)))
                 });
                 if let Some((at, sent)) = passed.filter(|_| !is_counted) {
-                    tally.add(None, 0, ctx.at(row, id), (row, *at, *sent));
+                    tally.add(Case::new(ctx.at(row, id), &[sent.1, row]), (row, *at, *sent));
                 }
             }
         }
     }
-    Found::of(tally, |(row, (id, offset), (slot, writer))| {
+    tally.told(move |(row, (id, offset), (slot, writer))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
             "{} uses read_uncommitted but skipped {}{around}, which {} wrote {}.",

@@ -11,15 +11,33 @@
 //!
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::expiry::{expired, may_commit_a_seek, unknown_members};
 use crate::facts::suspicions::commits::low_answer;
-use crate::facts::tally::Tally;
 use crate::observations::{Committed, Op};
 use perjury_history::SubVia;
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::COMMIT_REGRESSION,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::Specification,
+    is_exercised: |has| !has.observed.committed.is_empty(),
+    definite: None,
+};
 
 /// The offset of an earlier answer, if the group cannot have gone below it by itself.
 fn told_before(ctx: &Context<'_>, before: &Committed, seen: &Committed) -> Option<i64> {
@@ -74,15 +92,15 @@ pub(super) fn regression(
     Some((offset, before.row, unknown_members(ctx, &seen.at.0, (before.invoked, seen.row))))
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             let at = ctx.at_named(seen.row, &seen.at.1);
-            tally.add(excuse, 0, at, (seen, low, proof));
+            tally.add(Case::new(at, &[proof, seen.row]).excuse(excuse), (seen, low, proof));
         }
     }
-    Found::of(tally, |(seen, low, proof)| {
+    tally.told(move |(seen, low, proof)| {
         let Committed { at: (group, key), row, offset, .. } = seen;
         let (around, fault) = ctx.fault_around(*row);
         let returned =

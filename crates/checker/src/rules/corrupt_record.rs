@@ -7,21 +7,33 @@
 //! differing key is a case if another record of the topic-partition came with a matching one, which shows that both use the
 //! same encoding.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::observations::{Field, RecordKey, reads_count};
 use crate::report::Example;
 use perjury_history::{KeyId, RecordsRef};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The poll's row, the record's position, and what is corrupt.
-type Case<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
+pub(super) const RULE: Rule = Rule {
+    entry: &log::CORRUPT_RECORD,
+    detect,
+    premises: &[Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: Some(&[Definite::OwnValue]),
+};
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+/// The poll's row, the record's position, and what is corrupt.
+type Details<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     if ctx.history.record_metas().any(|meta| meta.corrupt.is_some()) {
         for i in ctx.index.data_completions().filter(|i| reads_count(ctx.history.f(*i))) {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
@@ -30,11 +42,11 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     if ctx.history.says(Field::RecordKey) {
         other_keys(ctx, &mut tally);
     }
-    Found::of(tally, |case| example(ctx, case))
+    tally.told(move |case| example(ctx, case))
 }
 
 /// Records that came with another key than they were sent with.
-fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<Case<'a>>) {
+fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<'a, Details<'a>>) {
     let mut differing: BTreeMap<KeyId, Vec<(Slot, Option<i64>)>> = BTreeMap::new();
     let mut intact = BTreeSet::new();
     ctx.for_each_meta(|id, offset, value, meta| {
@@ -53,26 +65,32 @@ fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<Case<'a>>) {
     for (id, records) in differing.into_iter().filter(|(id, _)| intact.contains(id)) {
         for (slot, offset) in records {
             let Some(read) = ctx.index.key(id).first_read(slot) else { continue };
-            tally.add_at(None, 0, (ctx.at(read, id), offset), (read, id, slot, offset, "key"));
+            tally.add(
+                Case::new(ctx.at(read, id), &[read]).offset(offset),
+                (read, id, slot, offset, "key"),
+            );
         }
     }
 }
 
-fn look<'a>(ctx: &Context<'a>, i: usize, group: RecordsRef<'a>, tally: &mut Tally<Case<'a>>) {
+fn look<'a>(
+    ctx: &Context<'a>,
+    i: usize,
+    group: RecordsRef<'a>,
+    tally: &mut Tally<'a, Details<'a>>,
+) {
     for (offset, value, meta) in group.with_metas() {
         let Some(what) = meta.and_then(|meta| meta.corrupt.as_deref()) else { continue };
         if let Some(slot) = ctx.index.key(group.key).slot_of_record(offset, value) {
-            tally.add_at(
-                None,
-                0,
-                (ctx.at(i, group.key), offset),
+            tally.add(
+                Case::new(ctx.at(i, group.key), &[i]).offset(offset),
                 (i, group.key, slot, offset, what),
             );
         }
     }
 }
 
-fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Case<'_>) -> Example {
+fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Example {
     let key = ctx.index.key(id);
     let writer = key.writer(slot);
     let sender = writer.map_or_else(String::new, |w| format!(" by {}", ctx.op(w)));

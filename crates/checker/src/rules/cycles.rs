@@ -13,27 +13,53 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
 use crate::facts::suspicions::edges::Doubts;
-use crate::facts::tally::Tally;
+use crate::names;
 use crate::options::Contract;
 use crate::report::Example;
 use perjury_linear::Budget;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// Searches for cycles and returns what was found, by name.
-pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
+fn rule(entry: &'static Entry) -> Rule {
+    Rule {
+        entry,
+        // The cases of all classes come from `search`, which needs a budget.
+        detect: |_| Cases::default(),
+        premises: match entry.clause {
+            Clause::NoCircularReads => &[Premise::OwnValues, Premise::Values],
+            Clause::RealTimeOrder => &[Premise::OwnValues, Premise::Logs, Premise::Values],
+            _ => &[Premise::Logs, Premise::Values],
+        },
+        clock: if names::is_cycle_in_real_time(entry.name) {
+            Clock::Operations
+        } else {
+            Clock::None
+        },
+        faults_since: Since::FirstUse,
+        scope: Scope::Window,
+        confirmation: Confirmation::None,
+        is_exercised: |_| true,
+        definite: None,
+    }
+}
+
+/// Searches for cycles of all classes.
+pub(crate) fn search<'c>(ctx: &'c Context<'c>, budget: &mut dyn Budget) -> Cycles<'c> {
     let findings = dependencies::cycles(ctx, budget);
     let of_cycles = findings.cycles.iter().flat_map(|cycle| &cycle.ops);
     let doubts =
         Doubts::about(ctx, of_cycles.chain(findings.exists.iter().flat_map(|one| &one.ops)));
-    let mut all: BTreeMap<&'static str, Tally<Example>> = BTreeMap::new();
+    let mut all = BTreeMap::new();
     let mut note = |name: &'static str, excuse, example: Example| {
-        let tally = all.entry(name).or_insert_with(|| Tally::new(ctx.options.examples_max));
-        tally.add(excuse, 0, Some((0, None)), example);
+        let Some(rule) = catalogue::entry(name).map(rule) else { return };
+        let (_, tally) = all.entry(name).or_insert_with(|| (rule, Tally::new(ctx, rule)));
+        let rows = Vec::from_iter(example.ops.iter().filter_map(|op| usize::try_from(*op).ok()));
+        tally.add(Case::new(Some((0, None)), &rows).excuse(excuse), example);
     };
     for cycle in &findings.cycles {
         let mut example = example(ctx, &cycle.sentence, &cycle.ops);
@@ -58,15 +84,14 @@ pub(crate) fn search(ctx: &Context<'_>, budget: &mut dyn Budget) -> Cycles {
             g.name, g.size
         )
     });
-    let found = all.into_iter().map(|(name, tally)| (name, Found::of(tally, |example| example)));
+    let found = all.into_values().map(|(rule, tally)| (rule, tally.told(|example| example)));
     Cycles { found: found.collect(), given_up }
 }
 
 /// The result of the search for cycles.
-#[derive(Debug)]
-pub(crate) struct Cycles {
-    /// Cycles by name.
-    pub(crate) found: BTreeMap<&'static str, Found>,
+pub(crate) struct Cycles<'c> {
+    /// The cycles of each class.
+    pub(crate) found: Vec<(Rule, Cases<'c>)>,
     /// Why the search is not complete.
     pub(crate) given_up: Option<String>,
 }

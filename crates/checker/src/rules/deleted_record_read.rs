@@ -11,17 +11,29 @@
 //! A case is not sound if all replicas went down right after the deletion, if a former leader may have sent the
 //! `list-offsets` response, or if a follower that was cut off may have served the poll.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::former_leader;
 use crate::facts::suspicions::outside::{deleted_read, undone};
-use crate::facts::tally::Tally;
 use crate::observations::{Deletion, seeks, unsettles};
 use crate::words::capital;
 use perjury_history::{F, KeyId, Process};
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::DELETED_RECORD_READ,
+    detect,
+    premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.deletions.is_empty(),
+    definite: None,
+};
 
 /// The deletions of one topic-partition that succeeded, by their rows. Each has the furthest so far: its row, and the offset below which
 /// nothing is left.
@@ -45,14 +57,14 @@ impl Deleted {
     }
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    read(ctx).and(answers(ctx), ctx.options.examples_max)
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    read(ctx).before(answers(ctx))
 }
 
 /// Answers that put the beginning of a log below a deletion.
-fn answers(ctx: &Context<'_>) -> Found {
+fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (observed, deleted) = (ctx.observed(), Deleted::all(ctx));
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for ends in &observed.ends {
         let highest =
             deleted.get(ends.key.as_str()).and_then(|all| all.furthest_before(ends.invoked));
@@ -64,14 +76,12 @@ fn answers(ctx: &Context<'_>) -> Found {
             let excuse =
                 undone(ctx, deletion, ends.row).or_else(|| former_leader().filter(|_| is_former()));
             tally.add(
-                excuse,
-                0,
-                ctx.at_named(ends.row, &ends.key),
+                Case::new(ctx.at_named(ends.row, &ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),
             );
         }
     }
-    Found::of(tally, |(ends, beginning, below, deletion)| {
+    tally.told(move |(ends, beginning, below, deletion)| {
         let (around, fault) = ctx.fault_around(ends.row);
         let text = format!(
             "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
@@ -111,14 +121,14 @@ impl Held {
 }
 
 /// Polls that went below a deletion.
-fn read(ctx: &Context<'_>) -> Found {
+fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let named = Deleted::all(ctx).into_iter();
     let by_key: BTreeMap<KeyId, Deleted> =
         named.filter_map(|(key, all)| Some((ctx.key_named(key)?, all))).gather();
     if by_key.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut moved: BTreeMap<Process, Held> = BTreeMap::new();
     for row in 0..ctx.history.len() {
         let Some(process) = ctx.history.process(row).filter(|p| p.is_client()) else { continue };
@@ -145,13 +155,17 @@ fn read(ctx: &Context<'_>) -> Found {
                 for ((id, deletion), (slot, offset)) in found {
                     let excuse = deleted_read(ctx, deletion.0, row);
                     let case = (id, slot, offset, deletion, held.since(id), row);
-                    tally.add(excuse, 0, ctx.at(row, id), case);
+                    tally.add(
+                        Case::new(ctx.at(row, id), &[deletion.0, held.since(id), row])
+                            .excuse(excuse),
+                        case,
+                    );
                 }
             }
             _ => {}
         }
     }
-    Found::of(tally, |(id, slot, offset, (deletion, below), since, row)| {
+    tally.told(move |(id, slot, offset, (deletion, below), since, row)| {
         let (around, fault) = ctx.fault_around(row);
         let key = ctx.key(id);
         let text = format!(

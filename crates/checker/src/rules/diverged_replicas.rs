@@ -6,12 +6,26 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
 use crate::facts::Context;
-use crate::facts::tally::Tally;
 use crate::observations::Dump;
 use perjury_history::printed::Batch;
 use std::collections::BTreeSet;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &files::DIVERGED_REPLICAS,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| {
+        has.history.printed.dumps.array_windows().any(|[one, other]| one[0].1.key == other[0].1.key)
+    },
+    definite: None,
+};
 
 /// With how many other dumps of its topic-partition each is compared.
 const OTHERS_MAX: usize = 8;
@@ -47,8 +61,8 @@ fn has_one_epoch([(_, a), (_, b)]: Pair<'_>) -> bool {
     a.leader_epoch.is_some() && a.leader_epoch == b.leader_epoch
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let (mut tally, mut counted) = (Tally::new(ctx.options.examples_max), BTreeSet::new());
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
     let dumps = &ctx.history.printed.dumps;
     for (at, one) in dumps.iter().enumerate() {
         let key = &one[0].1.key;
@@ -70,17 +84,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                     && is_settled
                     && counted.insert((key, offset))
                 {
-                    tally.add_at(
-                        None,
-                        0,
-                        (ctx.at_named(*row, key), Some(offset)),
+                    tally.add(
+                        Case::new(ctx.at_named(*row, key), &[*row]).offset(Some(offset)),
                         (pair, common, offset),
                     );
                 }
             }
         }
     }
-    Found::of(tally, |(pair @ [(_, a), (_, b)], common, offset)| {
+    tally.told(move |(pair @ [(_, a), (_, b)], common, offset)| {
         let of = |batch: &Batch| match batch.leader_epoch {
             Some(epoch) => format!("{} (leader epoch {epoch})", batch.file),
             None => batch.file.clone(),

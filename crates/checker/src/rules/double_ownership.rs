@@ -9,16 +9,28 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
-use crate::facts::tally::Tally;
 use crate::observations::{Assignment, Op, Recorder, moves, unsettles};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::DOUBLE_OWNERSHIP,
+    detect,
+    premises: &[Premise::Positions, Premise::Logs],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.observed.assignments.iter().any(|one| one.generation.is_some()),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut first: BTreeMap<(&str, i64, &str), &Assignment> = BTreeMap::new();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut twice = BTreeSet::new();
     for assignment in &ctx.observed().assignments {
         let Some(generation) = assignment.generation else { continue };
@@ -29,14 +41,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             && twice.insert(at)
         {
             tally.add(
-                None,
-                0,
-                ctx.at_named(assignment.row, &assignment.key),
+                Case::new(
+                    ctx.at_named(assignment.row, &assignment.key),
+                    &[before.row, assignment.row],
+                ),
                 (before, assignment, generation),
             );
         }
     }
-    let found = Found::of(tally, |(one, other, generation)| {
+    let found = tally.told(move |(one, other, generation)| {
         let (around, fault) = ctx.fault_around(other.row);
         let text = format!(
             "Within generation {generation}, {} was assigned both to member {} ({}) and to member {} ({}){}{around}.",
@@ -51,7 +64,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         example.fault = fault;
         example
     });
-    found.and(overlapping(ctx), ctx.options.examples_max)
+    found.before(overlapping(ctx))
 }
 
 /// Whether the topic-partition had been taken from its owner by then, or the group had been removed: the next group with its name begins
@@ -72,21 +85,22 @@ fn has_left(ctx: &Context<'_>, owner: &Assignment, by: usize) -> bool {
 }
 
 /// Members that kept reading what had been assigned to another.
-fn overlapping(ctx: &Context<'_>) -> Found {
+fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut found = BTreeSet::new();
     for overlap in &observed.overlaps {
         if found.insert((overlap.assignment, &overlap.member)) {
             tally.add(
-                None,
-                0,
-                ctx.at_named(overlap.row, &observed.assignments[overlap.assignment].key),
+                Case::new(
+                    ctx.at_named(overlap.row, &observed.assignments[overlap.assignment].key),
+                    &[overlap.row],
+                ),
                 overlap,
             );
         }
     }
-    Found::of(tally, |overlap| {
+    tally.told(move |overlap| {
         let given = &observed.assignments[overlap.assignment];
         let (around, fault) = ctx.fault_around(overlap.row);
         let text = format!(

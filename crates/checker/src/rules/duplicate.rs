@@ -8,13 +8,14 @@
 //! A value at more offsets than it was sent is a sound case too. Records that are older than the history do not count.
 //! Tombstones are a case only if there are more of them than were sent.
 
-use super::Found;
 use super::observe::Observations;
+use super::{Case, Cases, Clock, Confirmation, Definite, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::premises::OF_COPIES;
 use crate::facts::suspicions::writes;
-use crate::facts::tally::Tally;
 use crate::observations::{Recorder, is_renamed, writes_count};
 use crate::report::Example;
 use crate::words;
@@ -23,6 +24,23 @@ use perjury_history::{KeyId, MopRef};
 use rustc_hash::FxHashMap;
 use serde_json::json;
 use std::cell::LazyCell;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &log::DUPLICATE,
+    detect,
+    premises: OF_COPIES,
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::Has(Claim::AllProducers),
+        Definite::OwnValue,
+        Definite::KnownProducers,
+    ]),
+};
 
 const UNSENT: &str = "No recorded send of the value can have taken effect, so there is none that it could be a copy of.";
 
@@ -63,8 +81,8 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
         }
         // A completion need not repeat the invocation's value.
         for mop in history.mops(if history.mops(other).next().is_some() { other } else { row }) {
-            let MopRef::Send { key, value, .. } = mop else { continue };
-            let slot = ctx.index.key(key).slot_of(value);
+            let MopRef::Send { key, value, offset, .. } = mop else { continue };
+            let slot = ctx.index.key(key).slot_of_record(offset, value);
             if let Some(rows) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
                 rows.push(row);
             }
@@ -83,10 +101,10 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
         && sends.iter().all(is_promised)
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (sends, dumped) = (sends(ctx), super::duplicate_sequence::repetitions(ctx));
-    let mut tally = Tally::new(ctx.options.examples_max);
-    for (id, key) in ctx.index.keys() {
+    let mut tally = Tally::new(ctx, RULE);
+for fates in ctx.fates() { let (id, key) = (fates.id, ctx.index.key(fates.id));
         let repeated = LazyCell::new(|| last_repeated(ctx, key));
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
@@ -106,7 +124,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 .or_else(|| may_be_unlogged.then(|| Excuse::unless(Claim::AllProducers, UNLOGGED)));
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
-            if key.is_tombstone(slot) && !is_surplus {
+            if key.is_tombstone(slot) && !is_surplus && !fates.duplicated.iter().any(|one| one.slot == slot) {
                 continue;
             }
             let excuse = Excuse::either(excuse, || match sender {
@@ -118,11 +136,23 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
-            tally.add_at(excuse, weight, (ctx.at_offset(row, id, first), first), (id, slot));
+            tally.add(
+                Case::new(ctx.at_offset(row, id, first), sender.as_slice())
+                    .offset(first)
+                    .since(key.first_sent_at(slot))
+                    .until(key.read_beyond(slot))
+                    .excuse(excuse)
+                    .weight(weight),
+                (id, slot),
+            );
         }
     }
-    let seen = Observations::collect(ctx, tally.cases().flat_map(|case| offsets(ctx, *case)));
-    Found::of(tally, |case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
+    tally.told_together(move |all| {
+        let seen = Observations::collect(ctx, all.iter().flat_map(|case| offsets(ctx, *case)));
+        all.into_iter()
+            .map(|case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
+            .collect()
+    })
 }
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {

@@ -5,15 +5,27 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::suspicions::writes::repetition;
-use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &files::DUPLICATE_SEQUENCE,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.has_batch(|batch| batch.producer.is_some()),
+    definite: None,
+};
 
 const BEGAN_AGAIN: &str = "The producer began again at 0 with other records, as older clients do when its records were deleted and the broker \
                            no longer knows it (KIP-360).";
@@ -72,13 +84,17 @@ pub(super) fn repetitions<'a>(ctx: &Context<'a>) -> Repetitions<'a> {
     all
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for ((key, offset), (pair, excuse)) in repetitions(ctx) {
-        let place = (ctx.at_named(pair[1].0, key), Some(offset));
-        tally.add_at(excuse, 0, place, pair);
+        tally.add(
+            Case::new(ctx.at_named(pair[1].0, key), &[pair[0].0, pair[1].0])
+                .offset(Some(offset))
+                .excuse(excuse),
+            pair,
+        );
     }
-    Found::of(tally, |[(first, before), (second, batch)]| {
+    tally.told(move |[(first, before), (second, batch)]| {
         let (id, epoch) = batch.producer.unwrap_or_default();
         let text = format!(
             "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",

@@ -14,16 +14,30 @@
 //! The last stable offset also stays below every record of an open transaction. So a value that was read before the commit of a
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::suspicions::ends::former_leader;
-use crate::facts::tally::Tally;
 use crate::observations::{Field, LAST_STABLE};
 use crate::report::Example;
 use perjury_history::{IsolationLevel, KeyId, Process};
+use rustc_hash::FxHashMap;
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &log::EARLY_READ,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
 
 /// Why a read came too early.
 #[derive(Debug, Clone, Copy)]
@@ -38,47 +52,82 @@ enum Before {
     Open(usize, i64),
 }
 
-/// The rows of the read and of what comes only later.
+impl Before {
+    fn row(self) -> usize {
+        let (Before::Send(row)
+        | Before::Commit(row, _)
+        | Before::Stable(row, _)
+        | Before::Open(row, _)) = self;
+        row
+    }
+}
+
+/// The rows of the read and of what comes only later. `committed` is the first read by a `read_committed` consumer.
 fn reversed(
     ctx: &Context<'_>,
     key: &KeyIndex,
     slot: Slot,
-    has_commits: bool,
+    committed: Option<usize>,
 ) -> Option<(usize, Before)> {
     let read = key.first_read(slot).filter(|_| !ctx.was_written_again(key, slot))?;
     let sent = key.sent_at(slot)?;
     if read < sent {
         return Some((read, Before::Send(sent)));
     }
-    let writer =
-        key.writer(slot).filter(|w| has_commits && reads_committed(ctx, read) && *w != read)?;
-    let commit = ctx.history.commit_at(writer)?;
-    let early = commit.saturating_sub(ctx.history.time(read)?);
+    let read = committed?;
+    let writer = key.writer(slot).filter(|writer| *writer != read)?;
+    let early = ctx.history.commit_at(writer)?.saturating_sub(ctx.history.time(read)?);
     (early > 0).then_some((read, Before::Commit(writer, early)))
 }
 
-fn reads_committed(ctx: &Context<'_>, read: usize) -> bool {
-    let level = ctx.promises.isolation(ctx.history, read);
-    level == Some(IsolationLevel::ReadCommitted)
+/// The first reads by `read_committed` consumers.
+struct Reads<'c> {
+    ctx: &'c Context<'c>,
+    /// Those of the records that another consumer had read before.
+    later: OnceCell<FxHashMap<(KeyId, Slot), usize>>,
+}
+
+impl Reads<'_> {
+    fn counts(&self, row: usize) -> bool {
+        self.ctx.promises.isolation(self.ctx.history, row) == Some(IsolationLevel::ReadCommitted)
+    }
+
+    fn first(&self, id: KeyId, slot: Slot) -> Option<usize> {
+        let index = &self.ctx.index;
+        let find = || {
+            let mut all = FxHashMap::default();
+            for row in
+                index.data_completions().filter(|row| self.ctx.is_ok(*row) && self.counts(*row))
+            {
+                index.for_each_read(row, |id, slot, _| _ = all.entry((id, slot)).or_insert(row));
+            }
+            all
+        };
+        let first = index.key(id).first_read(slot)?;
+        if self.counts(first) {
+            Some(first)
+        } else {
+            self.later.get_or_init(find).get(&(id, slot)).copied()
+        }
+    }
 }
 
 /// Values that were read past a record of a transaction that was still open.
-fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<Case>) {
-    let history = ctx.history;
+fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, Details>) {
+    let (ctx, history) = (reads.ctx, reads.ctx.history);
     // The transaction seen so far whose commit was invoked last: the time, its row, and the place of its record.
     let mut open: Option<(i64, usize, u32)> = None;
     let mut reported = None;
     for (place, slot) in (0u32..).zip(key.picked()).filter(|(_, s)| !key.was_sent_again(*s)) {
-        if let (Some((commit, writer, first)), Some(read)) = (open, key.first_read(slot))
+        if let (Some((commit, writer, first)), Some(read)) = (open, reads.first(id, slot))
             && history.time(read).is_some_and(|time| time < commit)
             && reported != Some(writer)
-            && reads_committed(ctx, read)
-            && reversed(ctx, key, slot, true).is_none()
-            && !ctx.may_be_gone(id, key.picked_at(first), Some(read))
+            && reversed(ctx, key, slot, Some(read)).is_none()
+            && ctx.cut(id, (key.picked_at(first), None), Some(read)).is_none()
         {
             reported = Some(writer);
             let before = Before::Open(writer, key.offset_at(first));
-            tally.add(None, 0, ctx.at(read, id), (id, slot, read, before));
+            tally.add(Case::new(ctx.at(read, id), &[read, writer]), (id, slot, read, before));
         }
         let own = key
             .writer(slot)
@@ -89,7 +138,8 @@ fn behind_open(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<C
 }
 
 /// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
-fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
+fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
+    let ctx = reads.ctx;
     let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut reached: BTreeMap<KeyId, Reached> = BTreeMap::new();
@@ -99,8 +149,7 @@ fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
         };
         let key = ctx.index.key(id);
         let reached = reached.entry(id).or_insert_with(|| {
-            let read = key.slots().filter_map(|s| Some((key.first_read(s)?, s)));
-            let read = read.filter(|(row, _)| reads_committed(ctx, *row));
+            let read = key.slots().filter_map(|s| Some((reads.first(id, s)?, s)));
             let mut reads: Vec<(usize, Slot)> = read.collect();
             reads.sort_unstable();
             Reached { reads, next: 0, highest: None }
@@ -118,9 +167,8 @@ fn above_stable(ctx: &Context<'_>, tally: &mut Tally<Case>) {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
             tally.add(
-                former_leader().filter(|_| !own),
-                0,
-                ctx.at(ends.row, id),
+                Case::new(ctx.at(ends.row, id), &[read, ends.row])
+                    .excuse(former_leader().filter(|_| !own)),
                 (id, slot, read, Before::Stable(ends.row, stable)),
             );
         }
@@ -134,28 +182,38 @@ struct Reached {
     highest: Option<(u32, usize, Slot)>,
 }
 
-type Case = (KeyId, Slot, usize, Before);
+type Details = (KeyId, Slot, usize, Before);
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    let reads = Reads { ctx, later: OnceCell::new() };
     let has_commits = ctx.history.says(Field::CommitAt);
     for (id, key) in ctx.index.keys() {
         let is_suspect = has_commits || key.slots_with(Sign::Early).len() > 0;
         for slot in key.slots().take_while(|_| is_suspect) {
-            if let Some((read, before)) = reversed(ctx, key, slot, has_commits) {
-                tally.add(None, 0, ctx.at(read, id), (id, slot, read, before));
+            if let Some((read, before)) =
+                reversed(ctx, key, slot, has_commits.then(|| reads.first(id, slot)).flatten())
+            {
+                tally.add(
+                    Case::new(ctx.at(read, id), &[read, before.row()]),
+                    (id, slot, read, before),
+                );
             }
         }
         // If offsets may be reused, a lower one need not have been written earlier.
-        if has_commits && key.is_plain() && ctx.promises.durable(None) {
-            behind_open(ctx, id, key, &mut tally);
+        if has_commits
+            && key.is_plain()
+            && ctx.promises.durable(None)
+            && !ctx.may_be_cut(Some(id), usize::MAX)
+        {
+            behind_open(&reads, id, key, &mut tally);
         }
     }
-    above_stable(ctx, &mut tally);
-    Found::of(tally, |case| example(ctx, case))
+    above_stable(&reads, &mut tally);
+    tally.told(move |case| example(ctx, case))
 }
 
-fn example(ctx: &Context<'_>, (id, slot, read, before): Case) -> Example {
+fn example(ctx: &Context<'_>, (id, slot, read, before): Details) -> Example {
     let (row, why) = match before {
         Before::Send(sent) => (sent, format!("but {} sent it only afterwards", ctx.op(sent))),
         Before::Commit(writer, early) => {

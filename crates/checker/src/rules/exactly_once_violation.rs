@@ -15,15 +15,36 @@
 //!   does, unless it tried to process it in a transaction that failed. Inputs that may have been gone by then need no output.
 //! - *Committed without its outputs*: see `missing_outputs`.
 
-use super::{Found, missing_outputs};
+use super::{
+    Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally, missing_outputs,
+};
+use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::expiry::{expired, is_moved};
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::observations::{Offsets, asked_offsets};
 use crate::report::Example;
 use perjury_history::{KeyId, Kind, Scalar};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::EXACTLY_ONCE_VIOLATION,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Start,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.derived.is_empty(),
+    definite: None,
+};
 
 type At = (KeyId, Slot);
 
@@ -31,7 +52,7 @@ type At = (KeyId, Slot);
 type Output = ((KeyId, Scalar), usize);
 
 #[derive(Debug)]
-enum Case {
+enum Details {
     /// The input, and two outputs in words with the rows of their operations.
     Twice(At, (String, usize), (String, usize)),
     /// The input, and the operation that committed this position beyond it.
@@ -93,15 +114,15 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
     flows
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    derived(ctx).and(missing_outputs::run(ctx), ctx.options.examples_max)
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    derived(ctx).before(missing_outputs::run(ctx))
 }
 
-fn derived(ctx: &Context<'_>) -> Found {
+fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.observed().derived.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let flows = flows(ctx);
     let several = flows.values().flat_map(Flow::several).flat_map(|(_, outputs)| outputs);
     let read = ctx.history.looked_up(
@@ -116,7 +137,7 @@ fn derived(ctx: &Context<'_>) -> Found {
         twice(ctx, (group, flow), &read, &mut tally);
         never(ctx, group, flow, &mut tally);
     }
-    Found::of(tally, |case| example(ctx, &case))
+    tally.told(move |case| example(ctx, &case))
 }
 
 /// `read` has the outputs that were read, in words.
@@ -124,7 +145,7 @@ fn twice(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
     read: &BTreeMap<(KeyId, Scalar), String>,
-    tally: &mut Tally<Case>,
+    tally: &mut Tally<'_, Details>,
 ) {
     for (input, outputs) in flow.several() {
         let at = (group.to_owned(), ctx.key(input.0));
@@ -148,7 +169,10 @@ fn twice(
             row != first.1 && !is_again(first.1, row) && !was_kept(ctx, *input, first.1, row)
         };
         if let Some(second) = seen.find(|other| is_twice(other.1)) {
-            tally.add(None, 0, ctx.at(second.1, input.0), Case::Twice(*input, first, second));
+            tally.add(
+                Case::new(ctx.at(second.1, input.0), &[first.1, second.1]),
+                Details::Twice(*input, first, second),
+            );
         }
     }
 }
@@ -174,7 +198,7 @@ fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
     ctx.moving(ctx.history.process(until), from..until).iter().any(|row| is_moved(ctx, key, *row))
 }
 
-fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
+fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<'_, Details>) {
     for (id, (end, row)) in &flow.consumed {
         let key = ctx.index.key(*id);
         let own = (*id, Slot(0))..=(*id, Slot(u32::MAX));
@@ -196,16 +220,19 @@ fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<Case>) {
                 && !is_left_out
                 && !ctx.may_be_gone(*id, slot, Some(*row))
             {
-                tally.add(None, 0, ctx.at(*row, *id), Case::Never((*id, slot), *row, *end));
+                tally.add(
+                    Case::new(ctx.at(*row, *id), &[*row]),
+                    Details::Never((*id, slot), *row, *end),
+                );
             }
         }
     }
 }
 
-fn example(ctx: &Context<'_>, case: &Case) -> Example {
+fn example(ctx: &Context<'_>, case: &Details) -> Example {
     let placed = |at: At| ctx.placed(at.0, at.1, None);
     let (input, rows, text) = match case {
-        Case::Twice(input, one, other) => {
+        Details::Twice(input, one, other) => {
             let text = format!(
                 "{} was processed twice: {} produced {} from it, and {} produced {}; consumers read both.",
                 crate::words::capital(&placed(*input)),
@@ -216,7 +243,7 @@ fn example(ctx: &Context<'_>, case: &Case) -> Example {
             );
             (*input, vec![one.1, other.1], text)
         }
-        Case::Never(input, row, end) => {
+        Details::Never(input, row, end) => {
             let position = format!("position {end} of {}", ctx.key(input.0));
             let text = format!(
                 "{} was skipped: {} committed {position}, which says that it was processed, but no operation produced \

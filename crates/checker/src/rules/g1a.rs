@@ -8,17 +8,33 @@
 //! The record has to be the failed send's: no other operation sent the value, or each of them is known to be at another offset, or the value
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{Sign, Slot};
 use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::tally::Tally;
 use crate::facts::trace::outcome;
 use crate::report::Example;
-use perjury_history::{KeyId, Kind, MopRef};
+use perjury_history::{Claim, KeyId, Kind, MopRef};
 use perjury_spec::trace::Outcome;
 use rustc_hash::FxHashMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::G1A,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::Keeps(Claim::AllSeeks),
+        Definite::OwnValue,
+    ]),
+};
 
 const AGAIN: &str =
     "Another operation sent the value as well, and what was read may be its record.";
@@ -59,8 +75,8 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     }
     let mops = |row| ctx.history.mops(row).map(move |mop| (row, mop));
     for (row, mop) in ctx.history.open_rows().flat_map(mops) {
-        let MopRef::Send { key, value, .. } = mop else { continue };
-        let slot = ctx.index.key(key).slot_of(value);
+        let MopRef::Send { key, value, offset, .. } = mop else { continue };
+        let slot = ctx.index.key(key).slot_of_record(offset, value);
         if let Some(sends) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
             sends.anywhere += 1;
             sends.may_be_copied |= !ctx.promises.writes_once(ctx.history, row);
@@ -70,8 +86,8 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
         let is_failed = ctx.history.kind(row) == Kind::Fail;
         if is_failed && is_divided(ctx, row) {
             for mop in ctx.history.mops(row) {
-                let MopRef::Send { key, value, done: true, .. } = mop else { continue };
-                let slot = ctx.index.key(key).slot_of(value);
+                let MopRef::Send { key, value, offset, done: true } = mop else { continue };
+                let slot = ctx.index.key(key).slot_of_record(offset, value);
                 if let Some(sends) = slot.and_then(|slot| all.get_mut(&(key, slot))) {
                     sends.is_answered = true;
                 }
@@ -98,15 +114,15 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Sends> {
     all
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    of_sends(ctx).merge(super::hidden_reads::of_aborted(ctx), ctx.options.examples_max)
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    of_sends(ctx).and(super::hidden_reads::of_aborted(ctx))
 }
 
-fn of_sends(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     let sends = sends(ctx);
     if sends.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
     // A read_uncommitted consumer has a case for every aborted record, and they are all alike.
     let mut decided = FxHashMap::default();
@@ -125,7 +141,8 @@ fn of_sends(ctx: &Context<'_>) -> Found {
                 let aborted = if own.is_none() { of.failed_at.len() } else { 0 };
                 (of.anywhere > 0
                     && key.places(slot).len() <= of.anywhere + of.others.len() + aborted)
-                    || (of.may_be_copied && (own.is_none() || ctx.may_lose))
+                    || (of.may_be_copied
+                        && (own.is_none() || ctx.may_lose || ctx.may_be_cut(Some(id), i)))
                     || key.was_sent_unplaced(slot)
                     || offset.is_none_or(|offset| of.others.contains(&offset))
             };
@@ -146,16 +163,19 @@ fn of_sends(ctx: &Context<'_>) -> Found {
                 _ if key.was_sent_again(slot) && is_others() => Some(Excuse::unspecified(AGAIN)),
                 open => open,
             };
-            tally.add_at(excuse, 0, (ctx.at(i, id), offset), (i, id, slot, offset, failed));
+            tally.add(
+                Case::new(ctx.at(i, id), &[failed.unwrap_or(i), i]).offset(offset).excuse(excuse),
+                (i, id, slot, offset, failed),
+            );
         });
     }
-    Found::of(tally, |case| example(ctx, case))
+    tally.told(move |case| example(ctx, case))
 }
 
 /// The reader, what it read where, and the send that failed.
-type Case = (usize, KeyId, Slot, Option<i64>, Option<usize>);
+type Details = (usize, KeyId, Slot, Option<i64>, Option<usize>);
 
-fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Case) -> Example {
+fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Example {
     let failed = match writer {
         Some(row) => {
             let error = ctx.history.error(row).map(|e| format!(" ({})", e.code));

@@ -1,29 +1,29 @@
 //! Shared code of truncated-log, stale-read and resurrected-write: each reports one class of the values that polls skipped
 //! (see `facts::passed_over`).
 
-use super::Found;
+use super::{Case, Cases, Rule, Tally};
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
-use crate::facts::tally::Tally;
 use crate::report::Example;
 
 /// The cases of this class, each with its sentence.
-pub(super) fn found(
-    ctx: &Context<'_>,
+pub(super) fn found<'c>(
+    ctx: &'c Context<'c>,
+    rule: Rule,
     class: Class,
     sentence: fn(&Context<'_>, &Passed) -> String,
-) -> Found {
-    Found::of(of_class(ctx, class), |case| example(ctx, &case, sentence(ctx, &case)))
-}
-
-/// All values of one class.
-fn of_class(ctx: &Context<'_>, class: Class) -> Tally<Passed> {
-    let mut tally = Tally::new(ctx.options.examples_max);
+) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, rule);
     for passed in ctx.passed().iter().copied().filter(|p| p.class == class) {
         let offset = ctx.index.key(passed.key).first_offset(passed.slot);
-        tally.add_at(None, 0, (ctx.at(passed.poll, passed.key), offset), passed);
+        tally.add(
+            Case::new(ctx.at(passed.poll, passed.key), &[passed.proof, passed.poll])
+                .offset(offset)
+                .since(ctx.index.key(passed.key).first_sent_at(passed.slot)),
+            passed,
+        );
     }
-    tally
+    tally.told(move |case| example(ctx, &case, sentence(ctx, &case)))
 }
 
 /// An example whose sentence begins with these words.

@@ -12,17 +12,29 @@
 //!
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::transactions;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
-use crate::facts::tally::Tally;
 use crate::observations::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::HANGING_TRANSACTION,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.ends.is_empty() || has.has_batch(|batch| batch.transactional),
+    definite: None,
+};
 
 const GRACE_MS: u64 = 20_000;
 const TIMEOUT_MS: u64 = 60_000;
@@ -43,8 +55,8 @@ fn limit(timeout_ms: u64) -> i64 {
 
 const OWN_TIMES: &str = "Applications may give their records any timestamps (Kafka topic configuration, message.timestamp.type).";
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    in_answers(ctx).merge(in_dumps(ctx), ctx.options.examples_max)
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    in_answers(ctx).and(in_dumps(ctx))
 }
 
 type Dumped<'a> = &'a (usize, Batch);
@@ -79,8 +91,8 @@ fn unended(dump: &Dump) -> Vec<(Dumped<'_>, Dumped<'_>, i64)> {
     aged.collect()
 }
 
-fn in_dumps(ctx: &Context<'_>) -> Found {
-    let (mut tally, mut counted) = (Tally::new(ctx.options.examples_max), BTreeSet::new());
+fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
     let declared = ctx.promises.budgets.transaction_ms;
     let mut all: Vec<_> = ctx.history.printed.dumps.iter().flat_map(unended).collect();
     all.order_by_key(|(.., stood)| std::cmp::Reverse(*stood));
@@ -95,11 +107,15 @@ fn in_dumps(ctx: &Context<'_>) -> Found {
                 .then(|| Excuse::unless(Claim::OneClock, OWN_TIMES));
             let excuse = excuse
                 .or_else(|| is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID)));
-            let place = (ctx.at_named(*row, &first.key), Some(first.first));
-            tally.add_at(excuse, 0, place, case);
+            tally.add(
+                Case::new(ctx.at_named(*row, &first.key), &[*row])
+                    .offset(Some(first.first))
+                    .excuse(excuse),
+                case,
+            );
         }
     }
-    Found::of(tally, |((from, first), (to, last), stood)| {
+    tally.told(move |((from, first), (to, last), stood)| {
         let text = format!(
             "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
             first.file,
@@ -113,9 +129,9 @@ fn in_dumps(ctx: &Context<'_>) -> Found {
     })
 }
 
-fn in_answers(ctx: &Context<'_>) -> Found {
+fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut since: BTreeMap<&str, (&Ends, bool)> = BTreeMap::new();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let declared = ctx.promises.budgets.transaction_ms;
     let limit = limit(declared.unwrap_or(TIMEOUT_MS));
     for ends in &ctx.observed().ends {
@@ -138,12 +154,16 @@ fn in_answers(ctx: &Context<'_>) -> Found {
                     let excuse = is_hindered.then(|| Excuse::unspecified(FAULT)).or_else(|| {
                         is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID))
                     });
-                    tally.add(excuse, 0, ctx.at_named(ends.row, &ends.key), (first, ends, stood));
+                    tally.add(
+                        Case::new(ctx.at_named(ends.row, &ends.key), &[first.row, ends.row])
+                            .excuse(excuse),
+                        (first, ends, stood),
+                    );
                 }
             }
         }
     }
-    Found::of(tally, |(first, last, stood)| {
+    tally.told(move |(first, last, stood)| {
         let offset = last.figures[LAST_STABLE];
         let text = format!(
             "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}: a transaction that \

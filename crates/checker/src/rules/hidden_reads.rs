@@ -1,22 +1,21 @@
 //! # What it is
-//! A reader printed an offset at which a dump has an aborted record (`G1a`), or a transaction marker (`control-record-read`).
+//! A reader printed an offset at which a dump has an aborted record (`G1a`).
 //!
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each record that was
 //! printed. An aborted record is legal for a reader with `read_uncommitted`.
 
-use super::Found;
+use super::{Case, Cases, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
 use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::tally::Tally;
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::printed::{HiddenRead, Remark};
 
 const OPEN: &str = "The transaction may have been committed after the dump was made.";
 
-pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+pub(super) fn of_aborted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, super::g1a::RULE);
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::AbortedRead(read) = remark else { continue };
         let own = read.read_committed.map(|is| if is { ReadCommitted } else { ReadUncommitted });
@@ -26,29 +25,19 @@ pub(super) fn of_aborted(ctx: &Context<'_>) -> Found {
             None if level == Some(ReadCommitted) => Some(Excuse::unless(Need::LaterDump, OPEN)),
             None => continue,
         };
-        let place = (ctx.at_named(*row, &read.key), Some(read.offset));
-        tally.add_at(excuse, 0, place, (*row, read));
+        tally.add(
+            Case::new(ctx.at_named(*row, &read.key), &[*row])
+                .offset(Some(read.offset))
+                .excuse(excuse),
+            (*row, read),
+        );
     }
-    Found::of(tally, |(row, HiddenRead { key, file, offset, marker, .. })| {
+    tally.told(move |(row, HiddenRead { key, file, offset, marker, .. })| {
         let end = marker.map_or("no marker for its transaction".into(), |at| {
             format!("the ABORT marker of its transaction at offset {at}")
         });
         let text = format!(
             "The reader of {file} received offset {offset} of {key}, although the dump has {end}."
-        );
-        ctx.note(Some(key), Some(*offset), [row], text)
-    })
-}
-
-pub(super) fn of_markers(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
-    for (row, remark) in &ctx.history.printed.remarks {
-        let Remark::MarkerRead(read) = remark else { continue };
-        tally.add_at(None, 0, (ctx.at_named(*row, &read.key), Some(read.offset)), (*row, read));
-    }
-    Found::of(tally, |(row, HiddenRead { key, file, offset, .. })| {
-        let text = format!(
-            "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
         );
         ctx.note(Some(key), Some(*offset), [row], text)
     })

@@ -15,27 +15,41 @@
 //! case is sound only if two of the values must stay there: because their acknowledgements are durable, or because they were
 //! *polled* at the offset, since consumers see only what every in-sync replica has.
 
-use super::Found;
 use super::observe::Observations;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::tally::Tally;
 use crate::observations::{self, writes_count};
 use crate::options::Contract;
 use crate::report::Example;
 use crate::words;
-use perjury_history::{KeyId, Kind, Scalar};
+use perjury_history::{Claim, KeyId, Kind, Scalar};
 use serde_json::json;
 use std::collections::BTreeMap;
 
+pub(super) const RULE: Rule = Rule {
+    entry: &log::INCONSISTENT_OFFSETS,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::SpecificationIf(|ctx, case| {
+        case.rows.iter().all(|row| ctx.history.op(*row) != observations::Op::Peek)
+    }),
+    is_exercised: |_| true,
+    definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
+};
+
 #[derive(Debug, Clone)]
-struct Case {
+struct Details {
     key: KeyId,
     index: u32,
     slots: Vec<u32>,
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     // Why the acknowledgement of the value at this place is not durable.
     let loss = |key: &KeyIndex, place: u32, slot: &u32| {
         let writer = key.writer_at(Slot(*slot), key.offset_at(place));
@@ -49,7 +63,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     if !durable {
         seen = Observations::collect(ctx, all().map(|(id, (index, _))| (id, offset(id, index))));
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for (id, (index, slots)) in all() {
         let polled = |s: &&u32| seen.get(id, offset(id, index), Slot(**s)).polled.is_some();
         let lost = || {
@@ -58,27 +72,47 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let excuse = lost().next().filter(|_| slots.len() - lost().count() < 2);
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
         let at = Some(offset(id, index));
-        tally.add_at(
-            excuse,
-            0,
-            (ctx.at_offset(row, id, at), at),
-            Case { key: id, index, slots: slots.to_vec() },
+        tally.add(
+            Case::new(ctx.at_offset(row, id, at), row.as_slice())
+                .offset(at)
+                .since(sent(ctx.index.key(id), slots))
+                .until(shown(ctx.index.key(id), slots))
+                .excuse(excuse),
+            Details { key: id, index, slots: slots.to_vec() },
         );
     }
-    if durable {
-        seen = Observations::collect(ctx, tally.cases().map(|c| (c.key, offset(c.key, c.index))));
-    }
-    let found = Found::of(tally, |case| example(ctx, &seen, &case));
-    let max = ctx.options.examples_max;
-    found.and(peeked(ctx), max).and(uncommitted(ctx), max)
+    told(ctx, tally).before(peeked(ctx)).before(uncommitted(ctx))
+}
+
+/// The row in which the first of these values was sent.
+fn sent(key: &KeyIndex, slots: &[u32]) -> Option<usize> {
+    slots.iter().map(|slot| key.first_sent_at(Slot(*slot))).min()?
+}
+
+/// The row by which all of them had been seen at their offset, if they have only that one.
+fn shown(key: &KeyIndex, slots: &[u32]) -> Option<usize> {
+    slots.iter().map(|slot| Slot(*slot)).try_fold(0, |last: usize, slot| {
+        key.first_and_last(slot).filter(|(first, last)| first == last)?;
+        Some(last.max(key.first_read(slot).max(key.writer(slot))?))
+    })
+}
+
+fn told<'c>(ctx: &'c Context<'c>, tally: Tally<'c, Details>) -> Cases<'c> {
+    tally.told_together(|all| {
+        let seen = Observations::collect(
+            ctx,
+            all.iter().map(|one| (one.key, ctx.index.key(one.key).offset_at(one.index))),
+        );
+        all.iter().map(|case| example(ctx, &seen, case)).collect()
+    })
 }
 
 /// The offsets that transactions without a commit were told, and at which the log has another value.
-fn uncommitted(ctx: &Context<'_>) -> Found {
+fn uncommitted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.options.contract != Contract::Kafka || !ctx.promises.has_transactions {
-        return Found::default();
+        return Cases::default();
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let rows =
         ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
     for row in rows.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
@@ -95,15 +129,21 @@ fn uncommitted(ctx: &Context<'_>) -> Found {
                 && key.writer_at(other, offset).is_none_or(|w| ctx.promises.durable(ctx.acks(w)))
                 && (!key.was_sent_again(other) || !ctx.may_lose);
             if is_taken && ctx.promises.durable(ctx.acks(row)) {
-                tally.add_at(None, 0, (ctx.at(row, id), Some(offset)), (id, offset, [slot, other]));
+                tally.add(
+                    Case::new(ctx.at(row, id), &[row])
+                        .offset(Some(offset))
+                        .since(key.first_sent_at(other))
+                        .until(shown(key, &[other.0])),
+                    Details {
+                        key: id,
+                        index: key.index_from(offset),
+                        slots: vec![slot.0, other.0],
+                    },
+                );
             }
         });
     }
-    let seen = Observations::collect(ctx, tally.cases().map(|(id, offset, ..)| (*id, *offset)));
-    Found::of(tally, |(id, offset, slots)| {
-        let index = ctx.index.key(id).index_from(offset);
-        example(ctx, &seen, &Case { key: id, index, slots: slots.map(|slot| slot.0).to_vec() })
-    })
+    told(ctx, tally)
 }
 
 /// The peek that returned an unexpected value, and the source of the expected one.
@@ -126,8 +166,8 @@ fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)>
     })
 }
 
-fn peeked(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn peeked<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     // The value at each offset that anybody peeked at; nothing once the offset has a case.
     let mut known: BTreeMap<(KeyId, i64), Option<(Scalar, usize)>> = BTreeMap::new();
     for (id, offset, value, row) in looks(ctx) {
@@ -146,14 +186,12 @@ fn peeked(ctx: &Context<'_>) -> Found {
             continue;
         };
         *before = None;
-        tally.add_at(
-            None,
-            0,
-            (ctx.at(row, id), Some(offset)),
+        tally.add(
+            Case::new(ctx.at(row, id), &[row]).offset(Some(offset)).since(None).until(None),
             Peeked { key: id, offset, expected, given: (value, row) },
         );
     }
-    Found::of(tally, |case| peeked_example(ctx, &case))
+    tally.told(move |case| peeked_example(ctx, &case))
 }
 
 fn peeked_example(ctx: &Context<'_>, case: &Peeked) -> Example {
@@ -178,7 +216,7 @@ fn peeked_example(ctx: &Context<'_>, case: &Peeked) -> Example {
     example
 }
 
-fn example(ctx: &Context<'_>, seen: &Observations, case: &Case) -> Example {
+fn example(ctx: &Context<'_>, seen: &Observations, case: &Details) -> Example {
     const NAMED_MAX: usize = 4;
     let key = ctx.index.key(case.key);
     let offset = key.offset_at(case.index);

@@ -5,9 +5,23 @@
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
 //! excused. A case is sound if the second offset is not above the first.
 
-use super::{Found, jumps};
+use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use crate::catalogue::order;
 use crate::facts::Context;
+use perjury_history::Claim;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    jumps::polls(ctx, &ctx.walk.int_poll_back)
+pub(super) const RULE: Rule = Rule {
+    entry: &order::INT_NONMONOTONIC_POLL,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    jumps::polls(ctx, RULE, &ctx.walk.int_poll_back)
 }

@@ -7,9 +7,23 @@
 //! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
 //! duplicated record, the first copy counts.
 
-use super::{Found, jumps};
+use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use crate::catalogue::order;
 use crate::facts::Context;
+use perjury_history::Claim;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    jumps::sends(ctx, &ctx.walk.int_send_back)
+pub(super) const RULE: Rule = Rule {
+    entry: &order::INT_NONMONOTONIC_SEND,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue, Definite::OneCopy]),
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    jumps::sends(ctx, RULE, &ctx.walk.int_send_back)
 }

@@ -6,10 +6,29 @@
 //! excused. A case is sound if a place lies strictly between the two offsets. A `read_uncommitted` consumer must not skip
 //! aborted records either (see `aborted_skips`).
 
-use super::{Found, aborted_skips, jumps};
+use super::{
+    Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, aborted_skips, jumps,
+};
+use crate::catalogue::order;
 use crate::facts::Context;
+use perjury_history::Claim;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    jumps::skips(ctx, &ctx.walk.int_poll_skip)
-        .and(aborted_skips::run(ctx), ctx.options.examples_max)
+pub(super) const RULE: Rule = Rule {
+    entry: &order::INT_POLL_SKIP,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::Keeps(Claim::AllSeeks),
+        Definite::NothingRemoved,
+    ]),
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    jumps::polls(ctx, RULE, &ctx.walk.int_poll_skip).before(aborted_skips::run(ctx))
 }

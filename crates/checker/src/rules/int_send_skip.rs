@@ -4,9 +4,22 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Found, jumps};
+use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since, jumps};
+use crate::catalogue::order;
 use crate::facts::Context;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    jumps::sends(ctx, &ctx.walk.int_send_skip)
+pub(super) const RULE: Rule = Rule {
+    entry: &order::INT_SEND_SKIP,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    jumps::sends(ctx, RULE, &ctx.walk.int_send_skip)
 }

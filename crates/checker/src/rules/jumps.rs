@@ -1,33 +1,43 @@
 //! Turns the jumps that the walk found into examples with sentences.
 
-use super::Found;
+use super::{Case, Cases, Rule, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::facts::walk::Jump;
 use crate::report::Example;
 use crate::words;
 use serde_json::json;
 
-/// Turns jumps between polled records into findings.
-pub(super) fn polls(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
-    Found::of(tally.clone(), |jump| example(ctx, &jump, poll_sentence(ctx, &jump)))
-}
-
-/// Turns skips of polls into findings. They are also excused where all that was skipped may be gone by then, or may have been lost
-/// legally.
-pub(super) fn skips(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
-    if !ctx.is_removing && !ctx.may_lose {
-        return polls(ctx, tally);
+fn tally<'c>(
+    ctx: &'c Context<'c>,
+    rule: Rule,
+    jumps: &[Jump],
+    excuse: &dyn Fn(&Jump) -> Option<Excuse>,
+) -> Tally<'c, Jump> {
+    let mut tally = Tally::new(ctx, rule);
+    for jump in jumps {
+        let rows = [jump.before as usize, jump.row as usize];
+        let case = Case::new(ctx.at(rows[1], jump.key), &rows);
+        tally.add(case.excuse(excuse(jump)).weight(-jump.delta.abs()), *jump);
     }
-    let judge = |jump: &Jump, own: Option<Excuse>| Excuse::either(own, || ctx.skipped(jump));
-    polls(ctx, &tally.clone().rejudged(ctx.options.examples_max, judge))
+    tally
 }
 
-/// Turns jumps between sends into findings.
-pub(super) fn sends(ctx: &Context<'_>, tally: &Tally<Jump>) -> Found {
-    Found::of(tally.clone(), |jump| example(ctx, &jump, send_sentence(ctx, &jump)))
+/// The cases of jumps between polled records. A skip is also excused if all that was skipped may be gone by then, or may have been lost
+/// legally.
+pub(super) fn polls<'c>(ctx: &'c Context<'c>, rule: Rule, jumps: &[Jump]) -> Cases<'c> {
+    let gone = |jump: &Jump| {
+        (jump.delta > 1 && (ctx.is_removing || ctx.may_lose)).then(|| ctx.skipped(jump))?
+    };
+    let tally = tally(ctx, rule, jumps, &|jump| Excuse::either(jump.excuse, || gone(jump)));
+    tally.told(|jump| example(ctx, &jump, poll_sentence(ctx, &jump)))
+}
+
+/// The cases of jumps between sends.
+pub(super) fn sends<'c>(ctx: &'c Context<'c>, rule: Rule, jumps: &[Jump]) -> Cases<'c> {
+    tally(ctx, rule, jumps, &|jump| jump.excuse)
+        .told(|jump| example(ctx, &jump, send_sentence(ctx, &jump)))
 }
 
 fn example(ctx: &Context<'_>, jump: &Jump, mut sentence: String) -> Example {
@@ -52,7 +62,10 @@ fn example(ctx: &Context<'_>, jump: &Jump, mut sentence: String) -> Example {
 fn skipped(ctx: &Context<'_>, jump: &Jump) -> Vec<perjury_history::Scalar> {
     const SKIPPED_MAX: u32 = 16;
     let table = ctx.index.key(jump.key);
-    let (Some(a), Some(b)) = (table.index(jump.from.0), table.index(jump.to.0)) else {
+    let place = |(slot, offset): (Slot, Option<i64>)| {
+        offset.filter(|_| table.is_by_place).map(|at| table.index_from(at)).or(table.index(slot))
+    };
+    let (Some(a), Some(b)) = (place(jump.from), place(jump.to)) else {
         return Vec::new();
     };
     let between = a.saturating_add(1)..b;

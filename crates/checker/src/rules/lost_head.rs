@@ -6,25 +6,56 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::facts::Context;
+use crate::facts::fates::{Damaged, Proof};
 use crate::facts::index::Slot;
 use crate::facts::losses::wrote_all;
+use crate::facts::premises::OF_LOSS;
 use crate::facts::retention::{Beginning, Shown};
-use crate::facts::tally::Tally;
+use crate::observations::seeks;
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::KeyId;
 use rustc_hash::FxHashSet;
 
-/// The record with its offset, and where the log began.
-type Case = (KeyId, Slot, i64, Beginning);
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::LOST_HEAD,
+    detect,
+    premises: OF_LOSS,
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |has| {
+        has.observed.ends.iter().any(|ends| ends.beginning.is_some())
+            || (0..has.history.len()).any(|row| seeks(has.history, row))
+    },
+    definite: None,
+};
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+/// The record with its offset, and where the log began.
+type Details = (KeyId, Slot, i64, Beginning);
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let lost: FxHashSet<(KeyId, Slot)> = ctx.lost().iter().map(|l| (l.key, l.slot)).collect();
-    let mut tally = Tally::new(ctx.options.examples_max);
-    let mut is_read = false;
-    for (id, key) in ctx.index.keys() {
+    let mut tally = Tally::new(ctx, RULE);
+    for fates in ctx.fates() {
+        let (id, key) = (fates.id, ctx.index.key(fates.id));
+        let mut counted = FxHashSet::default();
+        for &Damaged { writer, was_read, slot, offset, proof, .. } in &fates.lost {
+            let (Some(Proof::Start(seen)), Some(offset)) = (proof, offset) else { continue };
+            let (rows, excuse) =
+                ([writer], ctx.promises.loss(ctx.acks(writer)).filter(|_| !was_read));
+            let case = Case::new(ctx.at(0, id), &rows).offset(Some(offset)).until(Some(seen.row));
+            tally.add(
+                case.was_read(was_read).excuse(excuse).weight(offset),
+                (id, slot, offset, seen),
+            );
+            counted.insert(offset);
+        }
+        // The others were removed, came back, or were never acknowledged.
         let rising = ctx.beginnings().rising(id);
         let mut shown = rising.iter().copied().peekable();
         for place in 0..rising.last().map_or(0, |seen| key.index_from(seen.offset)) {
@@ -40,25 +71,29 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             let writer = key.writer_at(slot, offset).filter(|_| alone || key.was_sent_again(slot));
             let acknowledged = writer.filter(|w| wrote_all(ctx, *w) && *w < seen.row);
             let was_there = was_read || acknowledged.is_some();
-            // Compaction leaves the beginning of a log where it is.
-            let is_compacted =
-                seen.shown != Shown::Reported && ctx.removals().is_superseded(id, slot);
-            let is_removed = is_compacted
+            let is_removed = ctx.removals().is_superseded(id, slot)
                 || ctx.removals().is_deleted(ctx, id, (slot, Some(offset)), Some(seen.row));
-            if !was_there || is_removed || lost.contains(&(id, slot)) {
+            if !was_there || is_removed || lost.contains(&(id, slot)) || counted.contains(&offset) {
                 continue;
             }
             let lost = || ctx.promises.loss(ctx.acks(acknowledged.filter(|_| !was_read)?));
             let excuse = ctx.beginnings().explain(ctx, id, slot, Some(seen.row)).or_else(lost);
-            is_read |= excuse.is_none() && was_read;
-            let at = (ctx.at(0, id), Some(offset));
-            tally.add_at(excuse, place.into(), at, (id, slot, offset, seen));
+            tally.add(
+                Case::new(ctx.at(0, id), acknowledged.as_slice())
+                    .offset(Some(offset))
+                    .since(key.first_sent_at(slot))
+                    .until(Some(seen.row))
+                    .was_read(was_read)
+                    .excuse(excuse)
+                    .weight(offset),
+                (id, slot, offset, seen),
+            );
         }
     }
-    Found { was_read: is_read, ..Found::of(tally, |case| example(ctx, case)) }
+    tally.told(move |case| example(ctx, case))
 }
 
-fn example(ctx: &Context<'_>, (id, slot, offset, seen): Case) -> Example {
+fn example(ctx: &Context<'_>, (id, slot, offset, seen): Details) -> Example {
     let key = ctx.index.key(id);
     let (around, fault) = ctx.fault_around(seen.row);
     let (proof, was) = match (key.first_read(slot), key.writer_at(slot, offset)) {

@@ -2,24 +2,31 @@
 //! The last value of a record key is gone from a compacted topic; or a key that was deleted has an older value again.
 //!
 //! # How it is found
-//! Applies only if the topics are compacted and a final read reached the target of the topic-partition. The last value of a
-//! record key is its acknowledged send with the highest offset, if that was acknowledged before the final read began and lies
-//! below the offset that the read reached. Sends with an unknown offset do not matter unless their values repeat, as tombstones do: if one had
-//! superseded the last value, the final read would have seen it or its own successor. So, if there is none such, a case
-//! is a last value that no ok operation of the final read returned. If the last value is a tombstone, a case is an older value
-//! that the final read returned without the tombstone, since compaction keeps a tombstone at least as long as what it deletes.
-//!
-//! A case is sound if the acknowledgement was durable. A last value that retention, a deletion or a record of unknown key may
-//! have removed is not a case.
+//! One case for each last value that a final read did not return (see `facts::last_values`). If it is a tombstone, an older value must
+//! have been returned, since compaction keeps a tombstone at least as long as what it deletes. A case is sound if the acknowledgement was
+//! durable.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::removals::{Keyed, Register};
-use crate::facts::tally::Tally;
+use crate::facts::last_values::LostLastValue;
+use crate::facts::premises::OF_LOSS;
 use crate::words::capital;
 use perjury_history::KeyId;
 use rustc_hash::FxHashMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::LOST_LAST_VALUE,
+    detect,
+    premises: OF_LOSS,
+    clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
+    faults_since: Since::Operations,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.config.compacted == Some(true),
+    definite: None,
+};
 
 /// What the final read returned, and the first operation that did.
 fn returned(ctx: &Context<'_>, begin: usize) -> FxHashMap<(KeyId, Slot), usize> {
@@ -34,39 +41,30 @@ fn returned(ctx: &Context<'_>, begin: usize) -> FxHashMap<(KeyId, Slot), usize> 
     all
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let registers = &ctx.removals().registers;
-    let is_asked = !ctx.may_be_compacted && !registers.is_empty();
-    let read = ctx.around.final_read.as_ref().filter(|_| is_asked);
-    let Some(read) = read else { return Found::default() };
-    let seen = returned(ctx, read.begin);
-    let mut tally = Tally::new(ctx.options.examples_max);
-    for ((id, name), register) in registers {
-        let key = ctx.key(*id);
-        let (Some(target), Some(reached)) = (read.targets.get(&key), read.reached.get(&key)) else {
-            continue;
-        };
-        // A record of such a send may come last without being known as its record.
-        let open = |send: &Keyed| {
-            let is_shared = ctx.index.key(*id).was_sent_again(send.slot);
-            let may_be_copied = || is_shared && !ctx.promises.writes_once(ctx.history, send.row);
-            send.offset.map_or(send.tombstone || is_shared, |_| may_be_copied())
-        };
-        let Some(last) = register.sends.last() else { continue };
-        let before = last.row < read.begin && last.offset.is_some_and(|o| o < *reached);
-        if reached < target || !last.acknowledged || !before || register.sends.iter().any(open) {
-            continue;
-        }
-        // An older value that was sent several times may have been returned for another record key.
-        let is_own = |slot: Slot| slot == last.slot || !ctx.index.key(*id).was_sent_again(slot);
-        let sees = |send: &Keyed| seen.contains_key(&(*id, send.slot)) && is_own(send.slot);
-        let is_gone = ctx.removals().has_unkeyed_after(*id, last.offset)
-            || ctx.cut(*id, (last.slot, last.offset), Some(read.end)).is_some();
-        let Some(instead) = wrong(register, last, sees).filter(|_| !is_gone) else { continue };
-        let excuse = ctx.promises.loss(ctx.acks(last.row));
-        tally.add(excuse, 0, ctx.at(last.row, *id), (*id, name, *last, instead));
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let all = ctx.lost_last_values();
+    let Some(read) = ctx.around.final_read.as_ref().filter(|_| !all.is_empty()) else {
+        return Cases::default();
+    };
+    let (seen, mut tally) = (returned(ctx, read.begin), Tally::new(ctx, RULE));
+    for lost @ &LostLastValue { id, last, instead, .. } in all {
+        let rows = [
+            last.row,
+            instead.and_then(|old| seen.get(&(id, old.slot))).map_or(last.row, |poll| *poll),
+        ];
+        let key = ctx.index.key(id);
+        let was_read = key.was_polled(last.slot) && !key.was_sent_again(last.slot);
+        let excuse = ctx.promises.loss(ctx.acks(last.row)).filter(|_| !was_read);
+        tally.add(
+            Case::new(ctx.at(last.row, id), &rows)
+                .offset(last.offset)
+                .was_read(was_read)
+                .until(None)
+                .excuse(excuse),
+            lost,
+        );
     }
-    Found::of(tally, |(id, name, last, instead)| {
+    tally.told(move |&LostLastValue { id, record_key: ref name, last, instead }| {
         let (around, fault) = ctx.fault_near(ctx.history.time(last.row), None);
         let what = if last.tombstone { "a tombstone for" } else { "the last value of" };
         let placed = capital(&ctx.placed(id, last.slot, last.offset));
@@ -88,18 +86,4 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         example.fault = fault;
         example
     })
-}
-
-/// Whether the last send to a key is missing where it must not be, and which older one was returned in its place.
-fn wrong(
-    register: &Register,
-    last: &Keyed,
-    sees: impl Fn(&Keyed) -> bool,
-) -> Option<Option<Keyed>> {
-    if sees(last) {
-        return None;
-    }
-    let older = register.sends.iter().rev().skip(1).find(|send| sees(send)).copied();
-    // A tombstone may be removed with all that it deletes.
-    (!last.tombstone || older.is_some()).then_some(older)
 }

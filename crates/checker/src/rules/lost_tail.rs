@@ -11,37 +11,85 @@
 //! such as that of a control record, might be its own. Values that are lost writes already are not counted again, and
 //! neither are records that may be gone (see `facts::removals`). Without such a phase, the last response to `list-offsets`
 //! says where the log ends, for values without an offset.
+//!
+//! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::facts::Context;
+use crate::facts::fates::{Damaged, KeyFates, Proof};
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
+use crate::facts::premises::OF_LOSS;
 use crate::report::Example;
 use perjury_history::KeyId;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
-    let mut was_read = false;
-    for (id, slot, reached, excuse) in ctx.lost_tails().iter().copied() {
-        was_read |= excuse.is_none() && ctx.index.key(id).first_read(slot).is_some();
-        let writer = ctx.index.key(id).writer(slot).unwrap_or_default();
-        let offset = ctx.index.key(id).first_offset(slot);
-        tally.add_at(excuse, 0, (ctx.at(writer, id), offset), (id, slot, reached));
-    }
-    Found { was_read, ..Found::of(tally, |(id, slot, reached)| example(ctx, id, slot, reached)) }
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::LOST_TAIL,
+    detect,
+    premises: OF_LOSS,
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+/// A missing record, and the offset that was reached without it.
+struct Details {
+    id: KeyId,
+    slot: Slot,
+    offset: Option<i64>,
+    writer: usize,
+    was_read: bool,
+    reached: i64,
 }
 
-fn example(ctx: &Context<'_>, id: KeyId, slot: Slot, reached: i64) -> Example {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    let mut add = |one: Details, excuse| {
+        let rows = [one.writer];
+        let case = Case::new(ctx.at(one.writer, one.id), &rows).offset(one.offset);
+        tally.add(case.until(None).was_read(one.was_read).excuse(excuse), one);
+    };
+    for &(id, slot, reached, excuse) in ctx.lost_tails() {
+        let key = ctx.index.key(id);
+        let (writer, was_read) =
+            (key.writer(slot).unwrap_or_default(), key.first_read(slot).is_some());
+        add(
+            Details { id, slot, offset: key.first_offset(slot), writer, was_read, reached },
+            excuse,
+        );
+    }
+    for &KeyFates { id, ref lost, .. } in ctx.fates() {
+        let told =
+            ctx.around.final_read.as_ref().and_then(|read| read.reached.get(&ctx.key(id)).copied());
+        for &Damaged { slot, offset, writer, was_read, .. } in
+            lost.iter().filter(|one| one.proof == Some(Proof::FinalRead))
+        {
+            let reached =
+                told.max(offset.map(|offset| offset.saturating_add(1))).unwrap_or_default();
+            add(
+                Details { id, slot, offset, writer, was_read, reached },
+                ctx.promises.loss(ctx.acks(writer)).filter(|_| !was_read),
+            );
+        }
+    }
+    tally.told(|one| example(ctx, &one))
+}
+
+fn example(
+    ctx: &Context<'_>,
+    &Details { id, slot, offset, writer, was_read, reached }: &Details,
+) -> Example {
     let key = ctx.index.key(id);
-    let writer = key.writer(slot).unwrap_or_default();
-    let offset = key.first_offset(slot);
     let (around, fault) = ctx.fault_near(ctx.answered_at(writer, id, slot), None);
     let elsewhere = match offset {
         Some(offset) if offset < reached => " and went past that offset without it",
         Some(_) => "",
-        None => " and other records at every offset before it",
+        None => " without it",
     };
-    let read = match key.first_read(slot) {
+    let read = match key.first_read(slot).filter(|_| was_read) {
         Some(read) => format!("A consumer had already received the record ({})", ctx.op(read)),
         None => "Nobody ever received the record".into(),
     };

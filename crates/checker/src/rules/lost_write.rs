@@ -17,24 +17,43 @@
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::losses::{Lost, bound, excuse};
-use crate::facts::tally::Tally;
+use crate::facts::premises::OF_LOSS;
 use crate::report::Example;
 use crate::words::capital;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::LOST_WRITE,
+    detect,
+    premises: OF_LOSS,
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for case in ctx.lost().iter().copied() {
         let offset = ctx.index.key(case.key).first_offset(case.slot);
-        tally.add_at(excuse(ctx, case.writer), 0, (ctx.at(case.writer, case.key), offset), case);
+        tally.add(
+            Case::new(ctx.at(case.writer, case.key), &[case.writer])
+                .offset(offset)
+                .until(case.missed)
+                .excuse(excuse(ctx, case.writer)),
+            case,
+        );
     }
     let mut bounds = BTreeMap::new();
-    Found::of(tally, |case| {
+    tally.told(move |case| {
         let bound = *bounds.entry(case.key).or_insert_with(|| bound(ctx.index.key(case.key)));
         example(ctx, case, bound)
     })

@@ -12,23 +12,42 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::observations::{Accepted, Op};
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::{F, KeyId};
 use std::collections::BTreeMap;
 
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::MISPLACED_COMMIT,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Start,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.accepted.is_empty(),
+    definite: None,
+};
+
 const NAMED: &str = "The application chose the offset of this commit: it may commit any offset, even with enable.auto.commit=true (Kafka \
                      consumer, offsets and consumer position).";
 
 #[derive(Debug)]
-enum Case<'a> {
+enum Details<'a> {
     /// The record that no member of the group received.
     Beyond(&'a Accepted, KeyId, Slot, i64),
     /// The end of the log, past which nothing was ever written.
@@ -62,13 +81,13 @@ fn goes_back(ctx: &Context<'_>, before: &Accepted, claim: &Accepted) -> bool {
         && !ctx.moving(history.process(claim.row), before.row..claim.row).iter().any(moves)
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let claims = &ctx.observed().accepted;
     if claims.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
     let all = ctx.deliveries();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut accepted: BTreeMap<&(String, String), i64> = BTreeMap::new();
     let mut own: BTreeMap<Identity<'_>, &Accepted> = BTreeMap::new();
     for claim in claims {
@@ -99,24 +118,33 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 .and_then(|from| left_out(ctx, id, (from, claim.offset, claim.row), given));
             if let Some((offset, slot)) = passed {
                 accepted.insert(&claim.at, claim.offset);
-                tally.add(excuse, 0, ctx.at(claim.row, id), Case::Beyond(claim, id, slot, offset));
+                tally.add(
+                    Case::new(ctx.at(claim.row, id), &[claim.row]).excuse(excuse),
+                    Details::Beyond(claim, id, slot, offset),
+                );
             } else if sought.is_none()
                 && from.is_some_and(|from| from < claim.offset)
                 && let Some(end) = ctx.end_of(id).filter(|end| *end < claim.offset)
             {
                 accepted.insert(&claim.at, claim.offset);
-                tally.add(excuse, 0, ctx.at(claim.row, id), Case::Nowhere(claim, end));
+                tally.add(
+                    Case::new(ctx.at(claim.row, id), &[claim.row]).excuse(excuse),
+                    Details::Nowhere(claim, end),
+                );
             }
         }
         let mine = own.entry((&claim.at, &claim.member, claim.generation)).or_insert(claim);
         if goes_back(ctx, mine, claim) {
             let at = ctx.at_named(claim.row, &claim.at.1);
-            tally.add(excuse, 0, at, Case::Behind(claim, mine));
+            tally.add(
+                Case::new(at, &[mine.row, claim.row]).excuse(excuse),
+                Details::Behind(claim, mine),
+            );
         } else if mine.offset < claim.offset {
             *mine = claim;
         }
     }
-    Found::of(tally, |case| example(ctx, &case))
+    tally.told(move |case| example(ctx, &case))
 }
 
 /// The first record from one offset on and below another that the group did not receive, if it still existed at this row. `None` if the log
@@ -139,9 +167,9 @@ pub(super) fn left_out(
     Some((key.offset_at(place), key.picked_at(place)))
 }
 
-fn example(ctx: &Context<'_>, case: &Case<'_>) -> Example {
+fn example(ctx: &Context<'_>, case: &Details<'_>) -> Example {
     match case {
-        Case::Beyond(claim, id, slot, offset) => {
+        Details::Beyond(claim, id, slot, offset) => {
             let (around, fault) = ctx.fault_around(claim.row);
             let text = format!(
                 "{} committed offset {} of {}{}{around}, but no member of the group ever received {}.",
@@ -158,7 +186,7 @@ fn example(ctx: &Context<'_>, case: &Case<'_>) -> Example {
             example.fault = fault;
             example
         }
-        Case::Nowhere(claim, end) => {
+        Details::Nowhere(claim, end) => {
             let (around, fault) = ctx.fault_around(claim.row);
             let text = format!(
                 "{} committed offset {} of {}{}{around}, but the log never went beyond offset {end}.",
@@ -171,7 +199,7 @@ fn example(ctx: &Context<'_>, case: &Case<'_>) -> Example {
             example.fault = fault;
             example
         }
-        Case::Behind(claim, before) => {
+        Details::Behind(claim, before) => {
             let (around, fault) = ctx.fault_around(claim.row);
             let text = format!(
                 "{} committed offset {} of {}{}; {} of the same member committed {} afterwards{around}.",

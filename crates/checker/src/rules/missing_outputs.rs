@@ -4,11 +4,10 @@
 //! records that was never read, although the final read went from the beginning of the log to a later record: one at a higher offset, or
 //! one sent after the query. A log that merely ends before the record proves nothing, since transaction markers may be late.
 
-use super::Found;
+use super::{Case, Cases, Tally};
 use crate::facts::Context;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::observations::{Committed, Offsets, asked_offsets, reads_count, seeks};
 use crate::words::capital;
 use perjury_history::{F, KeyId, Kind};
@@ -69,20 +68,20 @@ fn has_other_source(ctx: &Context<'_>, seen: &Committed, failed: &BTreeSet<(&str
         || expired(ctx, &seen.at, 0, seen.row)
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let applies = !(ctx.is_removing || ctx.may_lose || ctx.observed().committed.is_empty());
+pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let applies = !(ctx.is_removing || ctx.promises.unclean() || ctx.observed().committed.is_empty());
     let Some(read) = ctx.around.final_read.as_ref().filter(|_| applies) else {
-        return Found::default();
+        return Cases::default();
     };
     let committed = committed(ctx);
     if committed.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
     let reached = reached(ctx, read.begin);
     let failed = ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail);
     let failed =
         failed.filter_map(|row| asked_offsets(ctx.history, row)).flat_map(Offsets::iter).collect();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, super::exactly_once_violation::RULE);
     for (row, seen) in committed {
         let mut missing: Vec<(KeyId, Slot, Option<i64>)> = Vec::new();
         ctx.index.for_each_write(row, |id, slot, offset| {
@@ -103,11 +102,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if !missing.is_empty() && !has_other_source(ctx, seen, &failed) {
             let excuse = unknown_members(ctx, &seen.at.0, (0, seen.row));
             for case in missing {
-                tally.add(excuse, 0, ctx.at(row, case.0), (row, seen, case));
+                tally.add(
+                    Case::new(ctx.at(row, case.0), &[row, seen.row])
+                        .until(Some(read.end))
+                        .excuse(excuse),
+                    (row, seen, case),
+                );
             }
         }
     }
-    Found::of(tally, |(row, seen, (id, slot, offset))| {
+    tally.told(move |(row, seen, (id, slot, offset))| {
         let (around, fault) = ctx.fault_around(row);
         let text = format!(
             "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",

@@ -4,20 +4,35 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
 use crate::facts::Context;
-use crate::facts::tally::Tally;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+pub(super) const RULE: Rule = Rule {
+    entry: &files::NONMONOTONIC_LOG,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.history.printed.dumps.is_empty(),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for pair @ [(_, before), (row, next)] in
         ctx.history.printed.dumps.iter().flat_map(|dump| dump.array_windows())
     {
         if next.first <= before.last {
-            tally.add_at(None, 0, (ctx.at_named(*row, &next.key), Some(next.first)), pair);
+            tally.add(
+                Case::new(ctx.at_named(*row, &next.key), &[*row]).offset(Some(next.first)),
+                pair,
+            );
         }
     }
-    Found::of(tally, |[(first, before), (second, next)]| {
+    tally.told(move |[(first, before), (second, next)]| {
         let text = format!(
             "In {}, the batch that ends at offset {} of {} is followed by one that begins at offset {}.",
             next.file, before.last, next.key, next.first

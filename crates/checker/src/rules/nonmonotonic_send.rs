@@ -11,12 +11,12 @@
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
-use super::{Found, jumps};
+use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use crate::catalogue::order;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::overtaken;
-use crate::facts::tally::Tally;
 use crate::facts::walk::Jump;
 use crate::observations::Field;
 use crate::options::Contract;
@@ -24,19 +24,31 @@ use perjury_history::Claim;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
 
+pub(super) const RULE: Rule = Rule {
+    entry: &order::NONMONOTONIC_SEND,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
+    is_exercised: |_| true,
+    definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue]),
+};
+
 const CONCURRENT: &str = "The two sends were concurrent. If different threads made them, either may have reached their shared producer \
                           first.";
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = ctx.walk.send_back.clone();
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut all = ctx.walk.send_back.clone();
     if ctx.options.contract == Contract::Kafka {
-        in_flight(ctx, &mut tally);
+        in_flight(ctx, &mut all);
     }
-    jumps::sends(ctx, &tally)
+    jumps::sends(ctx, RULE, &all)
 }
 
 /// Compares each acknowledged record with the one that its producer sent before, in another operation that had not ended.
-fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
+fn in_flight(ctx: &Context<'_>, all: &mut Vec<Jump>) {
     let history = ctx.history;
     let mut last: FxHashMap<(u64, KeyId), (usize, Slot, i64)> = FxHashMap::default();
     let naming = history.rows_that_may_say(Field::Producer);
@@ -52,16 +64,18 @@ fn in_flight(ctx: &Context<'_>, tally: &mut Tally<Jump>) {
             };
             let Some((before, from, at)) = earlier.filter(is_back) else { return };
             let table = ctx.index.key(key);
-            let first = |slot| table.first_and_last(slot).map(|(first, _)| first);
+            let first = |slot, told| table.first_copy((slot, Some(told)));
             let is_unordered = !history.claims.has(Claim::SendOrder);
-            let excuse = overtaken(&ctx.promises.of_case(history, None, &[before]))
+            let excuse = overtaken(&ctx.promised_to(before))
                 .or_else(|| is_unordered.then_some(Excuse::unspecified(CONCURRENT)))
-                .or_else(|| (first(from) < first(slot)).then(|| Lookalike::Copy.into()));
+                .or_else(|| {
+                    (first(from, at) < first(slot, offset)).then(|| Lookalike::Copy.into())
+                });
             let delta = i64::from(table.index_from(offset)) - i64::from(table.index_from(at));
             let (Ok(before), Ok(row)) = (u32::try_from(before), u32::try_from(row)) else { return };
             let jump =
                 Jump::new(key, (before, row), ((from, Some(at)), (slot, Some(offset))), delta);
-            tally.add(excuse, delta, ctx.at(row as usize, key), jump);
+            all.push(Jump { excuse, ..jump });
         });
     }
 }

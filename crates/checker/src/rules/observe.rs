@@ -69,7 +69,7 @@ impl Observations {
                 MopRef::Send { key, value, offset: Some(offset), .. }
                     if writes_count(f) && is_wanted(key, offset) =>
                 {
-                    if let Some(slot) = ctx.index.key(key).slot_of(value) {
+                    if let Some(slot) = ctx.index.key(key).slot_of_record(Some(offset), value) {
                         self.seen.entry((key, offset, slot)).or_default().sent.get_or_insert(i);
                     }
                 }

@@ -5,16 +5,17 @@
 //! # How it is found
 //! Each figure in each response to `list-offsets` is checked against the highest of all queries that ended before this one was invoked. One
 //! case for each such figure. A case is sound if one client saw both, or if the lower response has a leader epoch that is not below the
-//! other's: a former leader that was cut off may keep giving other clients outdated offsets. Three more things are cases: an end or start
+//! other's: a former leader that was cut off may keep giving other clients outdated offsets. Four more things are cases: a start that
+//! compaction has moved; an end or start
 //! offset beyond everything that was ever written, if all writes are known; one beyond a record that was sent only afterwards; and a last
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
-use crate::facts::tally::Tally;
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
 use crate::report::Example;
 use crate::words::capital;
@@ -22,21 +23,36 @@ use perjury_history::{IsolationLevel, KeyId};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-type Case<'a> = (&'a Ends, &'a Ends, usize);
+pub(super) const RULE: Rule = Rule {
+    entry: &log::OFFSET_REGRESSION,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::Operations,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.ends.is_empty(),
+    definite: None,
+};
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+type Details<'a> = (&'a Ends, &'a Ends, usize);
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut by_key: BTreeMap<&str, Vec<&Ends>> = BTreeMap::new();
     for ends in &ctx.observed().ends {
         by_key.entry(&ends.key).or_default().push(ends);
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for ends in by_key.values() {
         for figure in 0..FIGURES.len() {
             backwards(ctx, ends, figure, &mut tally);
         }
     }
-    let max = ctx.options.examples_max;
-    Found::of(tally, |case| example(ctx, case)).and(beyond(ctx), max).and(ahead(ctx), max)
+    tally
+        .told(move |case| example(ctx, case))
+        .before(beyond(ctx))
+        .before(ahead(ctx))
+        .before(moved_starts(ctx))
 }
 
 /// What came last of the records up to an offset: when, and of which record.
@@ -50,8 +66,9 @@ struct Latest {
 
 /// Answers that were ahead of the log: ends beyond records that were sent afterwards, and last stable offsets beyond records that were
 /// committed afterwards.
-fn ahead(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    let mut losses = BTreeMap::new();
     let mut known: BTreeMap<KeyId, [Vec<Latest>; 2]> = BTreeMap::new();
     for answer in &ctx.observed().ends {
         let Some(id) = ctx.key_named(&answer.key) else { continue };
@@ -62,27 +79,38 @@ fn ahead(ctx: &Context<'_>) -> Found {
                 .checked_sub(1)
                 .map(|last| all[last])
                 .filter(|last| now.is_some_and(|now| now < last.since))
-                // Where the log was cut beyond an open transaction, it is not waited for.
-                .filter(|last| !ctx.may_be_gone(id, last.record.0, Some(answer.row)))
         };
         let end = answer.figures[HIGH_WATERMARK].or(answer.figures[0]);
         let unsent = later(sent, end, i64::try_from(answer.row).ok());
         let stable = answer.figures[LAST_STABLE];
-        let open = || later(committed, stable, ctx.history.time(answer.row));
+        // Where the log was cut beyond an open transaction, it is not waited for.
+        let is_there =
+            |last: &Latest| ctx.cut(id, (last.record.0, None), Some(answer.row)).is_none();
+        let open = || later(committed, stable, ctx.history.time(answer.row)).filter(is_there);
         // An end may be that of a leader alone, whose log is cut when another one takes over.
-        let excuse = ctx.loss().filter(|_| answer.figures[HIGH_WATERMARK].is_none());
+        let key = ctx.index.key(id);
+        let loss = || {
+            key.slots().find_map(|slot| {
+                ctx.promises.loss(ctx.acks(key.writer(slot).or(key.open_writer(slot))?))
+            })
+        };
+        let excuse = losses
+            .entry(id)
+            .or_insert_with(loss)
+            .filter(|_| answer.figures[HIGH_WATERMARK].is_none());
         if let Some(latest) = unsent {
-            tally.add(excuse, 0, ctx.at(answer.row, id), (answer, id, end, latest, "began"));
+            tally.add(
+                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer]).excuse(excuse),
+                (answer, id, end, latest, "began"),
+            );
         } else if let Some(latest) = open() {
             tally.add(
-                None,
-                0,
-                ctx.at(answer.row, id),
+                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer]),
                 (answer, id, stable, latest, "asked for its commit"),
             );
         }
     }
-    Found::of(tally, |(answer, id, figure, latest, what)| {
+    tally.told(move |(answer, id, figure, latest, what)| {
         let (around, fault) = ctx.fault_around(answer.row);
         let figure = figure.unwrap_or_default();
         let (slot, offset) = latest.record;
@@ -121,9 +149,36 @@ fn latest(ctx: &Context<'_>, id: KeyId) -> [Vec<Latest>; 2] {
     all
 }
 
+/// Starts beyond a record that only compaction may have removed. That loses no record, but a consumer at its offset is reset.
+fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for (id, key) in ctx.index.keys().filter(|_| ctx.promises.config.compacted == Some(true)) {
+        for start in ctx.beginnings().reported(id) {
+            let Some(place) = key.index_from(start.offset).checked_sub(1) else { continue };
+            let (slot, offset) = (key.picked_at(place), key.offset_at(place));
+            if ctx.removals().is_superseded(id, slot)
+                && ctx.cut(id, (slot, Some(offset)), Some(start.row)).is_none()
+            {
+                tally.add(
+                    Case::new(ctx.at(start.row, id), &[start.row]).since(key.first_sent_at(slot)),
+                    (id, start),
+                );
+            }
+        }
+    }
+    tally.told(|(id, start)| {
+        let (key, (around, fault)) = (ctx.key(id), ctx.fault_around(start.row));
+        let text = format!(
+            "The cluster said that {key} begins at offset {}{around}, but compaction leaves the beginning of a log where it is.",
+            start.offset
+        );
+        Example { fault, ..ctx.note(Some(&key), Some(start.offset), [start.row], text) }
+    })
+}
+
 /// Ends that the log never reached.
-fn beyond(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     let mut ends: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for answer in &ctx.observed().ends {
         let end =
@@ -132,10 +187,13 @@ fn beyond(ctx: &Context<'_>) -> Found {
         let (Some(figure), Some(end)) = (figure, *end) else { continue };
         if figure > end {
             let excuse = ctx.unrecorded_sends();
-            tally.add(excuse, 0, ctx.at_named(answer.row, &answer.key), (answer, figure, end));
+            tally.add(
+                Case::new(ctx.at_named(answer.row, &answer.key), &[answer.row]).excuse(excuse),
+                (answer, figure, end),
+            );
         }
     }
-    Found::of(tally, |(answer, figure, end)| {
+    tally.told(move |(answer, figure, end)| {
         let (around, fault) = ctx.fault_around(answer.row);
         let text = format!(
             "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
@@ -157,7 +215,12 @@ fn level(ctx: &Context<'_>, ends: &Ends) -> Option<IsolationLevel> {
 
 /// Compares every response with the highest that ended before it was invoked: the client's own, and any client's. Responses come in order
 /// of their rows.
-fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mut Tally<Case<'a>>) {
+fn backwards<'a>(
+    ctx: &Context<'_>,
+    ends: &[&'a Ends],
+    figure: usize,
+    tally: &mut Tally<'a, Details<'a>>,
+) {
     let mut asked: Vec<&Ends> = ends.to_vec();
     asked.order_by_key(|e| e.invoked);
     let mut answered = ends.iter().copied().peekable();
@@ -184,7 +247,10 @@ fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mu
         };
         let mine = later.process.and_then(|_| own.get(&later.process).copied()).filter(lower);
         if let Some(earlier) = mine {
-            tally.add(None, 0, ctx.at_named(later.row, &later.key), (earlier, later, figure));
+            tally.add(
+                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row]),
+                (earlier, later, figure),
+            );
         } else if let Some(earlier) = highest.filter(lower) {
             let epoch = |e: &Ends| e.figures[LEADER_EPOCH];
             let newer = figure != LEADER_EPOCH
@@ -195,16 +261,15 @@ fn backwards<'a>(ctx: &Context<'_>, ends: &[&'a Ends], figure: usize, tally: &mu
                 figure == 0 && ctx.promises.has_transactions && level(ctx, later).is_none();
             let excuse = if may_be_stable { behind_a_transaction() } else { former_leader() };
             tally.add(
-                excuse.filter(|_| !newer),
-                0,
-                ctx.at_named(later.row, &later.key),
+                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
+                    .excuse(excuse.filter(|_| !newer)),
                 (earlier, later, figure),
             );
         }
     }
 }
 
-fn example(ctx: &Context<'_>, (earlier, later, figure): Case<'_>) -> Example {
+fn example(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Example {
     let answer = |e: &Ends| e.figures[figure].unwrap_or_default();
     let (around, fault) = ctx.fault_around(later.row);
     let text = format!(

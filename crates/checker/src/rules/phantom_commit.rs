@@ -15,16 +15,36 @@
 //! received. A manual change to the group or its offsets explains any offset. A case is also not sound if the group may have had
 //! members that are not in the history.
 
-use super::Found;
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
-use crate::facts::tally::Tally;
+use crate::facts::risks::Rows;
 use crate::observations::{Committed, asked_offsets};
 use crate::report::Example;
-use perjury_history::{Acks, Claim, F, IsolationLevel, Kind};
+use perjury_history::{Claim, F, IsolationLevel, Kind};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::PHANTOM_COMMIT,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Start,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), case.offset)),
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::SpecificationIf(|ctx, _| ctx.observed().removals.is_empty()),
+    is_exercised: |has| !has.observed.committed.is_empty() && has.config.auto_commit == Some(false),
+    definite: None,
+};
 
 /// Why no commit explains an offset.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +55,15 @@ enum Why {
     Removed(usize),
     /// The operation in this row committed or found another offset.
     Replaced(usize),
+}
+
+impl Why {
+    fn row(self) -> Option<usize> {
+        match self {
+            Why::Never => None,
+            Why::Removed(row) | Why::Replaced(row) => Some(row),
+        }
+    }
 }
 
 /// The row that shows that every commit of this offset had been replaced when the query began.
@@ -69,8 +98,8 @@ fn replaced(
     proofs.find(|(since, _)| !may_be_stored(offset, *since, seen.row)).map(|(_, row)| row)
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for (before, seen) in answers(ctx) {
         let Some(offset) = seen.offset else { continue };
         let commits = ctx.observed().commits.get(&seen.at);
@@ -79,12 +108,14 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let is_gone =
             |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
+            let rows = Rows { first: ctx.began(deletion), last: seen.row };
+            let terms = ctx.terms(None, &[], rows, Since::Operations);
             let unknown = || unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
-            let excuse = ctx.promises.lost_storage().or_else(unknown);
+            let excuse = ctx.promises.under(terms).lost_storage().or_else(unknown);
             tally.add(
-                excuse,
-                0,
-                ctx.at_named(seen.row, &seen.at.1),
+                Case::new(ctx.at_named(seen.row, &seen.at.1), &[deletion, seen.row])
+                    .offset(Some(offset))
+                    .excuse(excuse),
                 (seen, offset, Why::Removed(deletion)),
             );
             continue;
@@ -100,9 +131,8 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
             }
         };
         // A log of offsets that loses its end goes back to an earlier commit.
-        let is_register = ctx.has_all_commits(&seen.at.0)
-            && !ctx.promises.unclean()
-            && !ctx.promises.storage_at_risk();
+        let is_register =
+            ctx.has_all_commits(&seen.at.0) && !ctx.may_be_cut(ctx.key_named(&seen.at.1), seen.row);
         let why = match was_committed {
             true if is_register => replaced(ctx, before, seen, offset)
                 .filter(|_| regression(ctx, before, seen).is_none())
@@ -119,13 +149,17 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let since = last.map_or(0, |range| range.proof);
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
         tally.add(
-            excuse,
-            i64::from(was_committed),
-            ctx.at_named(seen.row, &seen.at.1),
+            Case::new(
+                ctx.at_named(seen.row, &seen.at.1),
+                &[why.row().unwrap_or(seen.row), seen.row],
+            )
+            .offset(Some(offset))
+            .excuse(excuse)
+            .weight(i64::from(was_committed)),
             (seen, offset, why),
         );
     }
-    Found::of(tally, |(seen, offset, why)| example(ctx, seen, offset, why))
+    tally.told(move |(seen, offset, why)| example(ctx, seen, offset, why))
 }
 
 fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Example {
@@ -161,7 +195,7 @@ fn is_beyond_the_past(ctx: &Context<'_>, name: &str, offset: i64) -> bool {
         key.slot_at_offset(0).is_some_and(|slot| key.sent_at(slot).is_some())
             || key
                 .lowest_told
-                .is_some_and(|told| told < offset && ctx.promises.durable(Some(Acks::All)))
+                .is_some_and(|told| told < offset && !ctx.may_be_cut(Some(id), usize::MAX))
     };
     claims.states(Claim::StartedEmpty)
         || ctx.begins_empty(name)

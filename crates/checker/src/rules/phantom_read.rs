@@ -9,19 +9,35 @@
 //! program makes, its writers were not recorded. A record before everything that was sent may be older than the history, unless it
 //! was sent to another partition of the topic. A send without a partition may have gone to any.
 
-use super::Found;
 use super::observe::Observations;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::facts::tally::Tally;
 use crate::observations::{topic_of, unplaced_keys};
 use crate::report::Example;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Scalar};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &log::PHANTOM_READ,
+    detect,
+    premises: &[Premise::Sends, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::States(Claim::AllProducers),
+        Definite::States(Claim::OneClock),
+        Definite::AllSends,
+    ]),
+};
 
 const ELSEWHERE: &str =
     "No operation in the history sends to this topic: its producer was not recorded.";
@@ -51,7 +67,8 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
         for slot in key.slots_with(Sign::Unsent) {
             let is_before = place(slot).is_some_and(|place| {
                 (0..key.lowest_told.unwrap_or(i64::MAX)).contains(&key.offset_at(place))
-                    && first.is_none_or(|first| place < first)
+                    && (key.is_older(key.offset_at(place))
+                        || first.is_none_or(|first| place < first))
             });
             all.push(Phantom { key: id, slot, is_before });
         }
@@ -126,19 +143,28 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
     phantoms.iter().map(excuse).collect()
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     let phantoms = phantoms(ctx);
     for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
-        let row = ctx.index.key(*key).first_read(*slot).unwrap_or(usize::MAX);
-        tally.add(excuse, 0, ctx.at(row, *key), (*key, *slot));
+        let read = ctx.index.key(*key).first_read(*slot);
+        tally.add(
+            Case::new(ctx.at(read.unwrap_or(usize::MAX), *key), read.as_slice())
+                .until(read)
+                .excuse(excuse),
+            (*key, *slot),
+        );
     }
     let place = |(id, slot): (KeyId, Slot)| {
         let key = ctx.index.key(id);
         key.first_and_last(slot).map(|(first, _)| (id, key.offset_at(first)))
     };
-    let seen = Observations::collect(ctx, tally.cases().filter_map(|case| place(*case)));
-    Found::of(tally, |case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
+    tally.told_together(move |all| {
+        let seen = Observations::collect(ctx, all.iter().filter_map(|case| place(*case)));
+        all.into_iter()
+            .map(|case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
+            .collect()
+    })
 }
 
 fn example(

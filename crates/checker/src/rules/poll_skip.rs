@@ -7,10 +7,29 @@
 //! only the keys that it lists. A case is sound if a place lies strictly between the two offsets and neither a seek nor a
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
-use super::{Found, jumps, seeks};
+use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps, seeks};
+use crate::catalogue::order;
 use crate::facts::Context;
+use perjury_history::Claim;
 use std::cmp::Ordering;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    seeks::beside(jumps::skips(ctx, &ctx.walk.poll_skip), ctx, Ordering::Greater)
+pub(super) const RULE: Rule = Rule {
+    entry: &order::POLL_SKIP,
+    detect,
+    premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::Keeps(Claim::AllSeeks),
+        Definite::NothingRemoved,
+        Definite::NoGroups,
+    ]),
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    jumps::polls(ctx, RULE, &ctx.walk.poll_skip).before(seeks::astray(ctx, RULE, Ordering::Greater))
 }

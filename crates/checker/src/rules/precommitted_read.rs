@@ -6,20 +6,36 @@
 //! One case at most for each operation. It is not sound if its consumer uses `read_uncommitted`, or if what it polled may be another
 //! record with the same value, as when an application puts a record back into its topic.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::own_read;
-use crate::facts::tally::Tally;
 use crate::observations::{Row, least};
-use perjury_history::{F, IsolationLevel, KeyId, MopRef};
+use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::PRECOMMITTED_READ,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.history.has(|f| *f == F::Txn),
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::Keeps(Claim::AllSeeks),
+        Definite::OwnValue,
+    ]),
+};
 
 const ANOTHER: &str = "The transaction sent a value that was already in the log, so it may have polled the older record.";
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if !ctx.history.has(|f| *f == F::Txn) {
-        return Found::default();
+        return Cases::default();
     }
     let mut cases = Vec::new();
     let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
@@ -51,15 +67,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         });
         cases.extend(first.map(|case| (Row(i), case)));
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let cases = ctx.history.pooled_for("own reads", cases, |(row, _)| ctx.history.shards_at(row.0));
     for (Row(i), (is_another, key, slot, offset)) in least(cases) {
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
             .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER)));
-        tally.add(excuse, 0, ctx.at(i, key), (i, (key, slot, offset)));
+        tally.add(Case::new(ctx.at(i, key), &[i]).excuse(excuse), (i, (key, slot, offset)));
     }
-    Found::of(tally, |(i, (key, slot, offset))| {
+    tally.told(move |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);
         let text = format!(
             "{} polled {}, which it sent itself{around}.",

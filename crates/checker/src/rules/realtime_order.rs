@@ -10,14 +10,30 @@
 //! If A was acknowledged without an offset and may have been written twice, what was read may be a late copy. Then it counts only if
 //! no offset below B is unknown.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::tally::Tally;
 use crate::report::Example;
-use perjury_history::{KeyId, Kind};
+use perjury_history::{Claim, KeyId, Kind};
 use serde_json::json;
 use std::cell::LazyCell;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &log::REALTIME_ORDER,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::States(Claim::OneClock),
+        Definite::OwnValue,
+    ]),
+};
 
 /// A record, and the row of its acknowledgement or of the invocation of its send.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +44,7 @@ struct Record {
 }
 
 /// A later send (the record that is too early in the log), and the earlier one.
-type Case = (KeyId, Record, Record);
+type Details = (KeyId, Record, Record);
 
 /// The row before which nobody sent the record at this place, and that of its acknowledgement.
 fn rows(
@@ -63,8 +79,7 @@ fn known_places(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> u32 {
     (0..places).find(|place| !follows(place)).unwrap_or(places)
 }
 
-fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, Details>) {
     let known = LazyCell::new(|| known_places(ctx, id, key));
     // The earliest acknowledgement of a record that is certainly at its place, and of one that may be a late copy.
     let mut earliest: [Option<Record>; 2] = [None, None];
@@ -76,7 +91,11 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
         if let Some(sent) = sent {
             let [sure, loose] = earliest.map(|one| one.filter(|one| one.row < sent));
             if let Some(before) = sure.or_else(|| loose.filter(|_| place < *known)) {
-                tally.add(None, 0, ctx.at(sent, id), (id, record(sent), before));
+                tally.add(
+                    Case::new(ctx.at(sent, id), &[before.row, sent])
+                        .until(ctx.invoked(sent).filter(|row| ctx.is_ok(*row))),
+                    (id, record(sent), before),
+                );
             }
         }
         let earliest = &mut earliest[usize::from(key.is_loose(slot))];
@@ -84,18 +103,15 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> Tally<Case> {
             *earliest = Some(record(row));
         }
     }
-    tally
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut all = Tally::new(ctx.options.examples_max);
-    for tally in ctx.index.map_keys(ctx.options.threads, |id, key| reversed(ctx, id, key)) {
-        all.merge(tally);
-    }
-    Found::of(all, |case| example(ctx, case))
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    ctx.index.keys().for_each(|(id, key)| reversed(ctx, id, key, &mut tally));
+    tally.told(move |case| example(ctx, case))
 }
 
-fn example(ctx: &Context<'_>, (id, later, earlier): Case) -> Example {
+fn example(ctx: &Context<'_>, (id, later, earlier): Details) -> Example {
     let key = ctx.index.key(id);
     let (acknowledged, sent) = (earlier.row, later.row);
     let row = ctx.history.pair(sent).unwrap_or(sent);

@@ -7,15 +7,34 @@
 //! may have resumed from there. Consumers that were moved on purpose are left out. The specification decides each case (see
 //! `facts::suspicions`).
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::suspicions::commits::low_start;
-use crate::facts::tally::Tally;
 use crate::observations::Start;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::REDELIVERY_OUTSIDE_WINDOW,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Start,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::Specification,
+    is_exercised: |has| !has.observed.starts.is_empty(),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for start in &observed.starts {
         let commits = observed.commits.get(&start.at);
         let range = commits.and_then(|c| c.between(start.assigned, start.row));
@@ -23,14 +42,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         if let Some(range) = range.filter(|range| start.offset < range.low.min(stood)) {
             let excuse = low_start(ctx, start, range);
             tally.add(
-                excuse,
-                0,
-                ctx.at_named(start.row, &start.at.1),
+                Case::new(ctx.at_named(start.row, &start.at.1), &[range.proof, start.row])
+                    .excuse(excuse),
                 (start, range.low, range.proof),
             );
         }
     }
-    Found::of(tally, |(start, low, proof)| {
+    tally.told(move |(start, low, proof)| {
         let Start { at: (group, key), row, offset, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let text = format!(

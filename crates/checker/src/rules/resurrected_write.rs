@@ -6,14 +6,27 @@
 //! From the gaps that one poll response shows (see `facts::passed_over`), for values that were neither read nor acknowledged before that
 //! poll.
 
-use super::Found;
 use super::gaps;
+use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since};
+use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::words::capital;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    gaps::found(ctx, Class::Resurrected, sentence)
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::RESURRECTED_WRITE,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    gaps::found(ctx, RULE, Class::Resurrected, sentence)
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

@@ -3,10 +3,9 @@
 //! A seek is checked if a record at its offset or just before was visible to all by then, so that it was not out of range, and if nothing
 //! else may have moved the consumer before it received its next record there.
 
-use super::Found;
 use super::misplaced_commit::left_out;
+use super::{Case, Cases, Rule, Tally};
 use crate::facts::Context;
-use crate::facts::tally::Tally;
 use crate::observations::{Op, moves, sought, sought_keys};
 use crate::options::Contract;
 use crate::words::capital;
@@ -89,18 +88,21 @@ fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
         && (offset < named || left_out(ctx, id, (named, offset, poll), None).is_some())
 }
 
-/// The cases found between polls, plus the consumers that resumed on this side of their seek's offset.
-pub(super) fn beside(found: Found, ctx: &Context<'_>, side: Ordering) -> Found {
+/// The consumers that resumed on this side of their seek's offset.
+pub(super) fn astray<'c>(ctx: &'c Context<'c>, rule: Rule, side: Ordering) -> Cases<'c> {
     if ctx.observed().seeks.is_empty() || ctx.options.contract == Contract::Jepsen {
-        return found;
+        return Cases::default();
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, rule);
     for landing in landings(ctx) {
         if landing.poll.1.cmp(&landing.seek.1) == side && is_astray(ctx, &landing) {
-            tally.add(None, 0, ctx.at(landing.poll.0, landing.key), landing);
+            tally.add(
+                Case::new(ctx.at(landing.poll.0, landing.key), &[landing.seek.0, landing.poll.0]),
+                landing,
+            );
         }
     }
-    let astray = Found::of(tally, |Landing { key, seek: (seek, named), poll: (poll, offset) }| {
+    tally.told(move |Landing { key, seek: (seek, named), poll: (poll, offset) }| {
         let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
         let text = format!(
             "{} moved its consumer to offset {named} of {name}; its next read, {}, began at offset {offset}{around}.",
@@ -110,6 +112,5 @@ pub(super) fn beside(found: Found, ctx: &Context<'_>, side: Ordering) -> Found {
         let mut example = ctx.note(Some(&name), Some(offset), [seek, poll], text);
         example.fault = fault;
         example
-    });
-    found.and(astray, ctx.options.examples_max)
+    })
 }

@@ -18,17 +18,36 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
 use crate::facts::lookups::rows_in;
 use crate::facts::suspicions::commits::had_reached;
-use crate::facts::tally::Tally;
 use crate::observations::Start;
 use perjury_history::KeyId;
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::SKIPPED_PAST_COMMIT,
+    detect,
+    premises: &[
+        Premise::Commits,
+        Premise::Polls,
+        Premise::Start,
+        Premise::Positions,
+        Premise::Logs,
+        Premise::Values,
+    ],
+    clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::Specification,
+    is_exercised: |has| !has.observed.starts.is_empty(),
+    definite: None,
+};
 
 /// What shows where a member may have begun.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,8 +150,8 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start, shown: &Shows<'_>) -> Op
     }
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     let mut shown = Shows::new();
     for start in &ctx.observed().starts {
         let own = shown.entry(&start.at).or_default();
@@ -157,15 +176,15 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         }
         if let Some(skipped) = between(ctx, id, from, start) {
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
-            tally.add_at(
-                excuse,
-                0,
-                (ctx.at(start.row, id), Some(skipped.0)),
+            tally.add(
+                Case::new(ctx.at(start.row, id), &[from.row, start.row])
+                    .offset(Some(skipped.0))
+                    .excuse(excuse),
                 (start, from, id, skipped),
             );
         }
     }
-    Found::of(tally, |(start, from, id, (offset, slot))| {
+    tally.told(move |(start, from, id, (offset, slot))| {
         let Start { at: (group, key), row, offset: first, .. } = start;
         let (around, fault) = ctx.fault_around(*row);
         let of = super::of_group(group);

@@ -6,19 +6,31 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
-use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::Remark;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &files::SKIPPED_RECORD,
+    detect,
+    premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
 
 const UNLOGGED: &str = "The reader may have received the record without printing it, or another member of its group did.";
 const ABORTED: &str =
     "The record may have been aborted, and the readers may differ in their isolation.level.";
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::PassedOver(passage) = remark else { continue };
         let Some(id) = ctx.key_named(&passage.key).filter(|id| ctx.index.owns(*id)) else {
@@ -42,10 +54,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
                 open => open,
             };
             let case = (*row, passage, (id, slot, offset), is_complete);
-            tally.add_at(excuse, 0, (ctx.at(*row, id), Some(offset)), case);
+            tally.add(
+                Case::new(ctx.at(*row, id), &[*row]).offset(Some(offset)).excuse(excuse),
+                case,
+            );
         }
     }
-    Found::of(tally, |(row, passage, (id, slot, offset), is_complete)| {
+    tally.told(move |(row, passage, (id, slot, offset), is_complete)| {
         let key = ctx.index.key(id);
         let text = format!(
             "The {} of {} skipped{} {}, which {}.",

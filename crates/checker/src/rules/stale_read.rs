@@ -8,20 +8,32 @@
 //! - From responses to `list-offsets`: the high watermark (or else the end) is at or below an offset that was acknowledged or read
 //!   before the query. One case for each response, which the specification decides (see `facts::suspicions`).
 
-use super::Found;
 use super::gaps;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::cold::{Gather, Order};
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::facts::suspicions::ends::short_log;
-use crate::facts::tally::Tally;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
 use crate::words::capital;
 use perjury_history::KeyId;
 use std::collections::BTreeMap;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    gaps::found(ctx, Class::Stale, sentence).and(ends(ctx), ctx.options.examples_max)
+pub(super) const RULE: Rule = Rule {
+    entry: &log::STALE_READ,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    gaps::found(ctx, RULE, Class::Stale, sentence).before(ends(ctx))
 }
 
 /// An offset known to hold a record, whether the record had been read, and the row that shows it.
@@ -49,9 +61,15 @@ fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
     all
 }
 
-fn ends(ctx: &Context<'_>) -> Found {
+/// The row in which the first record at this offset was sent. A consumer may have fetched it long before it polled it.
+fn sent(ctx: &Context<'_>, id: KeyId, offset: i64) -> Option<usize> {
+    let key = ctx.index.key(id);
+    key.first_sent_at(key.slot_at_offset(offset)?)
+}
+
+fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let all = known(ctx);
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
@@ -82,10 +100,15 @@ fn ends(ctx: &Context<'_>) -> Found {
                 ends,
                 epochs[ends.key.as_str()],
             );
-            tally.add(excuse, 0, ctx.at(ends.row, id), (ends, end, known));
+            tally.add(
+                Case::new(ctx.at(ends.row, id), &[known.2, ends.row])
+                    .since(sent(ctx, id, known.0))
+                    .excuse(excuse),
+                (ends, end, known),
+            );
         }
     }
-    Found::of(tally, |(ends, end, (offset, is_read, row))| {
+    tally.told(move |(ends, end, (offset, is_read, row))| {
         let (around, fault) = ctx.fault_around(ends.row);
         let text = format!(
             "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",

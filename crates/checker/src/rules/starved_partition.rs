@@ -14,10 +14,10 @@
 //! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
-use crate::facts::tally::Tally;
 use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
 use crate::report::Example;
 use crate::words::duration;
@@ -27,6 +27,18 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &availability::STARVED_PARTITION,
+    detect,
+    premises: &[Premise::Polls, Premise::Positions],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
 
 const NS_PER_MS: i64 = 1_000_000;
 
@@ -135,7 +147,7 @@ fn starved(
         (table.sent_at(slot).and_then(|row| history.time(row)) >= placed).then_some(())?;
         // An unread record must be durable, and no final read may have found it missing.
         let is_there = ctx.around.final_read.is_none()
-            && ctx.promises.durable(ctx.acks(sent))
+            && ctx.lasts(sent)
             && !ctx.may_be_gone(key, slot, Some(poll));
         (table.first_read(slot).is_some() || is_there).then_some(())?;
         Some((offset, sent))
@@ -155,8 +167,8 @@ fn starved(
 }
 
 /// Follows all consumers through the history.
-struct Walk<'a, 'h> {
-    ctx: &'a Context<'h>,
+struct Walk<'a> {
+    ctx: &'a Context<'a>,
     limit: i64,
     stands: FxHashMap<Reader, FxHashMap<KeyId, Stand>>,
     /// The assignments of group members.
@@ -168,10 +180,10 @@ struct Walk<'a, 'h> {
     came: FxHashMap<Process, usize>,
     /// The topic-partitions under their own names and those of their topics.
     named: FxHashMap<String, Vec<KeyId>>,
-    tally: Tally<Starved>,
+    tally: Tally<'a, Starved>,
 }
 
-impl Walk<'_, '_> {
+impl Walk<'_> {
     /// Ends what is known of a reader in some topic-partitions.
     fn leave(&mut self, who: &Reader, gone: impl Fn(KeyId) -> bool) {
         let Some(stands) = self.stands.get_mut(who) else { return };
@@ -226,8 +238,8 @@ impl Walk<'_, '_> {
             .hides_uncommitted(ctx.index.key(key))
             .then(|| Excuse::unspecified(OPEN))
             .or_else(|| lacking.map(moved));
-        let at = ctx.at(case.rows[2], key);
-        self.tally.add(excuse, -case.ns, at, case);
+        let (at, rows) = (ctx.at(case.rows[2], key), case.rows);
+        self.tally.add(Case::new(at, &rows).excuse(excuse).weight(-case.ns), case);
     }
 
     /// Whether what this process last subscribed to has the topic of this key.
@@ -427,15 +439,15 @@ impl Walk<'_, '_> {
 
 /// For how many nanoseconds a reader may starve with this budget.
 pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
-    super::availability::ns(budget_ms.unwrap_or(60_000))
+    super::durations::ns(budget_ms.unwrap_or(60_000))
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit = delivery_limit(ctx.promises.budgets.delivery_ms);
     if ctx.around.end.is_none_or(|end| end <= limit) {
-        return Found::default();
+        return Cases::default();
     }
-    let tally = Tally::new(ctx.options.examples_max);
+    let tally = Tally::new(ctx, RULE);
     let (stands, owned, polls, came) = Default::default();
     let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();
     for (id, _) in ctx.index.keys().filter(|_| ctx.history.has_op(Op::is_seek)) {
@@ -459,7 +471,7 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));
-    Found::of(walk.tally, |case| example(ctx, case))
+    walk.tally.told(move |case| example(ctx, case))
 }
 
 fn example(ctx: &Context<'_>, case: Starved) -> Example {

@@ -5,19 +5,32 @@
 //! Only where the configuration says that operations are transactions. Every operation with at least one record that is a
 //! lost write, and at least one that an ok operation read. One case for each operation.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::losses::excuse;
-use crate::facts::tally::Tally;
+use crate::facts::premises::OF_LOSS;
 use crate::observations::Row;
 use crate::report::Example;
-use perjury_history::KeyId;
+use perjury_history::{F, KeyId};
 use serde_json::json;
 use std::collections::BTreeMap;
 
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::TORN_TRANSACTION,
+    detect,
+    premises: OF_LOSS,
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Partition,
+    confirmation: Confirmation::Specification,
+    is_exercised: |has| has.history.has(|f| *f == F::Txn),
+    definite: None,
+};
+
 /// What was lost of one operation, and what was read.
-struct Case {
+struct Details {
     writer: usize,
     /// Ascending, each with its words.
     lost: Vec<(KeyId, Slot, String)>,
@@ -25,9 +38,9 @@ struct Case {
     read: String,
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.promises.config.transactional != Some(true) {
-        return Found::default();
+        return Cases::default();
     }
     let is_whole = |writer: usize| ctx.promises.atomic(ctx.history.f(writer));
     let lost = || ctx.lost().iter().filter(|lost| is_whole(lost.writer));
@@ -51,21 +64,21 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
     for (writer, record) in ctx.history.pooled("lost parts", torn.collect()) {
         by_writer.entry(writer).or_default().push(record);
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for (Row(writer), (_, Row(reader), read)) in reads {
         let Some(mut lost) = by_writer.remove(&Row(writer)) else { continue };
         lost.sort_unstable();
         tally.add(
-            excuse(ctx, writer),
-            0,
-            ctx.at(writer, lost[0].0),
-            Case { writer, lost, reader, read },
+            Case::new(ctx.at(writer, lost[0].0), &[writer, reader])
+                .until(None)
+                .excuse(excuse(ctx, writer)),
+            Details { writer, lost, reader, read },
         );
     }
-    Found::of(tally, |case| example(ctx, &case))
+    tally.told(move |case| example(ctx, &case))
 }
 
-fn example(ctx: &Context<'_>, case: &Case) -> Example {
+fn example(ctx: &Context<'_>, case: &Details) -> Example {
     const NAMED_MAX: usize = 4;
     let missing: Vec<&String> = case.lost.iter().map(|(.., words)| words).collect();
     let reader = case.reader;

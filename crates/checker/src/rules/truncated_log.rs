@@ -6,14 +6,27 @@
 //! From the gaps in one poll response (see `facts::passed_over`). Records on both sides rule out retention and DeleteRecords, which remove
 //! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
-use super::Found;
 use super::gaps;
+use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since};
+use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::words::capital;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    gaps::found(ctx, Class::Truncated, sentence)
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::TRUNCATED_LOG,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    gaps::found(ctx, RULE, Class::Truncated, sentence)
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

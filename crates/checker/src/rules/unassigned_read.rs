@@ -9,15 +9,29 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
-use crate::facts::tally::Tally;
 use crate::observations::{Field, Move, Op, has_rebalance_log, moves, sought, topic};
 use crate::words::capital;
-use perjury_history::{Claim, KeyId, Kind, Process, Scalar};
+use perjury_history::{Claim, F, KeyId, Kind, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::UNASSIGNED_READ,
+    detect,
+    premises: &[Premise::Positions],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |has| {
+        !has.observed.assignments.is_empty() || has.history.has(|f| *f == F::Assign)
+    },
+    definite: None,
+};
 
 const OPAQUE: &str =
     "Before this poll the client did something unknown that may have changed its assignment.";
@@ -49,7 +63,7 @@ struct Client {
 
 /// A poll, and the row that shows that its consumer did not have the topic-partition.
 #[derive(Debug, Clone, Copy)]
-struct Case {
+struct Details {
     key: KeyId,
     offset: Option<i64>,
     proof: usize,
@@ -110,7 +124,7 @@ fn leaves_out(ctx: &Context<'_>, row: usize, id: KeyId) -> bool {
 }
 
 /// Whether the poll may have been that of another consumer, or its application asked for the topic-partition in another way.
-fn is_apart(ctx: &Context<'_>, case: &Case) -> bool {
+fn is_apart(ctx: &Context<'_>, case: &Details) -> bool {
     let (history, key) = (ctx.history, ctx.key(case.key));
     let moving = ctx.moving(history.process(case.poll), case.proof..case.poll);
     ctx.invoked(case.poll).is_some_and(|invoked| invoked < case.proof && case.proof != case.poll)
@@ -138,7 +152,7 @@ impl Client {
         }
     }
 
-    fn excuse(&self, ctx: &Context<'_>, case: &Case) -> Option<Excuse> {
+    fn excuse(&self, ctx: &Context<'_>, case: &Details) -> Option<Excuse> {
         if self.opaque > Some(case.proof) && !ctx.history.claims.states(Claim::AllSeeks) {
             return Some(Excuse::unless(Claim::AllSeeks, OPAQUE));
         }
@@ -148,14 +162,14 @@ impl Client {
     }
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let history = ctx.history;
     let has_logs = history.says(Field::RebalanceLog);
     if !(has_logs || ctx.walk.has_strays || history.rows_of_ops(Op::is_rebalance).next().is_some())
     {
-        return Found::default();
+        return Cases::default();
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     let mut clients: FxHashMap<Process, Client> = FxHashMap::default();
     let mut seen = FxHashSet::default();
     for row in history.client_ops(|op| has_logs || op != Op::Send, |_| true) {
@@ -185,15 +199,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         }
         for records in history.polled(row).filter(|of| !of.is_empty() && !is_moved(of.key)) {
             let Some((proof, how)) = client.holding.lacks(ctx, records.key) else { continue };
-            let case = Case { key: records.key, offset: records.offset(0), proof, poll: row, how };
+            let case =
+                Details { key: records.key, offset: records.offset(0), proof, poll: row, how };
             if seen.insert((proof, case.key)) && !is_apart(ctx, &case) {
                 let excuse = client.excuse(ctx, &case);
-                tally.add(excuse, 0, ctx.at(row, case.key), case);
+                tally.add(Case::new(ctx.at(row, case.key), &[proof, row]).excuse(excuse), case);
             }
         }
         moves.iter().for_each(|one| client.holding.change(row, one));
     }
-    Found::of(tally, |Case { key, offset, proof, poll, how }| {
+    tally.told(move |Details { key, offset, proof, poll, how }| {
         let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
         let reader =
             if proof == poll { "yet it".into() } else { format!("afterwards {}", ctx.op(poll)) };

@@ -8,11 +8,11 @@
 //! Under the Jepsen contract they count too, and one more quirk of the reference checker applies: if the last ok operation is the first to poll
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::KeyFates;
 use crate::facts::index::Slot;
-use crate::facts::tally::Tally;
 use crate::options::Contract;
 use crate::report::Example;
 use crate::words;
@@ -20,18 +20,31 @@ use perjury_history::{KeyId, Kind};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
-    let mut count = 0;
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::UNSEEN,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for fates in ctx.fates() {
         let unseen = fates.unseen(ctx).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(None, -weight, Some((0, Some(fates.id))), (fates, unseen));
-            count += unseen;
+            tally.add(
+                Case::new(Some((0, Some(fates.id))), &[]).times(unseen).weight(-weight),
+                (fates, unseen),
+            );
         }
     }
-    Found { count, sound: count, ..Found::of(tally, |(fates, n)| example(ctx, fates, n)) }
+    tally.told(move |(fates, n)| example(ctx, fates, n))
 }
 
 /// The values that the last ok operation polled of a key to which no ok operation sent, if nobody polled it before.

@@ -5,18 +5,36 @@
 //! Based on what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements are durable: otherwise
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
-use crate::facts::tally::Tally;
 use crate::words::capital;
+use perjury_history::Claim;
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
+pub(super) const RULE: Rule = Rule {
+    entry: &log::WRONG_ACKNOWLEDGED_OFFSET,
+    detect,
+    premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::Specification,
+    is_exercised: |_| true,
+    definite: Some(&[
+        Definite::Keeps(Claim::AllFaults),
+        Definite::OwnValue,
+        Definite::OneCopy,
+        Definite::KnownProducers,
+    ]),
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     for case in &ctx.misnamed {
         let excuse = ctx.promises.loss(ctx.acks(case.rows[0]));
-        tally.add(excuse, 0, ctx.at(case.rows[0], case.key), *case);
+        tally.add(Case::new(ctx.at(case.rows[0], case.key), &case.rows).excuse(excuse), *case);
     }
-    Found::of(tally, |case| {
+    tally.told(move |case| {
         let [sent, poll] = case.rows;
         let (around, fault) = ctx.fault_over(&case.rows);
         let table = ctx.index.key(case.key);

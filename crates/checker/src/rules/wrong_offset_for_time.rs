@@ -11,11 +11,11 @@
 //!
 //! An empty response is not a sound case if a former leader may have sent it.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
-use crate::facts::tally::Tally;
 use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
 use crate::points::{Points, by_name};
 use crate::report::Example;
@@ -23,6 +23,18 @@ use crate::words::capital;
 use perjury_history::KeyId;
 use serde_json::json;
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &log::WRONG_OFFSET_FOR_TIME,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !time_lookups(has.history).is_empty(),
+    definite: None,
+};
 
 const FORMER: &str = "A former leader that was cut off lacks the newest records, and a new one may not know yet that they are \
                       committed (KIP-320; KIP-207).";
@@ -116,7 +128,10 @@ fn passed(
         // If a value was written more than once, it is unknown when this copy appeared.
         let slot =
             table.slot_at_offset(offset).filter(|slot| !ctx.was_written_again(table, *slot))?;
-        if !ctx.was_visible(table, slot, invoked) || ctx.may_be_gone(key, slot, Some(row)) {
+        // All that is below an offset which a broker names is visible to that client.
+        let is_visible = ctx.was_visible(table, slot, invoked)
+            || (answer.offset.is_some() && ctx.was_there(table, slot));
+        if !is_visible || ctx.may_be_gone(key, slot, Some(row)) {
             return None;
         }
         let since = table.sent_at(slot).or_else(|| table.first_read(slot))?;
@@ -168,53 +183,65 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     })
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut answers = answers(ctx);
     answers.retain(|answer| {
         ctx.at(answer.row, answer.key).is_some() && !ctx.around.is_recreated(&ctx.key(answer.key))
     });
     if answers.is_empty() {
-        return Found::default();
+        return Cases::default();
     }
     let times = times(ctx, &answers);
     let known = times.iter().filter_map(|(at, ts)| Some((*at, (*ts)?)));
     let records = by_name(known.map(|((key, offset), ts)| (key, [offset, ts], (offset, ts))));
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for answer in answers {
         let wrong = passed(ctx, &records, &answer)
             .or_else(|| Some((other(ctx, &times, &answer)?, None)))
             .or_else(|| beyond(ctx, &answer));
         if let Some((evidence, excuse)) = wrong {
             let at = ctx.at(answer.row, answer.key);
-            tally.add(excuse, 0, at, (answer, evidence));
+            tally.add(
+                Case::new(at, &[proof(ctx, &answer, evidence).unwrap_or(answer.row), answer.row])
+                    .until(None)
+                    .excuse(excuse),
+                (answer, evidence),
+            );
         }
     }
-    Found::of(tally, |(answer, evidence)| example(ctx, &answer, evidence))
+    tally.told(move |(answer, evidence)| example(ctx, &answer, evidence))
+}
+
+/// The row that contradicts the answer.
+fn proof(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Option<usize> {
+    let table = ctx.index.key(answer.key);
+    match evidence {
+        Evidence::Record(at, _) => table.first_read(table.slot_at_offset(at)?),
+        Evidence::Deleted(row) | Evidence::Unsent(row) => Some(row),
+        Evidence::End(_, row) => row,
+    }
 }
 
 fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
     let (key, table) = (ctx.key(answer.key), ctx.index.key(answer.key));
     let mut reply = answer.offset.map_or_else(|| "no record".into(), |at| format!("offset {at}"));
     let mut offset = answer.offset;
-    let (but, proof) = match evidence {
+    let but = match evidence {
         Evidence::Record(at, ts) => {
             if let Some(named) = answer.ts.filter(|named| offset == Some(at) && *named != ts) {
                 reply = format!("{reply} with the timestamp {named}");
             }
             offset = Some(at);
-            let read = table.slot_at_offset(at).and_then(|slot| table.first_read(slot));
-            (format!("the record at offset {at} has timestamp {ts}"), read)
+            format!("the record at offset {at} has timestamp {ts}")
         }
-        Evidence::Deleted(row) => (format!("{} had deleted it", ctx.op(row)), Some(row)),
+        Evidence::Deleted(row) => format!("{} had deleted it", ctx.op(row)),
         Evidence::Unsent(row) => {
-            (format!("{}, which wrote there, began only afterwards", ctx.op(row)), Some(row))
+            format!("{}, which wrote there, began only afterwards", ctx.op(row))
         }
         Evidence::End(end, Some(row)) => {
-            (format!("{}, asked afterwards, found the end at offset {end}", ctx.op(row)), Some(row))
+            format!("{}, asked afterwards, found the end at offset {end}", ctx.op(row))
         }
-        Evidence::End(end, None) => {
-            (format!("nothing was ever written from offset {end} on"), None)
-        }
+        Evidence::End(end, None) => format!("nothing was ever written from offset {end} on"),
     };
     let (around, fault) = ctx.fault_around(answer.row);
     let text = format!(
@@ -222,7 +249,8 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
         capital(&ctx.op(answer.row)),
         answer.asked,
     );
-    let mut rows: Vec<usize> = proof.into_iter().chain([answer.row]).collect();
+    let mut rows: Vec<usize> =
+        proof(ctx, answer, evidence).into_iter().chain([answer.row]).collect();
     rows.sort_unstable();
     let mut example = match offset.and_then(|offset| table.slot_at_offset(offset)) {
         Some(slot) => ctx.example(answer.key, slot, offset, rows, text),

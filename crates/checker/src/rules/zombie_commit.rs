@@ -8,13 +8,25 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::expiry::was_removed;
-use crate::facts::tally::Tally;
 use crate::observations::{Accepted, Assignment, Recorder, moves};
 use std::collections::BTreeMap;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &groups::ZOMBIE_COMMIT,
+    detect,
+    premises: &[Premise::Positions, Premise::Logs],
+    clock: Clock::Operations,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
+    definite: None,
+};
 
 /// An assignment, and the highest generation up to it.
 type Given<'a> = (&'a Assignment, Option<i64>);
@@ -41,14 +53,14 @@ fn had_given_up(ctx: &Context<'_>, claim: &Accepted, given: &[Given<'_>]) -> boo
         })
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
     let mut given: BTreeMap<(&str, &str), Vec<Given<'_>>> = BTreeMap::new();
     for assignment in &observed.assignments {
         let all = given.entry((&assignment.group, &assignment.key)).or_default();
         all.push((assignment, all.last().and_then(|before| before.1).max(assignment.generation)));
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for claim in &observed.accepted {
         let (group, key) = &claim.at;
         // Generation -1 is used to commit for a group without members.
@@ -63,10 +75,13 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
             let excuse = had_given_up(ctx, claim, given).then(|| Excuse::unspecified(OWN_EPOCH));
-            tally.add(excuse, 0, ctx.at_named(claim.row, key), (claim, by));
+            tally.add(
+                Case::new(ctx.at_named(claim.row, key), &[by.row, claim.row]).excuse(excuse),
+                (claim, by),
+            );
         }
     }
-    Found::of(tally, |(claim, by)| {
+    tally.told(move |(claim, by)| {
         let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
         let (around, fault) = ctx.fault_around(*row);

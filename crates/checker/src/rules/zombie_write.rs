@@ -7,16 +7,28 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::suspicions::outside::expired;
-use crate::facts::tally::Tally;
 use crate::observations::{Init, writes_count};
 use crate::observations::{Row, least};
 use crate::points::{Points, figure};
 use perjury_history::{F, MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &transactions::ZOMBIE_WRITE,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::Operations,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.observed.inits.is_empty(),
+    definite: None,
+};
 
 /// The takeovers of one transactional id, and their axes.
 type Inits = Points<Init, 4>;
@@ -52,11 +64,11 @@ fn fenced(
     others.min_by_key(|i| i.row).copied()
 }
 
-pub(super) fn run(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     if observed.inits.values().all(|inits| inits.len() < 2) {
-        return Found::default();
+        return Cases::default();
     }
     let point = |init: &Init| {
         let time = ctx.history.time(init.row).unwrap_or(i64::MAX);
@@ -90,12 +102,16 @@ pub(super) fn run(ctx: &Context<'_>) -> Found {
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
     for (i, by) in suspects {
         let read = reads.get(&Row(i)).map(|(id, slot, read)| (*id, *slot, read.0));
+        // What it wrote before the takeover may be read although it was aborted. That is an aborted read, and no commit.
+        let is_committed = |row: usize| by.row < row && ctx.index.must_have_committed(i);
+        let read =
+            read.filter(|(.., row)| by.row < ctx.began(i) || ctx.is_ok(i) || is_committed(*row));
         if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
             let (excuse, at) = (expired(ctx, by, i), ctx.at(i, read.map(|(id, ..)| id)));
-            tally.add(excuse, 0, at, (i, by, read));
+            tally.add(Case::new(at, &[by.row, i]).excuse(excuse), (i, by, read));
         }
     }
-    Found::of(tally, |(i, by, read)| {
+    tally.told(move |(i, by, read)| {
         let (around, fault) = ctx.fault_around(i);
         let effect = match read {
             Some((id, slot, row)) => format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None)),

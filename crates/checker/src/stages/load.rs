@@ -7,7 +7,7 @@ use super::slices::{Reader, Rows, Source, Writer, text_of};
 use super::windows::Gathered;
 use super::{Holding, Joined, Plan, StageError, Summary, Task};
 use crate::facts::survey::Survey;
-use crate::observations::{self, Message, Window};
+use crate::observations::{self, Window};
 use crate::options::Options;
 use perjury_history::{History, HistoryBuilder};
 use perjury_linear::Budget;
@@ -59,9 +59,7 @@ impl Plan {
         budget: &mut dyn Budget,
     ) -> Result<Joined, StageError> {
         let cited = summaries.iter().flat_map(|summary| &summary.rows).collect();
-        let Loaded { history, numbers, mut survey, .. } =
-            self.load(self.shards(), slices, cited)?;
-        survey.renumber(&mut |number| numbers.partition_point(|one| (*one as usize) < number));
+        let Loaded { history, numbers, survey, .. } = self.load(self.shards(), slices, cited)?;
         let holding = Holding {
             division: &self.division,
             history: &history,

@@ -2,12 +2,9 @@
 
 use super::project::operation;
 use super::runs::Runs;
-use crate::facts::availability::Backlog;
-use crate::observations::{
-    self, Bearing, ByExtra, Details, Op, Recorder, Recording, Traits, each_key, has_data,
-    writes_count,
-};
+use crate::observations::{self, Bearing, ByExtra, Details, Op, Recording, each_key, has_data};
 use crate::options::Options;
+use crate::rules;
 use perjury_effects::Application;
 use perjury_history::note::{Note, RunNote};
 use perjury_history::printed::Sides;
@@ -28,32 +25,11 @@ const DETAILS_BYTES: u64 = 130;
 const FIRST_CLIENTS_MAX: usize = 128;
 const LASTING_CLIENTS_MAX: usize = 4096;
 
-/// What a client does, as far as that decides which shards get its operations.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
-pub(super) struct Conduct {
-    pub(super) bearing: Bearing,
-    /// Whether an operation did not end well.
-    pub(super) has_failed: bool,
-}
-
-impl Conduct {
-    pub(super) fn of(traits: Traits, kind: Kind) -> Self {
-        Conduct { bearing: traits.bearing, has_failed: kind != Kind::Ok }
-    }
-
-    pub(super) fn and(self, other: Conduct) -> Self {
-        Conduct {
-            bearing: self.bearing.max(other.bearing),
-            has_failed: self.has_failed || other.has_failed,
-        }
-    }
-}
-
 /// A client that other pieces may have too.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Client {
     pub(super) process: u32,
-    pub(super) conduct: Conduct,
+    pub(super) bearing: Bearing,
     /// What it sends to, polls or assigns.
     pub(super) keys: BTreeSet<Scalar>,
     /// The memory for its operations, except plain sends.
@@ -66,7 +42,6 @@ pub(super) struct Partition {
     pub(super) key: Scalar,
     /// The memory for its records and its plain sends.
     pub(super) bytes: u64,
-    pub(super) backlog: Backlog,
     /// The lowest and the highest offset that a send was told.
     pub(super) offsets: Option<(i64, i64)>,
 }
@@ -85,7 +60,6 @@ pub struct Outline {
     pub(super) notes: Vec<Event>,
     /// In the order of their first appearance.
     pub(super) partitions: Vec<Partition>,
-    pub(super) backlog: Backlog,
     pub(super) details: Details,
     pub(super) bearing: Bearing,
     /// Each process, and whether its last operation has an unknown outcome.
@@ -112,13 +86,12 @@ impl Outline {
             ..Outline::default()
         };
         let header = &piece.header;
-        let is_other = Application::of(header).is_some()
-            || Sides::of(header).is_some()
-            || history.recorder == Recorder::Printed;
+        let is_other = Application::of(header).is_some() || Sides::of(header).is_some();
         // Such a note could not be read back as an event.
         let has_misnamed_note = piece.other_rows().any(|row| history.op(row).is_ordinary());
         let obstacles = [
             (is_other, "it is no recording of Kafka's clients"),
+            (rules::need_whole(&history), "some of its rules have to see all of it"),
             (header.shard.is_some() || history.is_shrunk(), super::plan::INCOMPLETE),
             (!piece.is_timed(), UNTIMED),
             (has_misnamed_note, "a fault in it is named like an operation of clients"),
@@ -185,20 +158,20 @@ impl Outline {
         let each_extra =
             (history.extras_weight() / history.rows_with_extra().count().max(1)) as u64;
         for row in history.last_rows(|_| true) {
-            let conduct = Conduct::of(traits.of_operation(history, row), history.kind(row));
+            let bearing = traits.of_operation(history, row).bearing;
             let rows = || operation(history, row);
             let mut bytes = OPERATION_BYTES
                 + each_extra * rows().filter_map(|row| history.extra_id(row)).count() as u64;
-            if conduct.bearing == Bearing::Records {
+            if bearing == Bearing::Records {
                 let each =
                     std::mem::take(&mut bytes).div_ceil(history.mops(row).len().max(1) as u64);
                 each_key(history, row, |key| tallies[key.index()].bytes += each);
             }
-            self.bearing = self.bearing.max(conduct.bearing);
+            self.bearing = self.bearing.max(bearing);
             self.bytes += bytes;
             let Some(&place) = places.get(&history.process(row)) else { continue };
             let client = &mut self.clients[place];
-            (client.conduct, client.bytes) = (client.conduct.and(conduct), client.bytes + bytes);
+            (client.bearing, client.bytes) = (client.bearing.max(bearing), client.bytes + bytes);
 
             for row in rows() {
                 each_key(history, row, |key| _ = used[place].insert(key));
@@ -227,10 +200,6 @@ impl Outline {
                 }
                 (tally.bytes, tally.sent) =
                     (tally.bytes + SEND_BYTES / 2, tally.sent + u64::from(done));
-                if writes_count(history.f(row)) && observations::is_client(history, row) {
-                    tally.backlog.note(row, history.kind(row));
-                    self.backlog.note(row, history.kind(row));
-                }
             }
         }
         history.all_polled().for_each(|group| all[group.key.index()].bytes += GROUP_BYTES);
@@ -252,18 +221,12 @@ struct Tally {
     /// A record takes memory once, however often it is polled.
     sent: u64,
     has_details: bool,
-    backlog: Backlog,
     offsets: Option<(i64, i64)>,
 }
 
 impl Tally {
     fn partition(self, key: &Scalar) -> Partition {
         let each = RECORD_BYTES + DETAILS_BYTES * u64::from(self.has_details);
-        Partition {
-            key: key.clone(),
-            bytes: self.bytes + each * self.sent,
-            backlog: self.backlog,
-            offsets: self.offsets,
-        }
+        Partition { key: key.clone(), bytes: self.bytes + each * self.sent, offsets: self.offsets }
     }
 }

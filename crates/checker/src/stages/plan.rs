@@ -1,11 +1,11 @@
 //! From the outlines of all pieces to the plan: whether a history can be divided, and which shard gets what.
 
 use super::Undivided;
-use super::outline::{Client, Conduct, MALFORMED, Outline, UNTIMED};
+use super::outline::{Client, MALFORMED, Outline, UNTIMED};
 use super::zoning::Zoning;
+use crate::facts::executions;
 use crate::facts::locality::suits_windows;
 use crate::facts::promises::Promises;
-use crate::judgement::refute;
 use crate::observations::{self, Bearing, Details, Division, FaultTimeline, Windows, hull};
 use crate::options::{Model, Options};
 use indexmap::IndexSet;
@@ -49,8 +49,8 @@ pub struct Plan {
     bearing: Bearing,
     /// The shards of each client that spans pieces.
     pub(super) lasting: BTreeMap<u32, Reach>,
-    /// The pieces by their first rows.
-    pub(super) pieces: BTreeMap<usize, Piece<String>>,
+    /// How many events each piece has, by its first row.
+    pub(super) pieces: BTreeMap<usize, usize>,
     notes: Vec<Event>,
     end: Option<i64>,
     /// The budgets of the options that decide which rows matter.
@@ -58,14 +58,6 @@ pub struct Plan {
     pub(super) delivery_ms: Option<u64>,
     #[serde(skip)]
     tables: OnceLock<(FxHashMap<Scalar, u32>, FaultTimeline)>,
-}
-
-/// What the plan knows of a piece.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Piece<Key: Ord> {
-    pub(super) events: usize,
-    /// How many sends are open where it begins: all, and those to each topic-partition that a fault aims at.
-    pub(super) open: (u64, BTreeMap<Key, u64>),
 }
 
 /// Where the operations of a client go.
@@ -110,14 +102,10 @@ impl Plan {
     }
 
     /// Where the operations of a client go that behaves like this, and uses the topic-partitions with these ids.
-    pub(super) fn reach(&self, conduct: Conduct, ids: &Range<u32>) -> Reach {
+    pub(super) fn reach(&self, bearing: Bearing, ids: &Range<u32>) -> Reach {
         // Any consumer may be a member of a group, and whatever it does keeps the group alive.
-        let has_sends = self.bearing == Bearing::Others && conduct.bearing > Bearing::Records;
-        // The specification takes such a consumer to be anywhere, in every topic-partition.
-        let is_adrift = conduct.has_failed
-            && conduct.bearing > Bearing::Records
-            && refute::is_small(self.division.events, self.keys.len());
-        let is_everywhere = has_sends || is_adrift || conduct.bearing >= Bearing::Anything;
+        let has_sends = self.bearing == Bearing::Others && bearing > Bearing::Records;
+        let is_everywhere = has_sends || bearing >= Bearing::Anything;
         Reach {
             shards: if is_everywhere { 0..self.groups() + 1 } else { self.owners(ids) },
             has_sends,
@@ -128,7 +116,7 @@ impl Plan {
 /// What is known of a client that later pieces may have.
 #[derive(Debug, Default)]
 struct Known {
-    conduct: Conduct,
+    bearing: Bearing,
     ids: Range<u32>,
     /// What it assigned before anybody used it.
     unused: BTreeSet<Scalar>,
@@ -163,11 +151,10 @@ pub struct Planner {
     details: Details,
     bearing: Bearing,
     keys: IndexSet<Scalar>,
-    /// For each key, its memory and its open sends.
-    partitions: Vec<(u64, u64)>,
+    /// For each key, its memory.
+    partitions: Vec<u64>,
     zonings: Vec<Zoning>,
-    open_sends: u64,
-    pieces: BTreeMap<usize, Piece<usize>>,
+    pieces: BTreeMap<usize, usize>,
     /// The ids of the keys of each piece, and the memory for its operations.
     passing: Vec<(Range<u32>, u64)>,
     seen: Processes,
@@ -213,25 +200,21 @@ impl Planner {
         self.part = part.unwrap_or_default();
         let Some((from, to)) = outline.times else { return Ok(()) };
         require(self.end.replace(to) <= Some(from), UNTIMED)?;
-        let (mut ids, mut open) = (0..0, BTreeMap::new());
+        let mut ids = 0..0;
         let all = outline.partitions.iter().map(|partition| partition.bytes).sum();
         for partition in std::mem::take(&mut outline.partitions) {
             let (id, _) = self.keys.insert_full(partition.key);
-            self.partitions.resize(self.keys.len(), (0, 0));
+            self.partitions.resize(self.keys.len(), 0);
             self.zonings.resize_with(self.keys.len(), Zoning::default);
             self.zonings[id].add(
                 partition.offsets,
                 (partition.bytes, all),
                 self.events + outline.events,
             );
-            let (bytes, sends) = self.partitions[id];
-            self.partitions[id] = (bytes + partition.bytes, partition.backlog.after(sends));
-            open.extend((sends > 0).then_some((id, sends)));
+            self.partitions[id] += partition.bytes;
             ids = hull(&ids, &only(id));
         }
-        self.pieces
-            .insert(self.events, Piece { events: outline.events, open: (self.open_sends, open) });
-        self.open_sends = outline.backlog.after(self.open_sends);
+        self.pieces.insert(self.events, outline.events);
         self.events += outline.events;
         self.notes.append(&mut outline.notes);
         (self.details, self.bearing) =
@@ -263,9 +246,9 @@ impl Planner {
                 client.is_none() || (spans_pieces && !self.clients.contains_key(&process));
             let (known, client) =
                 (self.clients.entry(process).or_default(), client.unwrap_or_default());
-            known.conduct = known.conduct.and(client.conduct);
+            known.bearing = known.bearing.max(client.bearing);
             if is_unlisted {
-                known.conduct.bearing = known.conduct.bearing.max(Bearing::Anything);
+                known.bearing = known.bearing.max(Bearing::Anything);
             }
             (known.bytes, known.spans_pieces) = (known.bytes + client.bytes, spans_pieces);
             for key in client.keys {
@@ -310,7 +293,7 @@ impl Planner {
             keys: self.keys.iter().cloned().collect(),
             bearing: self.bearing,
             lasting: BTreeMap::new(),
-            pieces: BTreeMap::new(),
+            pieces: self.pieces.clone(),
             notes: self.notes.clone(),
             end: self.end,
             torn: self.torn,
@@ -326,19 +309,12 @@ impl Planner {
         let lasting = self.clients.iter().filter(|(_, known)| known.spans_pieces);
         plan.lasting =
             lasting.map(|(process, known)| (*process, self.reach(&plan, known))).collect();
-        let aimed: BTreeSet<String> =
-            plan.tables().1.faults.iter().filter_map(|fault| fault.key.clone()).collect();
-        for (first, Piece { events, open: (all, by_key) }) in &self.pieces {
-            let named = by_key.iter().map(|(id, sends)| (self.keys[*id].to_string(), *sends));
-            let open = (*all, named.filter(|(name, _)| aimed.contains(name)).collect());
-            plan.pieces.insert(*first, Piece { events: *events, open });
-        }
         Ok(plan)
     }
 
     fn reach(&self, plan: &Plan, known: &Known) -> Reach {
         let later = known.unused.iter().filter_map(|key| self.keys.get_index_of(key));
-        plan.reach(known.conduct, &later.fold(known.ids.clone(), |ids, id| hull(&ids, &only(id))))
+        plan.reach(known.bearing, &later.fold(known.ids.clone(), |ids, id| hull(&ids, &only(id))))
     }
 
     /// Divides the history into ever more shards, until each is small enough.
@@ -389,18 +365,18 @@ impl Planner {
         around.end = self.end;
         let promises = Promises::new(&history, &around, options).strongest();
         self.bearing <= Bearing::Client
-            && !refute::is_small(self.events, self.keys.len())
+            && !executions::searches_plain_run(self.events, options)
             && suits_windows(&history, &around, &promises, options)
     }
 
     /// Gives each shard a range of ids, so that topic-partitions that are used at the same time stay together. Returns about how much
     /// memory each shard takes.
     fn divide(&self, plan: &mut Plan, count: u64) -> Vec<u64> {
-        let total: u64 = self.partitions.iter().map(|(bytes, _)| bytes).sum();
+        let total: u64 = self.partitions.iter().sum();
         let (mut loads, mut before, mut last) = (Vec::<u64>::new(), 0, None);
         let Division { groups: shards, owners, .. } = &mut plan.division;
         (*shards, *owners) = (0, Vec::new());
-        for (bytes, _) in &self.partitions {
+        for bytes in &self.partitions {
             let place = u128::from(before + bytes / 2) * u128::from(count) / u128::from(total);
             if last.replace(place) != Some(place) {
                 loads.push(KEY_BYTES * self.keys.len() as u64);
@@ -411,14 +387,13 @@ impl Planner {
             before += bytes;
         }
         plan.division.shards = plan.division.groups;
-        let consumer = Conduct { bearing: Bearing::Client, has_failed: false };
+        let consumer = Bearing::Client;
         let mut used = vec![0; loads.len()];
         for (ids, bytes) in &self.passing {
             let Range { start, end } = plan.reach(consumer, ids).shards;
             used.iter_mut().take(end as usize).skip(start as usize).for_each(|used| *used += bytes);
         }
-        let everywhere =
-            self.clients.values().filter(|known| known.conduct.bearing >= Bearing::Anything);
+        let everywhere = self.clients.values().filter(|known| known.bearing >= Bearing::Anything);
         let everywhere: u64 = everywhere.map(|known| known.bytes).sum();
         let all: u64 = self.passing.iter().map(|(_, bytes)| bytes).sum();
         loads.into_iter().zip(used).map(|(own, used)| own + all.min(used + everywhere)).collect()

@@ -12,7 +12,6 @@
 //!
 //! Here a shard is a whole group of topic-partitions. `windows.rs` divides it further if it has windows.
 
-use super::outline::Conduct;
 use super::plan::Reach;
 use super::runs::Runs;
 use super::slices::{Source, Writer, text_of};
@@ -21,8 +20,7 @@ use super::{Plan, StageError};
 use crate::facts::counts;
 use crate::facts::survey::Survey;
 use crate::observations::{
-    self, Bearing, ByExtra, Field, Message, Op, Recording, each_key, has_data, hull, is_client,
-    topic,
+    self, Bearing, ByExtra, Field, Op, Recording, each_key, has_data, hull, is_client, topic,
 };
 use crate::options::Options;
 use crate::rules::{delivery_limit, stuck_limit};
@@ -50,7 +48,7 @@ struct Route {
 /// What one client has done so far.
 #[derive(Default)]
 struct Client {
-    conduct: Conduct,
+    bearing: Bearing,
     /// The ids of all its keys.
     ids: Range<u32>,
     /// The position of its last stint, and the last row of its last operation.
@@ -90,7 +88,7 @@ impl Clients {
         &mut self,
         history: &Recording<'_>,
         row: usize,
-        own: Conduct,
+        own: Bearing,
         ids: &Range<u32>,
     ) -> (&mut Client, [u32; 2]) {
         let process = history.process(row);
@@ -98,13 +96,13 @@ impl Clients {
             self.stints.push((process, None));
             Client { stint: self.stints.len() - 1, ..Client::default() }
         });
-        let Client { conduct, ids: ever, stint, .. } = client;
+        let Client { bearing, ids: ever, stint, .. } = client;
         let before = *stint;
         if history.begins_stint(row) {
             *stint = self.stints.len();
             self.stints.push((process, Some(0..0)));
         }
-        (*conduct, *ever) = (conduct.and(own), hull(ever, ids));
+        (*bearing, *ever) = (own.max(*bearing), hull(ever, ids));
         self.stints[*stint].1.iter_mut().for_each(|used| *used = hull(used, ids));
         let stints = [*stint, before].map(|at| u32::try_from(at).unwrap_or(u32::MAX));
         (client, stints)
@@ -112,13 +110,13 @@ impl Clients {
 
     fn reaches(self, plan: &Plan) -> Vec<Reach> {
         let reach = |(at, (process, ids)): (usize, (Option<Process>, Option<Range<u32>>))| {
-            let Client { conduct, ids: ever, stint: last, .. } = &self.all[&process];
+            let Client { bearing, ids: ever, stint: last, .. } = &self.all[&process];
             let lasting = if let Some(Process::Client(process)) = process {
                 plan.lasting.get(&process)
             } else {
                 None
             };
-            let all = lasting.cloned().unwrap_or_else(|| plan.reach(*conduct, ever));
+            let all = lasting.cloned().unwrap_or_else(|| plan.reach(*bearing, ever));
             // Only a client that matters everywhere goes to the join.
             let own = ids.filter(|_| at != *last && !all.shards.contains(&plan.groups()));
             own.map_or(all, |ids| Reach { shards: plan.owners(&ids), has_sends: false })
@@ -148,8 +146,7 @@ impl Plan {
 
     fn deal(&self, piece: &History, keep: &mut dyn FnMut(u32, Vec<u8>)) -> Option<()> {
         let first = usize::try_from(piece.first()).ok()?;
-        let (all, by_key) =
-            &self.pieces.get(&first).filter(|known| known.events == piece.len())?.open;
+        self.pieces.get(&first).filter(|events| **events == piece.len())?;
         let ((ids, around), (history, _)) =
             (self.tables(), &observations::read(piece, &Options::default()));
         let keys = (0..).take(piece.keys_len()).map(|id| ids.get(piece.key(KeyId(id))));
@@ -158,16 +155,9 @@ impl Plan {
             .collect::<Option<_>>()?;
         let from = Source { history, keys: &keys, runs: &Runs::default() };
         let (mut routes, reaches) = self.routes(&from);
-        let mut survey = Survey::of(history, around, |key| {
-            key.map_or(*all, |key| by_key.get(key).copied().unwrap_or(0))
-        });
-        survey.sends.thin(history, around);
-        let mut for_join =
+        let survey = Survey::of(history, around);
+        let for_join =
             |row: usize| operation(piece, row).for_each(|row| routes[row].is_for_join = true);
-        survey.renumber(&mut |row| {
-            for_join(row);
-            first + row
-        });
         let points =
             counts::points(self.division.events).filter_map(|number| number.checked_sub(first));
         points.filter(|row| *row < piece.len()).for_each(for_join);
@@ -292,7 +282,7 @@ impl Plan {
                 });
                 assigned.at(history, row).into_iter().for_each(|named| ids = hull(&ids, named));
             }
-            let (client, stints) = clients.follow(history, row, Conduct::of(own, kind), &ids);
+            let (client, stints) = clients.follow(history, row, own.bearing, &ids);
             let Some(invoked) = history.pair(row) else { continue };
             let has_records = history
                 .mops(row)

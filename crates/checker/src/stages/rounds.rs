@@ -1,17 +1,16 @@
 //! The second and the third stage, on rows that are in memory: a shard answers its task, and the join makes a report or new tasks.
 
 use super::{Joined, StageError};
-use crate::catalogue::Rules;
+use crate::causes;
 use crate::check;
 use crate::cold::Order;
 use crate::facts::questions::Answerable;
 use crate::facts::survey::Survey;
-use crate::facts::{Context, counts, dependencies, locality, overall, suspicions};
-use crate::judgement::{answer, clocks, confidence, confirm, coverage, open, refute};
+use crate::facts::{Context, counts, dependencies, locality, outages, overall, suspicions};
+use crate::judgement::{answer, confidence, coverage, judge, open};
 use crate::observations::{Asked, Division, Fact, Reply, Share, Window, give_up, locked};
 use crate::options::Options;
 use crate::par::attempt;
-use crate::{causes, rules};
 use perjury_history::History;
 use perjury_linear::Budget;
 use serde::{Deserialize, Serialize};
@@ -20,14 +19,13 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Mutex;
 
 /// The questions that nearly every join asks, in its order. A shard answers them unasked, so that most histories take one round.
-const USUAL: [&dyn Answerable; 14] = [
+const USUAL: [&dyn Answerable; 13] = [
     &overall::ODD_VALUES,
     &dependencies::ORDER,
-    &rules::FOUND,
+    &judge::FINDINGS,
+    &outages::OUTAGES,
     &coverage::SUPERSEDED,
     &coverage::BEFORE_STARTS,
-    &clocks::EARLY_SENDS,
-    &confirm::SIZES,
     &counts::VALUES,
     &coverage::UNREAD,
     &open::RESTS_ON_OPAQUE,
@@ -38,14 +36,11 @@ const USUAL: [&dyn Answerable; 14] = [
 ];
 
 /// All other questions.
-const FURTHER: [&dyn Answerable; 7] = [
+const FURTHER: [&dyn Answerable; 4] = [
     &dependencies::TRIM,
     &dependencies::EXCERPT,
     &dependencies::EVIDENCE,
     &suspicions::edges::DOUBTS,
-    &confirm::OPINIONS,
-    &confirm::LEGAL,
-    &refute::REFUTED,
 ];
 
 /// No chain of questions and facts is nearly as long.
@@ -100,9 +95,8 @@ impl Task {
         letters.flat_map(|letter| &letter.cited).copied()
     }
 
-    fn answer(&self, ctx: &Context<'_>, has_all_rules: bool) -> Vec<(Asked, Reply)> {
+    fn answer(&self, ctx: &Context<'_>) -> Vec<(Asked, Reply)> {
         let usual = USUAL.iter().filter(|_| !self.adds).map(|one| ctx.asked(one.name(), ()));
-        let further = self.questions.iter().filter(|asked| asked.has_all_rules == has_all_rules);
         let reply = |asked: &Asked| {
             let mut all = USUAL.iter().chain(&FURTHER).chain(&causes::QUESTIONS);
             let question = all.find(|one| one.name() == asked.name);
@@ -111,7 +105,7 @@ impl Task {
                 .reply(ctx, &asked.about)
         };
         usual
-            .chain(further.cloned())
+            .chain(self.questions.iter().cloned())
             .map(|asked| (asked.clone(), attempt(|| reply(&asked))))
             .collect()
     }
@@ -154,25 +148,14 @@ impl<'a> Holding<'a> {
     /// Checks the topic-partitions of a shard.
     pub(crate) fn examine(self, task: &Task, options: &Options) -> Summary {
         let share = self.share(task.shard, task.heard.iter().collect());
-        let with_all_rules = Options { rules: Rules::default(), ..options.clone() };
-        let (mut replies, mut is_own_enough) = (Vec::new(), true);
+        let mut replies = Vec::new();
         let answered = attempt(|| {
             check::with_facts(self.history, &share, options, |ctx| {
-                let has_all_rules = ctx.options.rules == Rules::default();
-                is_own_enough = has_all_rules
-                    || ctx.history.is_shrunk()
-                    || !refute::is_small(self.division.events, self.history.keys_len());
                 if !task.adds {
                     locality::verify(ctx);
                 }
-                replies = task.answer(ctx, has_all_rules);
+                replies = task.answer(ctx);
             });
-            // The specification accuses only of what no rule finds, even one that the options leave out.
-            if !is_own_enough {
-                check::with_facts(self.history, &share, &with_all_rules, |ctx| {
-                    replies.extend(task.answer(ctx, true))
-                });
-            }
         });
         if let Err(panic) = answered {
             // A later round would answer without having verified the window.
@@ -229,7 +212,8 @@ impl<'a> Holding<'a> {
             Vec::from_iter(BTreeSet::from_iter(facts))
         };
         let share = Share { replies, ..self.share(shards, heard(shards)) };
-        let mut report = check::join(self.history, (&share, survey), options, budget);
+        let mut report =
+            check::join(self.history, check::Join { share: &share, survey }, options, budget);
         let round = in_order.last().map_or(0, |summary| summary.round) + 1;
         let task = |(shard, (told, rested_on)): (u32, &&(BTreeSet<Fact>, u64))| {
             let (heard, pending) = (heard(shard), locked(&share.pending));

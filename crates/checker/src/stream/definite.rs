@@ -10,66 +10,26 @@ use crate::names;
 use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
 use crate::report::{Example, Judgement};
+use crate::rules::Definite::{
+    self, AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
+};
+use crate::rules::RULES;
 use perjury_history::{
     Acks, Claim, ClaimSource, Claims, Configuration, Header, HistoryBuilder, Process, Scalar,
     SubVia,
 };
 use std::collections::BTreeMap;
 
-/// What must hold for a violation on a window to be one of the whole history.
-#[derive(Debug, Clone, Copy)]
-enum Needs {
-    /// Nobody denies this claim, and the window has not lost it.
-    Keeps(Claim),
-    /// The same, and the history has it.
-    Has(Claim),
-    /// The same, and it is stated: one that only follows from the format gives way to a later row.
-    States(Claim),
-    /// The window has every send from its invocation on.
-    AllSends,
-    /// No record with the same value is older than the window.
-    OwnValue,
-    /// Producers are idempotent and their records durable, so no copy of a record turns up.
-    OneCopy,
-    /// Brokers remember a producer for as long as it may be sending.
-    KnownProducers,
-    /// Nothing can turn out to have removed a record.
-    NothingRemoved,
-    /// No group can turn out to have moved a consumer.
-    NoGroups,
+/// The anomalies that can be definite, and what that takes.
+fn definite() -> impl Iterator<Item = (&'static str, &'static [Definite])> {
+    RULES.iter().filter_map(|rule| Some((rule.entry.name, rule.definite?)))
 }
-
-use Needs::{
-    AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
-};
-
-const PROMISES: Needs = Keeps(Claim::AllFaults);
-const CONSUMERS: Needs = Keeps(Claim::AllSeeks);
-const CLOCK: Needs = States(Claim::OneClock);
-
-/// The anomalies that can be definite.
-const DEFINITE: [(&str, &[Needs]); 14] = [
-    ("inconsistent-offsets", &[PROMISES]),
-    ("duplicate", &[PROMISES, Has(Claim::AllProducers), OwnValue, KnownProducers]),
-    ("wrong-acknowledged-offset", &[PROMISES, OwnValue, OneCopy, KnownProducers]),
-    ("G1a", &[PROMISES, CONSUMERS, OwnValue]),
-    ("precommitted-read", &[PROMISES, CONSUMERS, OwnValue]),
-    ("corrupt-record", &[OwnValue]),
-    ("phantom-read", &[States(Claim::AllProducers), CLOCK, AllSends]),
-    ("realtime-order", &[PROMISES, CLOCK, OwnValue]),
-    ("nonmonotonic-send", &[PROMISES, OwnValue]),
-    ("int-nonmonotonic-send", &[PROMISES, OwnValue, OneCopy]),
-    ("int-poll-skip", &[PROMISES, CONSUMERS, NothingRemoved]),
-    ("int-nonmonotonic-poll", &[PROMISES]),
-    ("poll-skip", &[PROMISES, CONSUMERS, NothingRemoved, NoGroups]),
-    ("nonmonotonic-poll", &[PROMISES, CONSUMERS, NoGroups]),
-];
 
 /// The options with which windows of this history are checked.
 pub(super) fn options(header: &Header, asked: &Options) -> Options {
     /// More than a window has: every case is counted.
     const CASES_MAX: usize = 1 << 24;
-    let rules = asked.rules.among(|name| DEFINITE.iter().any(|(definite, _)| *definite == name));
+    let rules = asked.rules.among(|name| definite().any(|(definite, _)| definite == name));
     let model = Some(Model::Kafka);
     let mut options =
         Options { model, rules, examples_max: CASES_MAX, threads: 1, ..asked.clone() };
@@ -98,7 +58,7 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
     let report = check_rules(history, &options);
     let grounds = Grounds { window, options: &options, claims, config: &report.contract.config };
     let mut all = Vec::new();
-    for (anomaly, needs) in DEFINITE {
+    for (anomaly, needs) in definite() {
         let found = report.anomalies.get(anomaly).filter(|found| found.violations > 0);
         let Some(found) = found.filter(|_| needs.iter().all(|need| grounds.meet(*need))) else {
             continue;
@@ -137,7 +97,7 @@ struct Grounds<'a> {
 }
 
 impl Grounds<'_> {
-    fn meet(&self, need: Needs) -> bool {
+    fn meet(&self, need: Definite) -> bool {
         let (history, config) = (self.window.history(), self.config);
         match need {
             Keeps(claim) => {

@@ -3,6 +3,7 @@
 //! `PERJURY_HISTORIES` sets how many; `cargo xtask specification` runs 100,000. A failure names seeds, and
 //! `cargo run -p perjury-spec --example show SEED` prints the legal history of one.
 
+use crate::invariance::{contradiction, traffic};
 use perjury_checker::{Options, Report, Verdict, check};
 use perjury_history::{Acks, ReadOptions, jsonl};
 use perjury_spec::moves::{self, FORMER_LEADER};
@@ -39,6 +40,19 @@ fn legal_histories() -> impl Iterator<Item = (u64, Generated)> {
 fn judge(text: &str) -> Report {
     let history = jsonl::read(text.as_bytes(), "generated", &ReadOptions::default());
     check(&history.expect("a history"), &Options::default())
+}
+
+/// The report on a history inside one of 30,000 events. To save time the suite pads only some of them, and all that only the search convicts.
+/// `PERJURY_PAD_EVERY=1` pads every one.
+fn at_real_size(text: &str, seed: u64) -> Report {
+    let every =
+        std::env::var("PERJURY_PAD_EVERY").map_or(199, |count| count.parse().expect("a number"));
+    let small = judge(text);
+    if !seed.is_multiple_of(every) && !small.anomalies.contains_key("impossible-answer") {
+        return small;
+    }
+    let last = serde_json::from_str(text.lines().last().expect("a row")).expect("JSON");
+    judge(&(text.to_owned() + &traffic(&last, "u-0", 0..15_000)))
 }
 
 /// Wrong verdicts by kind. The first history of each kind is saved.
@@ -93,10 +107,12 @@ fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
     let mut wrong = Wrong::default();
     for (seed, legal) in legal_histories() {
         let text = if seed % 2 == 0 { legal.jsonl_with_claims() } else { legal.jsonl() };
-        let report = judge(&text);
+        let report = at_real_size(&text, seed);
         if report.verdict != Verdict::Valid {
             wrong.add("legal", seed, &text, &report);
-        } else if let Some(name) = impossible_move(&report, &legal.features) {
+        } else if let Some(name) =
+            impossible_move(&report, &legal.features).or(contradiction(&report))
+        {
             wrong.add(name, seed, &text, &report);
         }
     }
@@ -104,14 +120,11 @@ fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
 }
 
 #[test]
-fn a_loss_in_the_ledger_that_the_specification_explains_leaves_a_history_valid() {
-    for seed in [16_026, 24_095, 30_242] {
-        assert_eq!(judge(&generate(seed).jsonl()).verdict, Verdict::Valid, "seed {seed}");
-        assert_eq!(
-            judge(&generate(seed).jsonl_with_claims()).verdict,
-            Verdict::Valid,
-            "seed {seed}"
-        );
+fn what_the_specification_explains_is_no_loss_in_the_ledger() {
+    for legal in [16_026, 24_095, 30_242].map(generate) {
+        for report in [judge(&legal.jsonl()), judge(&legal.jsonl_with_claims())] {
+            assert_eq!((report.verdict, contradiction(&report)), (Verdict::Valid, None));
+        }
     }
 }
 
@@ -149,7 +162,7 @@ fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_alw
     for (seed, plant) in seeds().zip(Plant::ALL.into_iter().cycle()) {
         let Some(broken) = generate(seed).plant(plant, seed) else { continue };
         let text = broken.jsonl_with_claims();
-        let (what, report) = (format!("{plant:?}"), judge(&text));
+        let (what, report) = (format!("{plant:?}"), at_real_size(&text, seed));
         match (decide(&broken.trace, 100_000), report.verdict) {
             (Decision::Illegal(_), Verdict::Invalid) => illegal += 1,
             (Decision::Illegal(_), _) => missed.add(&what, seed, &text, &report),

@@ -16,7 +16,7 @@ fn histories() -> impl Iterator<Item = (u64, Vec<Value>)> {
     })
 }
 
-fn read(rows: &[Value]) -> History {
+pub(crate) fn read(rows: &[Value]) -> History {
     let line = |(at, row): (usize, &Value)| {
         let mut row = row.clone();
         if let Some(index) = at.checked_sub(1) {

@@ -262,7 +262,7 @@ fn a_duplicate_is_a_present_record_with_a_second_copy_at_the_end() {
     assert_eq!(fates(&once).duplicated, 0);
 
     let broken = Run::new().send(&twice[1..]).finally(&twice).report();
-    assert_eq!(broken.findings[0].explains, ["int-nonmonotonic-poll"]);
+    assert_eq!(Vec::from_iter(broken.anomalies.keys()), ["duplicate"]);
 }
 
 #[test]
@@ -366,7 +366,7 @@ fn of_two_sends_of_one_value_at_one_offset_the_weak_one_is_lost_and_was_not_read
 }
 
 #[test]
-fn no_history_is_valid_beside_a_loss_that_nothing_allows() {
+fn a_record_that_the_final_read_sought_past_is_undetermined() {
     let all = [(0, 1), (1, 2), (2, 3)];
     let poll = |run: Run, at: usize| {
         run.op(5, "poll", (json!([["poll"]]), json!([["poll", {"t-0": [all[at]]}]])), &Value::Null)
@@ -379,8 +379,9 @@ fn no_history_is_valid_beside_a_loss_that_nothing_allows() {
     let end =
         json!({"phase": "end", "completed": true, "targets": {"t-0": 3}, "reached": {"t-0": 3}});
     let report = run.mark(end).report();
+    assert_eq!(states(&report), [2, 0, 0, 1]);
     assert_eq!(
         (report.verdict, report.reasons),
-        (Verdict::Unknown, vec!["loss-unexplained".into()])
+        (Verdict::Unknown, vec!["final-read-incomplete".into()])
     );
 }

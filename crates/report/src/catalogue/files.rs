@@ -150,17 +150,6 @@ pub const REDELIVERY_AFTER_ACKNOWLEDGEMENT: Entry = Entry {
     source: "KIP-932; KafkaShareConsumer.",
 };
 
-/// Those that only dumps and printed logs can show.
-pub const OF_PRINTED: [&Entry; 7] = [
-    &DIVERGED_REPLICAS,
-    &NONMONOTONIC_LOG,
-    &DUPLICATE_SEQUENCE,
-    &CONTROL_RECORD_READ,
-    &SKIPPED_RECORD,
-    &NONMONOTONIC_SHARE_POLL,
-    &REDELIVERY_AFTER_ACKNOWLEDGEMENT,
-];
-
 const DELIVERY: &str = "Kafka's documentation, Message Delivery Semantics.";
 
 /// An id that was sent and not received.

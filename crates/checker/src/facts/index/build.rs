@@ -16,7 +16,9 @@ fn own(history: &Recording<'_>) -> Vec<bool> {
 }
 
 pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
-    par::by_key(&own(history), par::over_all_rows(history, threads), |mine| fill(history, mine))
+    par::by_key(&own(history), par::over_all_rows(history, threads), |mine| {
+        fill(history, mine, mine.ids().map(|_| KeyIndex::default()).collect())
+    })
 }
 
 pub(super) fn complete<'h>(
@@ -38,8 +40,11 @@ pub(super) fn complete<'h>(
 }
 
 /// Fills the tables of the keys of one thread.
-fn fill(history: &Recording<'_>, mine: &par::Keys) -> Vec<KeyIndex> {
-    let mut keys: Vec<KeyIndex> = mine.ids().map(|_| KeyIndex::default()).collect();
+pub(super) fn fill(
+    history: &Recording<'_>,
+    mine: &par::Keys,
+    mut keys: Vec<KeyIndex>,
+) -> Vec<KeyIndex> {
     // How far ok operations have read each stretch of a log. Reading those records again changes nothing.
     let mut known = vec![0; history.stretches_len()];
     for i in history.last_rows(has_data) {
@@ -133,16 +138,16 @@ fn prove(
         for mop in history.mops(row) {
             let MopRef::Send { key: id, value, offset, .. } = mop else { continue };
             let key = &keys[id.index()];
-            let Some(slot) = key.slot_of(value) else { continue };
+            let Some(slot) = key.slot_of_record(offset, value) else { continue };
             let Some(read) = key.first_read(slot) else { continue };
             // Where logs may be truncated, another send may have taken the offset.
             let is_own = |offset: &i64| {
-                promises.durable(promises.acks(history, row))
+                promises.lasts(history, row)
                     && (!key.was_sent_again(slot) || key.senders_at(slot, *offset).len() == 1)
             };
             if is_shared(key, slot) {
                 wanted[id.index()].extend(offset.filter(is_own).map(|at| ((slot, Some(at)), row)));
-            } else if shows_uncommitted && may_abort {
+            } else if (shows_uncommitted && may_abort) || key.older.is_some() {
                 wanted[id.index()].insert((slot, None), row);
             } else {
                 proofs.push((row, read));
@@ -161,7 +166,9 @@ fn prove(
             if wanted.is_empty() {
                 continue;
             }
-            for (offset, value) in group.iter() {
+            for (offset, value) in
+                group.iter().filter(|(offset, _)| offset.is_none_or(|at| !key.is_older(at)))
+            {
                 let Some(slot) = key.slot_of_record(offset, value) else { continue };
                 let record = (slot, offset.filter(|_| is_shared(key, slot)));
                 proofs.extend(wanted.remove(&record).map(|row| (row, read)));

@@ -56,7 +56,9 @@ impl Polled {
     fn group(&mut self, named: &Named, table: &KeyIndex, group: RecordsRef<'_>, row: usize) {
         let key = group.key;
         for (offset, value) in group.iter() {
-            let (Some(offset), Some(slot)) = (offset, table.slot_of(value)) else { continue };
+            let (Some(offset), Some(slot)) = (offset, table.slot_of_record(offset, value)) else {
+                continue;
+            };
             if self.asked.contains_key(&(key, offset)) {
                 let there = self.there.entry((key, offset)).or_insert(slot);
                 *there = slot.min(*there);
@@ -96,7 +98,9 @@ fn named(history: &Recording<'_>, tables: &[KeyIndex]) -> Named {
                     || repeated[key.index()].binary_search(slot).is_ok()
             };
             let is_sure = |slot: &Slot| table.was_polled(*slot) && !table.was_sent_again(*slot);
-            if let Some(slot) = table.slot_of(value).filter(is_asked).filter(is_sure) {
+            if let Some(slot) =
+                table.slot_of_record(Some(offset), value).filter(is_asked).filter(is_sure)
+            {
                 named.insert((key, slot), (offset, row));
             }
         }

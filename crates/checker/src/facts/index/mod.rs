@@ -3,7 +3,8 @@
 //! # What is in it
 //! For every key (topic-partition), a [`KeyIndex`]:
 //! - **Slots.** Every value that a key was asked to hold, or that was read from it, has a [`Slot`], dense from 0 in
-//!   order of first appearance. All per-value facts are arrays by slot.
+//!   order of first appearance. All per-value facts are arrays by slot. A repeated value has one for each record that its offset
+//!   identifies (see `identity`).
 //! - **The log.** Which values were seen at which offset. An offset that anybody saw is a *place*; places are
 //!   numbered densely in offset order, so that holes (transaction markers, compaction) vanish. That number is the
 //!   *index* of JEPSEN's definitions. Each place has one *picked* value: the only one, or with conflicting values the
@@ -37,6 +38,7 @@
 //! distributed among threads. One thread builds each key in row order, so the tables do not depend on the number of threads.
 
 mod build;
+mod identity;
 mod key;
 mod misnamed;
 mod older;
@@ -48,8 +50,10 @@ mod unplaced;
 
 pub(crate) use build::is_partly_answered;
 pub(crate) use build::kept;
+pub(crate) use identity::identify;
 pub(crate) use key::{KeyIndex, Sign, Slot, Totals};
 pub(crate) use misnamed::{Misnamed, take_out};
+pub(crate) use older::mark_older_than_ends;
 pub(crate) use producers::mark_producers;
 pub(crate) use tombstones::mark_tombstones;
 pub(crate) use unplaced::mark_unplaced;
@@ -167,8 +171,13 @@ impl<'h> Index<'h> {
     /// A record that the operation at row `i` sent and an ok operation read, with the row of the read: the first of the lowest key.
     pub(crate) fn read_of(&self, i: usize) -> Option<(KeyId, Slot, usize)> {
         let mut found = None;
-        self.for_each_write(i, |key, slot, _| {
-            let read = self.key(key).first_read(slot).map(|row| (key, slot, row));
+        self.for_each_write(i, |key, slot, offset| {
+            let table = self.key(key);
+            let is_own = !(table.was_sent_again(slot) || table.has_older(slot))
+                || offset.is_some_and(|at| {
+                    table.slot_at_offset(at) == Some(slot) && table.senders_at(slot, at).len() < 2
+                });
+            let read = table.first_read(slot).filter(|_| is_own).map(|row| (key, slot, row));
             found = found.into_iter().chain(read).min_by_key(|(key, ..)| *key);
         });
         found
@@ -199,7 +208,7 @@ impl<'h> Index<'h> {
         for mop in self.history.mops(i) {
             let MopRef::Send { key, value, offset, .. } = mop else { continue };
             let table = self.key(key);
-            if let Some(slot) = table.slot_of(value) {
+            if let Some(slot) = table.slot_of_record(offset, value) {
                 each(key, slot, table.own_offset(slot, offset));
             }
         }

@@ -5,7 +5,7 @@
 //! that was reported before the first send. A copy that may come from a retry of the first sends stays a duplicate.
 
 use super::{Index, KeyIndex};
-use crate::observations::{Ends, HIGH_WATERMARK, Observed, writes_count};
+use crate::observations::{HIGH_WATERMARK, Observed, Op, Recording, writes_count};
 use crate::options::Contract;
 use perjury_history::Claim;
 use perjury_history::{KeyId, MopRef, Scalar};
@@ -14,8 +14,6 @@ use std::collections::BTreeMap;
 /// The history's first writes to one topic-partition.
 #[derive(Debug, Default)]
 struct First {
-    /// The row in which the first send began.
-    sent: Option<usize>,
     /// The lowest acknowledged offset, and the row of that acknowledgement.
     acknowledged: Option<(i64, usize)>,
 }
@@ -34,9 +32,35 @@ impl First {
     }
 }
 
+/// Notes the older records that an end offset shows.
+pub(crate) fn mark_older_than_ends(history: &Recording<'_>, tables: &mut [KeyIndex]) {
+    if history.claims.states(Claim::StartedEmpty) || !history.has_op(|op| op == Op::ListOffsets) {
+        return;
+    }
+    let mut first_sends = vec![None; tables.len()];
+    for row in history.client_rows(writes_count, |_| true) {
+        for mop in history.mops(row) {
+            if let MopRef::Send { key, .. } = mop {
+                first_sends[key.index()].get_or_insert(row);
+            }
+        }
+    }
+    for ends in Observed::read(history, |_| None).ends {
+        let Some(id) = history.key_id(&ends.key.as_str().into()) else { continue };
+        let (table, end) =
+            (&mut tables[id.index()], ends.figures[HIGH_WATERMARK].or(ends.figures[0]));
+        // An end beyond what a send is told later is wrong.
+        let is_before = |end: &i64| {
+            Some(ends.row) < first_sends[id.index()]
+                && (1..=table.lowest_told.unwrap_or(i64::MAX)).contains(end)
+        };
+        table.older = table.older.max(end.filter(is_before));
+    }
+}
+
 impl Index<'_> {
-    /// Notes for each log below which offset its records are older than the history.
-    pub(crate) fn mark_older(&mut self, observed: &Observed, contract: Contract) {
+    /// Notes the older records that copies show.
+    pub(crate) fn mark_older(&mut self, contract: Contract) {
         let history = self.history;
         if contract != Contract::Kafka || history.claims.states(Claim::StartedEmpty) {
             return;
@@ -54,23 +78,14 @@ impl Index<'_> {
             for mop in history.mops(row) {
                 let MopRef::Send { key, offset, .. } = mop else { continue };
                 let Some(first) = all.get_mut(&key) else { continue };
-                first.sent.get_or_insert(row);
                 let own = offset.filter(|at| *at >= 0 && history.kind(row).is_completion());
                 let own = own.map(|offset| (offset, row));
                 first.acknowledged = first.acknowledged.into_iter().chain(own).min();
             }
         }
-        let mut ends_by_key: BTreeMap<&str, Vec<&Ends>> = BTreeMap::new();
-        for ends in &observed.ends {
-            ends_by_key.entry(&ends.key).or_default().push(ends);
-        }
         for (id, first) in all {
-            let name = history.key(id).to_string();
-            let ends = ends_by_key.get(name.as_str()).into_iter().flatten();
-            let ends = ends.take_while(|ends| Some(ends.row) < first.sent);
-            let end = ends.filter_map(|e| e.figures[HIGH_WATERMARK].or(e.figures[0])).max();
             let key = &mut self.keys[id.index()];
-            key.older = end.max(first.by_copies(key));
+            key.older = key.older.max(first.by_copies(key));
         }
     }
 }

@@ -53,8 +53,9 @@ pub(super) fn find(history: &Recording<'_>, promises: &Promises, keys: &mut [Key
             let MopRef::Send { key, value, offset, done } = mop else { continue };
             let key = &mut keys[key.index()];
             let is_unplaced = may_copy && is_ok && offset.is_none();
-            let Some(slot) =
-                (is_unplaced || key.has_repeats()).then(|| key.slot_of(value)).flatten()
+            let Some(slot) = (is_unplaced || key.has_repeats())
+                .then(|| key.slot_of_record(offset, value))
+                .flatten()
             else {
                 continue;
             };
@@ -101,6 +102,25 @@ impl KeyIndex {
         }
         let first = self.senders.repeated.get(&slot).map(|(_, first)| *first);
         first.filter(|_| !self.was_sent_unplaced(slot) && !self.is_tombstone(slot))
+    }
+
+    /// The row by which all copies of a value had been written: that of a read of the next record.
+    pub(crate) fn read_beyond(&self, slot: Slot) -> Option<usize> {
+        let place = Some(self.first_and_last(slot)?.1 + 1)
+            .filter(|place| (*place as usize) < self.len())?;
+        let next = self.picked_at(place);
+        self.first_read(next).filter(|_| {
+            self.first_and_last(next) == Some((place, place))
+                && self.rivals_at(place - 1).is_empty()
+        })
+    }
+
+    /// The first place at which a send may have left its record, given the offset that it was told.
+    pub(crate) fn first_copy(&self, (slot, told): (Slot, Option<i64>)) -> Option<u32> {
+        let own = told.filter(|_| {
+            (self.was_sent_again(slot) || self.has_older(slot)) && !self.producers.may_copy
+        });
+        own.map(|offset| self.index_from(offset)).or_else(|| Some(self.first_and_last(slot)?.0))
     }
 
     /// Whether the record at this place is known not to belong to an aborted transaction.

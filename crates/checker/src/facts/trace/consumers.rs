@@ -109,7 +109,9 @@ impl Consumers {
         let is_lenient = traces.reading == Reading::Lenient;
         if is_lenient {
             let unplaced = self.unplaced(traces, row);
-            place(traces, &|id, _| unplaced.contains(&id).then_some(Destination::Anywhere));
+            if !unplaced.is_empty() {
+                place(traces, &|id, _| unplaced.contains(&id).then_some(Destination::Anywhere));
+            }
         }
         let asked = history.start(row).map(Destination::Offset);
         match op {
@@ -267,7 +269,7 @@ impl Consumers {
         {
             traces.doubt(Claim::AllCommits);
         }
-        let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
+        let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed || traces.reading != Reading::Lenient) else {
             return;
         };
         let reader = Consumer::new(Group::MAX, ReadCommitted, Reset::Earliest);
@@ -290,7 +292,7 @@ impl Consumers {
             };
             // A run's recorder counts a log as read where an open transaction holds its consumer back.
             let is_open = may_hide && ctx.history.is_run();
-            if !(is_lenient && is_open)
+            if read.completed && !(is_lenient && is_open)
                 && read.targets.get(name).is_some_and(|target| target <= reached)
             {
                 let end = Request::End(level, Leader::Current, *reached);

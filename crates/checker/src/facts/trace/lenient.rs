@@ -2,12 +2,16 @@
 
 use crate::facts::Context;
 use crate::facts::expiry::may_expire;
+use crate::facts::risks::Rows;
+use crate::facts::terms::Since;
 use crate::observations::Op;
 use perjury_history::IsolationLevel::ReadUncommitted;
 use perjury_history::{Claim, KeyId};
 use perjury_spec::trace::{
-    Ack, Consumer, Leader, Operation, Outcome, Partition, Producer, Request, Reset, Topic,
+    Ack, Consumer, Destination, Leader, Operation, Outcome, Partition, Producer, Request, Reset,
+    Topic,
 };
+use rustc_hash::FxHashSet;
 
 /// Turns the strict trace of a topic-partition into the lenient one. Returns whether the history says enough for there to be one.
 pub(super) fn widen(
@@ -16,6 +20,7 @@ pub(super) fn widen(
     partition: &mut Partition,
 ) -> bool {
     let history = ctx.history;
+    drop_strangers(ctx, partition);
     let rows = || partition.operations.iter().filter_map(|one| one.completed);
     let is_timed = |row: usize| {
         !matches!(history.op(row), Op::Send | Op::Poll | Op::Txn) || history.pair(row).is_some()
@@ -36,18 +41,22 @@ pub(super) fn widen(
     if is_unaware || ctx.promises.commits_positions || !ctx.observed().removals.is_empty() {
         partition.lacks.insert(Claim::AllCommits);
     }
-    let weakest = ctx.promises.clone().during(name, (0, usize::MAX));
+    let weakest = ctx.promises.under(ctx.terms(
+        Some(id),
+        &[],
+        Rows::since(ctx.first_use(id)),
+        Since::FirstUse,
+    ));
     let retention = weakest.retention_of(|| (name.to_owned(), (0, usize::MAX)));
-    let may_lose = weakest.unclean()
-        || weakest.storage_at_risk()
-        || !history.claims.has(Claim::AllFaults)
-        || ctx.around.is_deleted(history.key(id));
+    let may_lose = !history.claims.has(Claim::AllFaults) || ctx.around.is_deleted(history.key(id));
+    let cut =
+        (weakest.unclean() || weakest.storage_at_risk()).then(|| super::first_cut(ctx, &weakest));
     let calm = ctx.around.final_read.as_ref().filter(|_| ctx.around.is_final_read_calm(history));
     partition.topic = Topic {
         compacted: partition.topic.compacted || ctx.may_be_compacted,
         ages: retention.age().is_some(),
         keeps: retention.records_kept(),
-        lossy_from: may_lose.then_some(0),
+        lossy_from: may_lose.then_some(0).or(cut),
         steady_from: partition.topic.steady_from.and(calm.map(|read| read.begin)),
         offsets_expire: may_expire(ctx),
         ends_by: None,
@@ -55,6 +64,21 @@ pub(super) fn widen(
     let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx);
     partition.operations.iter_mut().for_each(|operation| loosen(ctx, operation, has_ages));
     true
+}
+
+/// Leaves out the failures of consumers that never had the topic-partition. They commit nothing there, and a shard does not have them.
+fn drop_strangers(ctx: &Context<'_>, partition: &mut Partition) {
+    let is_use = |one: &&Operation| {
+        !matches!(
+            one.request,
+            Request::Place(_, Destination::Anywhere | Destination::Earlier | Destination::Later)
+        )
+    };
+    if !ctx.promises.subscribes() {
+        let users =
+            FxHashSet::from_iter(partition.operations.iter().filter(is_use).map(|one| one.process));
+        partition.operations.retain(|one| users.contains(&one.process));
+    }
 }
 
 /// Whether the log's first offset is known to belong to a recorded send. Otherwise older records may have come before.

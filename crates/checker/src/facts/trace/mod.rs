@@ -9,9 +9,10 @@ mod producers;
 use self::consumers::Consumers;
 use self::producers::Producers;
 use super::Context;
+use super::promises::Promises;
 use crate::observations::{Field, HIGH_WATERMARK, LAST_STABLE, Op, Recorder, unplaced_keys};
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
-use perjury_history::{Claim, KeyId, Kind, Process};
+use perjury_history::{Acks, Claim, KeyId, Kind, Process};
 use perjury_spec::trace::Destination;
 use perjury_spec::trace::{Ack, Leader, Operation, Outcome, Partition, Request, Topic, Trace};
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,7 +93,7 @@ fn topic(ctx: &Context<'_>, id: KeyId, name: &str) -> Topic {
         compacted: config.compacted == Some(true) && promises.is_compacted(name),
         ages: promises.expires && retention.age().is_some(),
         keeps: retention.records_kept(),
-        lossy_from: (promises.unclean() || promises.storage_at_risk()).then_some(0),
+        lossy_from: ctx.may_be_cut(Some(id), usize::MAX).then(|| first_cut(ctx, promises)),
         steady_from: steady_from(ctx),
         // Members keep their group's offsets.
         offsets_expire: config.offsets_retention_ms.is_some_and(has_lasted)
@@ -103,6 +104,13 @@ fn topic(ctx: &Context<'_>, id: KeyId, name: &str) -> Topic {
             .then(|| ctx.end_of(id))
             .flatten(),
     }
+}
+
+/// The row before which a log that may be cut under these promises was whole.
+fn first_cut(ctx: &Context<'_>, promises: &Promises) -> usize {
+    let is_by_fault =
+        promises.config.unclean_leader_election != Some(true) && !ctx.clocks.are_several;
+    promises.risks.first.filter(|_| is_by_fault).unwrap_or(0)
 }
 
 /// Leaders stay in a history without faults, and during the final read. A follower deletes on its own.
@@ -193,8 +201,10 @@ impl Traces<'_> {
     fn operation(&self, row: usize, request: Request) -> Operation {
         let (history, promises) = (self.ctx.history, self.ctx.promises);
         let is_open = history.kind(row) == Kind::Invoke;
+        // Whatever the header says, a transaction waits for all in-sync replicas.
         let is_atomic = matches!(history.op(row), Op::Send | Op::Poll | Op::Txn)
-            && promises.atomic(history.f(row));
+            && promises.atomic(history.f(row))
+            && history.acks(row).is_none_or(|acks| acks == Acks::All);
         Operation {
             process: if let Some(Process::Client(process)) = history.process(row) {
                 process

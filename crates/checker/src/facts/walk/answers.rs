@@ -15,21 +15,27 @@ pub(super) fn run(table: &KeyIndex, group: RecordsRef<'_>) -> Option<(At, At)> {
     Some((at(first)?, at(last)?))
 }
 
+/// How far apart two records that were sent are in the log; 1 if either is not known to be there.
 pub(super) fn delta(table: &KeyIndex, from: At, to: At) -> i64 {
     match (table.index_of(from), table.index_of(to)) {
-        (Some(a), Some(b)) => i64::from(b) - i64::from(a),
+        (Some(a), Some(b)) => by_offsets(table, from, to).unwrap_or(i64::from(b) - i64::from(a)),
         _ => 1,
     }
 }
 
-/// The same for two records that were polled. The version order has a copy at its last offset, and must not hide a jump that the offsets
-/// show, nor turn it round.
+/// The same for two records that were polled.
 pub(super) fn read_delta(table: &KeyIndex, from: At, to: At) -> i64 {
-    let by_values = delta(table, from, to);
-    let offsets = from.1.zip(to.1).filter(|_| table.is_by_place && !table.is_plain());
-    let by_places =
-        offsets.map(|(a, b)| i64::from(table.index_from(b)) - i64::from(table.index_from(a)));
-    by_places.filter(|own| *own != 1 && own.cmp(&1) != by_values.cmp(&1)).unwrap_or(by_values)
+    by_offsets(table, from, to).unwrap_or_else(|| delta(table, from, to))
+}
+
+/// The version order has a duplicated record at its last offset only, so it shows jumps that did not happen, and hides others.
+fn by_offsets(table: &KeyIndex, from: At, to: At) -> Option<i64> {
+    let (from, to) = from.1.zip(to.1).filter(|_| table.is_by_place && !table.is_plain())?;
+    Some(if from.checked_add(1) == Some(to) {
+        1
+    } else {
+        i64::from(table.index_from(to)) - i64::from(table.index_from(from))
+    })
 }
 
 /// The places strictly between two reads, if there are any. If some consumers can see aborted records, at least one of the places

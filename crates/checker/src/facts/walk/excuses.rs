@@ -54,7 +54,7 @@ pub(super) fn overtaken(keep: &Keep, table: &KeyIndex, from: At, to: At) -> Opti
         let places = table.first_and_last(slot).filter(|_| table.first_read(slot).is_some());
         places.is_some_and(|(first, last)| first == last && offset == Some(table.offset_at(first)))
     };
-    let first = |(slot, _): At| table.first_and_last(slot).map(|(first, _)| first);
+    let first = |record: At| table.first_copy(record);
     let is_in_order = first(from).zip(first(to)).is_some_and(|(from, to)| from < to);
     step_back(table, from, to)
         .or_else(|| is_in_order.then(|| lookalike(table, from, to)))

@@ -8,7 +8,6 @@ use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, NONE, Slot};
 use crate::facts::suspicions::jumps::{self, Meanwhile};
 use crate::facts::suspicions::writes;
-use crate::facts::tally;
 use crate::observations::Recording;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Kind, RecordsRef};
@@ -77,7 +76,7 @@ impl KeyState {
             id,
             keep,
             shows_uncommitted,
-            walk: Walk::new(keep),
+            walk: Walk::default(),
             polls: Run::EMPTY,
             sends: Run::EMPTY,
             gaps: Vec::new(),
@@ -89,11 +88,6 @@ impl KeyState {
             shown: (NONE, 0),
             is_home: true,
         }
-    }
-
-    /// Where a jump of the operation in progress is.
-    fn counts_at(&self, row: u32) -> tally::At {
-        self.is_home.then_some((row as usize, Some(self.id)))
     }
 
     pub(super) fn finish(self, lag: Option<Lag>) -> Walk {
@@ -121,14 +115,11 @@ impl KeyState {
         }
         let jump = Jump::new(self.id, (row, row), (from, at), delta);
         if delta > 1 {
-            self.walk.int_send_skip.add(None, -delta, self.counts_at(row), jump);
+            self.walk.int_send_skip.push(jump);
         } else {
-            self.walk.int_send_back.add(
-                excuses::overtaken(&self.keep, table, from, at),
-                delta,
-                self.counts_at(row),
-                jump,
-            );
+            self.walk
+                .int_send_back
+                .push(Jump { excuse: excuses::overtaken(&self.keep, table, from, at), ..jump });
         }
     }
 
@@ -231,19 +222,14 @@ impl KeyState {
         let delta = read_delta(table, from, to);
         let jump = Jump::new(self.id, (row, row), pair, delta);
         if delta > 1 {
-            self.walk.int_poll_skip.add(
-                excuses::skip(self.shows_uncommitted, table, from, to),
-                -delta,
-                self.counts_at(row),
-                jump,
-            );
+            self.walk.int_poll_skip.push(Jump {
+                excuse: excuses::skip(self.shows_uncommitted, table, from, to),
+                ..jump
+            });
         } else if delta < 1 {
-            self.walk.int_poll_back.add(
-                excuses::read_back(table, from, to),
-                delta,
-                self.counts_at(row),
-                jump,
-            );
+            self.walk
+                .int_poll_back
+                .push(Jump { excuse: excuses::read_back(table, from, to), ..jump });
         }
     }
 
@@ -280,16 +266,13 @@ impl KeyState {
         };
         if delta > 1 {
             let own = excuses::skip(self.shows_uncommitted, table, from, to);
-            self.walk.poll_skip.add(excuse(own), -delta, self.counts_at(row), jump);
+            self.walk.poll_skip.push(Jump { excuse: excuse(own), ..jump });
             let passed = passed_over(self.shows_uncommitted, table, from, to).filter(|_| is_sure);
             self.passages.extend(passed.map(|(first, end)| Gap { row, first, end }));
         } else {
-            self.walk.poll_back.add(
-                excuse(excuses::read_back(table, from, to)),
-                delta,
-                self.counts_at(row),
-                jump,
-            );
+            self.walk
+                .poll_back
+                .push(Jump { excuse: excuse(excuses::read_back(table, from, to)), ..jump });
         }
     }
 
@@ -333,7 +316,7 @@ impl KeyState {
             let has_ended = history.kind(before.row as usize) == Kind::Ok;
             let excuse =
                 if has_ended { excuses::step_back(table, from, to) } else { writes::late() };
-            self.walk.send_back.add(excuse, delta, self.counts_at(row), jump);
+            self.walk.send_back.push(Jump { excuse, ..jump });
         }
     }
 }

@@ -10,8 +10,8 @@
 //! 1 is a skip, under 1 a step back (0: the same record again).
 //!
 //! # Sound jumps
-//! The version order places a value that is at several offsets at the last of them, so a legal duplicate causes spurious jumps. A
-//! jump is *sound* if the offsets confirm it, and under the Kafka contract they show a jump between reads that the version order hides.
+//! The version order places a value that is at several offsets at the last of them, so a duplicate causes spurious jumps. Under the Kafka
+//! contract the offsets count instead, where they are known. A jump is *sound* if they confirm it.
 //! For reads, a place lies strictly between the two offsets, or the second offset is not above the first; and nothing moved the consumer
 //! meanwhile (a seek, a rebalance). For sends, the acknowledged offsets decide, or every place of the later value is at or below every
 //! place of the earlier. Every other jump has an excuse.
@@ -27,7 +27,6 @@ pub(crate) use lag::Lag;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{Index, Slot};
 use crate::facts::suspicions::jumps::Meanwhile;
-use crate::facts::tally::Tally;
 use crate::par;
 use perjury_history::KeyId;
 
@@ -48,6 +47,8 @@ pub(crate) struct Jump {
     pub(crate) delta: i64,
     /// The seeks and rebalances between the two.
     pub(crate) meanwhile: Meanwhile,
+    /// What explains it.
+    pub(crate) excuse: Option<Excuse>,
 }
 
 impl Jump {
@@ -58,7 +59,7 @@ impl Jump {
         (from, to): (key::At, key::At),
         delta: i64,
     ) -> Self {
-        Jump { key, before, row, from, to, delta, meanwhile: Meanwhile::default() }
+        Jump { key, before, row, from, to, delta, meanwhile: Meanwhile::default(), excuse: None }
     }
 }
 
@@ -86,10 +87,6 @@ pub(crate) struct Start {
 /// The settings of the walk.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Keep {
-    /// How many examples to keep of most kinds.
-    pub(crate) examples: usize,
-    /// How many examples of skips to keep: all if records may be removed legally, since each skip is then examined.
-    pub(crate) skips: usize,
     /// Whether consumers without a recorded assignment or subscription started at the beginning of their logs.
     pub(crate) from_beginning: bool,
     /// Whether records may be removed from logs legally.
@@ -110,22 +107,22 @@ pub(crate) struct Keep {
 }
 
 /// What the walk found for one key, or for all keys once merged.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Walk {
     /// Skips within one operation's polls.
-    pub(crate) int_poll_skip: Tally<Jump>,
+    pub(crate) int_poll_skip: Vec<Jump>,
     /// Steps back within one operation's polls.
-    pub(crate) int_poll_back: Tally<Jump>,
+    pub(crate) int_poll_back: Vec<Jump>,
     /// Skips from a process's last ok poll to its next.
-    pub(crate) poll_skip: Tally<Jump>,
+    pub(crate) poll_skip: Vec<Jump>,
     /// Steps back from a process's last ok poll to its next.
-    pub(crate) poll_back: Tally<Jump>,
+    pub(crate) poll_back: Vec<Jump>,
     /// Skips within one operation's sends.
-    pub(crate) int_send_skip: Tally<Jump>,
+    pub(crate) int_send_skip: Vec<Jump>,
     /// Steps back within one operation's sends.
-    pub(crate) int_send_back: Tally<Jump>,
+    pub(crate) int_send_back: Vec<Jump>,
     /// Steps back from one operation's sends to the next operation's.
-    pub(crate) send_back: Tally<Jump>,
+    pub(crate) send_back: Vec<Jump>,
     /// What single polls skipped, by key.
     pub(crate) gaps: Vec<Vec<Gap>>,
     /// What consumers skipped as they read the log, by key: within a poll, between two polls, or between their start and their
@@ -143,39 +140,20 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    fn new(keep: Keep) -> Self {
-        let tally = || Tally::new(keep.examples);
-        Walk {
-            int_poll_skip: Tally::new(keep.skips),
-            int_poll_back: tally(),
-            poll_skip: Tally::new(keep.skips),
-            poll_back: tally(),
-            int_send_skip: tally(),
-            int_send_back: tally(),
-            send_back: tally(),
-            gaps: Vec::new(),
-            passages: Vec::new(),
-            starts: Vec::new(),
-            bridges: Vec::new(),
-            has_strays: false,
-            lag: None,
-        }
-    }
-
     /// Walks the whole history.
     pub(crate) fn run(index: &Index<'_>, threads: usize, keep: Keep) -> Self {
         let walk =
             |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
-        let mut all = Walk::new(keep);
+        let mut all = Walk::default();
         for part in par::by_key(&index.own, par::over_all_rows(index.history, threads), walk) {
-            let mut part = part.unwrap_or_else(|| Walk::new(keep));
-            all.int_poll_skip.merge(part.int_poll_skip);
-            all.int_poll_back.merge(part.int_poll_back);
-            all.poll_skip.merge(part.poll_skip);
-            all.poll_back.merge(part.poll_back);
-            all.int_send_skip.merge(part.int_send_skip);
-            all.int_send_back.merge(part.int_send_back);
-            all.send_back.merge(part.send_back);
+            let mut part: Walk = Option::unwrap_or_default(part);
+            all.int_poll_skip.extend(part.int_poll_skip);
+            all.int_poll_back.extend(part.int_poll_back);
+            all.poll_skip.extend(part.poll_skip);
+            all.poll_back.extend(part.poll_back);
+            all.int_send_skip.extend(part.int_send_skip);
+            all.int_send_back.extend(part.int_send_back);
+            all.send_back.extend(part.send_back);
             all.gaps.push(part.gaps.pop().unwrap_or_default());
             all.passages.push(part.passages.pop().unwrap_or_default());
             all.starts.push(part.starts.pop().unwrap_or_default());

@@ -191,7 +191,7 @@ impl Shard<'_, '_> {
                     let Some(local) = self.local(key) else { continue };
                     self.keys[local].show(row, offset.filter(|_| n >= hidden), time);
                     let table = index.key(key);
-                    let Some(slot) = table.slot_of(value) else { continue };
+                    let Some(slot) = table.slot_of_record(offset, value) else { continue };
                     if self.keys[local].sends.row != row {
                         self.sent.push(small(local));
                     }

@@ -209,7 +209,7 @@ const ELECTED: &str = "An unclean election was requested: it lets a replica that
                        settings of its topic (KIP-460).";
 
 fn weakness(p: &Promises) -> Option<Ruling> {
-    if p.elects_unclean {
+    if p.harms.elects_unclean {
         return Some(ruling(Allowed, ELECTED));
     }
     if p.unclean() {
@@ -281,7 +281,7 @@ fn once(p: &Promises) -> Ruling {
 
 /// What lets a log, also one of the cluster's own, be cut below what was already visible.
 fn cut(p: &Promises) -> Option<Ruling> {
-    if p.elects_unclean {
+    if p.harms.elects_unclean {
         return Some(ruling(Allowed, ELECTED));
     }
     if p.unclean() {

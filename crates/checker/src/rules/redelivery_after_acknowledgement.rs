@@ -1,44 +1,33 @@
 //! # What it is
-//! The promises of a share group (KIP-932): within a poll the offsets of a partition increase, and a record does not come again once its
-//! acceptance or rejection is confirmed.
+//! A member of a share group receives a record whose acceptance or rejection had been confirmed (KIP-932).
 //!
 //! # How it is found
-//! From the logs of verifiable share consumers. One case for each step back within a poll, and one for each delivery after a confirmed
-//! acknowledgement. A delivery to another member is sound only if both are known to be of one group, and that member's acknowledgement is
-//! confirmed too: it may have printed late a record whose lock it had lost.
+//! From the logs of verifiable share consumers, one case for each such delivery. One to another member is sound only if both are known to
+//! be of one group, and that member's acknowledgement is confirmed too: it may have printed late a record whose lock it had lost.
 
-use super::Found;
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
 use crate::facts::suspicions::outside::late_delivery;
-use crate::facts::tally::Tally;
 use perjury_history::Claim;
 use perjury_history::printed::{Remark, Shared};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+pub(super) const RULE: Rule = Rule {
+    entry: &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
+    detect,
+    premises: &[Premise::Logs, Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.has_share_poll(),
+    definite: None,
+};
+
 const OTHER_GROUP: &str =
     "The logs name no groups, and each share group receives every record (KIP-932).";
-
-pub(super) fn steps_back(ctx: &Context<'_>) -> Found {
-    let mut tally = Tally::new(ctx.options.examples_max);
-    for (row, remark) in &ctx.history.printed.remarks {
-        let Remark::SharePoll(poll) = remark else { continue };
-        for [before, next] in poll.offsets.array_windows().filter(|[before, next]| next <= before) {
-            tally.add_at(
-                None,
-                0,
-                (ctx.at_named(*row, &poll.key), Some(*next)),
-                (*row, poll, before, next),
-            );
-        }
-    }
-    Found::of(tally, |(row, Shared { key, file, .. }, before, next)| {
-        let text = format!(
-            "Within one poll in {file}, offset {before} of {key} was followed by offset {next}."
-        );
-        ctx.note(Some(key), Some(*next), [row], text)
-    })
-}
 
 /// Who settled a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -48,7 +37,7 @@ enum Settler {
     Group(Option<usize>),
 }
 
-pub(super) fn redeliveries(ctx: &Context<'_>) -> Found {
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let remarks = &ctx.history.printed.remarks;
     let mut settled: FxHashMap<(&str, i64, Settler), (usize, &Shared)> = FxHashMap::default();
     let mut refused = FxHashSet::default();
@@ -67,7 +56,7 @@ pub(super) fn redeliveries(ctx: &Context<'_>) -> Found {
             _ => {}
         }
     }
-    let mut tally = Tally::new(ctx.options.examples_max);
+    let mut tally = Tally::new(ctx, RULE);
     for (row, remark) in remarks {
         let Remark::SharePoll(poll) = remark else { continue };
         for offset in &poll.offsets {
@@ -84,11 +73,15 @@ pub(super) fn redeliveries(ctx: &Context<'_>) -> Found {
                 Some(_) if own.is_some() || ctx.history.claims.states(Claim::OneClock) => None,
                 Some(_) => Some(late_delivery().needing(Claim::OneClock)),
             };
-            let place = (ctx.at_named(*row, &poll.key), Some(*offset));
-            tally.add_at(excuse, 0, place, (first, *row, poll, *offset));
+            tally.add(
+                Case::new(ctx.at_named(*row, &poll.key), &[first.0, *row])
+                    .offset(Some(*offset))
+                    .excuse(excuse),
+                (first, *row, poll, *offset),
+            );
         }
     }
-    Found::of(tally, |((confirmed, first), row, Shared { key, file, member, .. }, offset)| {
+    tally.told(move |((confirmed, first), row, Shared { key, file, member, .. }, offset)| {
         let who = if first.member == *member {
             "the same member".into()
         } else {

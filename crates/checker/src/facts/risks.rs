@@ -1,0 +1,129 @@
+//! The faults that may cut a committed log, and how far each of them reaches.
+//!
+//! A power loss or an unclean election takes what had been written by its end. It explains neither damage that was seen before it began,
+//! nor damage to what was sent after it.
+
+use crate::observations::{Effect, Fault, FaultTimeline, Recording, corrupts};
+use crate::points::{Points, figure};
+use perjury_history::{Configuration, Kind};
+use std::collections::BTreeSet;
+
+const BEGAN: usize = 0;
+const ENDED: usize = 1;
+
+/// The rows from one to another, both included.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Rows {
+    pub(crate) first: usize,
+    pub(crate) last: usize,
+}
+
+impl Rows {
+    pub(crate) const fn since(first: usize) -> Self {
+        Rows { first, last: usize::MAX }
+    }
+}
+
+/// What faults may have done to the logs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Harms {
+    /// An unclean election was requested, which topic settings do not prevent.
+    pub(crate) elects_unclean: bool,
+    /// Some replicas lost unsynced data.
+    pub(crate) hits_some: bool,
+    /// All in-sync replicas did at once.
+    pub(crate) hits_all: bool,
+}
+
+/// Faults by their rows, each with its nodes if these are known.
+type Faults = Points<Vec<i32>, 2>;
+
+/// All of them, by the field of [`Harms`].
+#[derive(Debug)]
+pub(crate) struct Risks {
+    elections: Faults,
+    some: Faults,
+    all: Faults,
+    /// The row in which the first began, if there is any.
+    pub(crate) first: Option<usize>,
+}
+
+impl Risks {
+    pub(super) fn of(
+        history: &Recording<'_>,
+        around: &FaultTimeline,
+        config: &Configuration,
+    ) -> Self {
+        let span =
+            |began: usize, ended: Option<usize>| [figure(began), ended.map_or(i64::MAX, figure)];
+        let is_all = |hit: usize| {
+            hit == usize::MAX || config.replication_factor.is_some_and(|all| hit >= all as usize)
+        };
+        let (mut some, mut all) = (Vec::new(), Vec::new());
+        for one in around.faults.iter().filter(|fault| fault.effect == Effect::TakesData) {
+            let kind = if is_all(replicas_hit(around, one, config)) { &mut all } else { &mut some };
+            kind.push((
+                span(one.row, one.healed_in.filter(|_| !corrupts(&one.f))),
+                one.nodes.clone(),
+            ));
+        }
+        let mut healed = None;
+        for one in around.foreign.iter().rev() {
+            if one.effect == Effect::Heals {
+                healed = Some(one.row);
+            } else if one.effect == Effect::TakesData {
+                let kind = if is_all(one.nodes) { &mut all } else { &mut some };
+                kind.push((
+                    span(one.row, healed.filter(|_| !corrupts(history.spelling(one.row)))),
+                    Vec::new(),
+                ));
+            }
+        }
+        // The header names such faults, and the rows do not say when they were.
+        if history.asks_to_take_data() && (history.first() > 0 || some.len() + all.len() == 0) {
+            some.push((span(0, None), Vec::new()));
+        }
+        let elections = Vec::from_iter(around.unclean_elections.iter().map(|&row| {
+            let asked = history.pair(row).map_or(row, |other| other.min(row));
+            (span(asked, (history.kind(row) == Kind::Ok).then_some(row)), Vec::new())
+        }));
+        let first = elections.iter().chain(&some).chain(&all).map(|(rows, _)| rows[BEGAN]).min();
+        let [elections, some, all] = [elections, some, all].map(Faults::from_iter);
+        Risks { elections, some, all, first: first.and_then(|row| row.try_into().ok()) }
+    }
+
+    /// The harms of those that overlap these rows and hit such a node.
+    pub(crate) fn during(&self, rows: Rows, has_replica: &dyn Fn(&i32) -> bool) -> Harms {
+        if self.first.is_none() {
+            return Harms::default();
+        }
+        let [elects_unclean, hits_some, hits_all] =
+            [&self.elections, &self.some, &self.all].map(|faults| {
+                let meanwhile = faults.all().at_most(BEGAN, rows.last).at_least(ENDED, rows.first);
+                meanwhile.any(|nodes| nodes.is_empty() || nodes.iter().any(has_replica))
+            });
+        Harms { elects_unclean, hits_some, hits_all }
+    }
+}
+
+/// How many replicas may lack what this fault destroyed.
+fn replicas_hit(around: &FaultTimeline, one: &Fault, config: &Configuration) -> usize {
+    let (end, mut hit) = (around.end_of(one), BTreeSet::<i32>::new());
+    // Faults that began while this one lasted hit their nodes at the same time.
+    let is_meanwhile = |other: &&Fault| {
+        other.effect == Effect::TakesData
+            && other.start >= one.start
+            && (end.is_none() || other.start <= end)
+    };
+    hit.extend(around.faults.iter().filter(is_meanwhile).flat_map(|other| &other.nodes));
+    // Replicas with another fault at that time may have been out of sync. A wrong clock does not make a follower lag.
+    let is_on = |other: &&Fault| {
+        other.start <= one.start
+            && other.effect != Effect::MovesClocks
+            && around.end_of(other).is_none_or(|end| Some(end) >= one.start)
+    };
+    if hit.len() >= config.min_insync_replicas.unwrap_or(1).max(2) as usize {
+        hit.extend(around.faults.iter().filter(is_on).flat_map(|other| &other.nodes));
+    }
+    hit.len()
+}

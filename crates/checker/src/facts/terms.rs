@@ -1,0 +1,112 @@
+//! What was promised where and when something happened.
+//!
+//! Topics have their own settings, settings change, producers differ, and some faults suspend promises for a while. Rules find what the
+//! strongest promises of a history prohibit. Each case and each damaged record is then judged by its own [`Terms`].
+
+use super::Context;
+use super::in_force::Durability;
+use super::producers::Weakest;
+use super::promises::Promises;
+use super::risks::{Harms, Rows};
+use perjury_history::KeyId;
+use std::borrow::Cow;
+
+/// How the promises of one case differ from the strongest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Terms {
+    topic: Option<Durability>,
+    producers: Weakest,
+    harms: Harms,
+}
+
+/// Since when a fault that cuts logs may explain a case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Since {
+    /// Since the first of its operations began: it rests on nothing older.
+    Operations,
+    /// Since its topic-partition was first used: positions and committed offsets outlast the records that they point to.
+    FirstUse,
+}
+
+impl Promises {
+    /// The terms of what every fault of the history reaches.
+    pub(crate) fn worst_faults(&self) -> Terms {
+        Terms { harms: self.risks.during(Rows::since(0), &|_| true), ..Terms::default() }
+    }
+
+    /// Whether any of them may take committed records.
+    pub(super) fn is_ever_cut(&self) -> bool {
+        self.is_cut_by(self.worst_faults().harms)
+    }
+
+    /// These promises under the terms of one case.
+    pub(crate) fn under(&self, terms: Terms) -> Cow<'_, Self> {
+        if terms == Terms::default() {
+            return Cow::Borrowed(self);
+        }
+        let mut own = self.clone();
+        terms.topic.inspect(|topic| topic.apply(&mut own.config));
+        own.adopt(terms.producers);
+        own.harms = terms.harms;
+        Cow::Owned(own)
+    }
+}
+
+impl Context<'_> {
+    /// The terms of what these operations did in a topic-partition, over these rows.
+    pub(crate) fn terms(
+        &self,
+        id: Option<KeyId>,
+        operations: &[usize],
+        rows: Rows,
+        since: Since,
+    ) -> Terms {
+        let promises = self.promises;
+        let name = || id.map(|id| self.key(id)).unwrap_or_default();
+        Terms {
+            topic: promises.topics_differ.then(|| promises.in_force.during(&name(), rows)),
+            producers: promises.weakest(self.history, operations),
+            harms: promises.risks.first.map(|_| self.harms(id, rows, since)).unwrap_or_default(),
+        }
+    }
+
+    /// What was promised to the producer of this operation.
+    pub(crate) fn promised_to(&self, row: usize) -> Cow<'_, Promises> {
+        self.promises.under(Terms {
+            producers: self.promises.weakest(self.history, &[row]),
+            ..Terms::default()
+        })
+    }
+
+    /// Whether a log may have lost committed records between its first use and this row.
+    pub(crate) fn may_be_cut(&self, id: Option<KeyId>, last: usize) -> bool {
+        let promises = self.promises;
+        let harms = |_| self.harms(id, Rows { first: last, last }, Since::FirstUse);
+        promises.unclean()
+            || promises.risks.first.map(harms).is_some_and(|harms| promises.is_cut_by(harms))
+    }
+
+    /// Whether the records that were acknowledged in this row stay for good.
+    pub(crate) fn lasts(&self, writer: usize) -> bool {
+        self.promises.lasts(self.history, writer)
+    }
+
+    fn harms(&self, id: Option<KeyId>, rows: Rows, since: Since) -> Harms {
+        // Clocks that disagree may put a fault anywhere.
+        let rows = if self.clock_doubt.is_some() { Rows::since(0) } else { rows };
+        if since == Since::FirstUse {
+            let first = id.map_or(0, |id| self.first_use(id)).min(rows.first);
+            return self.promises.risks.during(Rows { first, ..rows }, &|_| true);
+        }
+        // A single replica is its leader. The coordinator of a transaction may be anywhere.
+        let is_alone = |id: &KeyId| {
+            self.promises.config.replication_factor == Some(1)
+                && !self.index.key(*id).producers.has_transactions
+        };
+        let replicas = id.filter(is_alone).and_then(|id| self.around.nodes.of(&self.key(id)));
+        let terms = replicas.map_or(&[][..], |replicas| &replicas.terms);
+        self.promises
+            .risks
+            .during(rows, &|node| terms.is_empty() || terms.iter().any(|term| term.node == *node))
+    }
+}

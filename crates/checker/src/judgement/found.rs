@@ -1,0 +1,167 @@
+//! The judged cases of one anomaly: exact counts, and the examples that tell most. Those of shards add up to those of the whole.
+
+use crate::cold::Order;
+use crate::facts::excuse::{Need, Ruling};
+use crate::facts::executions::Unsearched;
+use crate::ledger::{Place, Spans};
+use crate::observations::{Message, Renumber};
+use crate::phrases::{places_of, ranked};
+use crate::report::{Example, Judgement};
+use crate::rules::cases::{Cases, Extent, Grounds};
+use perjury_history::{History, KeyId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What a case means for the verdict, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Standing {
+    Violation,
+    /// Only something that the history does not say explains it.
+    Open(Need),
+    Legal,
+}
+
+impl Standing {
+    fn excused(need: Option<Need>) -> Self {
+        need.map_or(Standing::Legal, Standing::Open)
+    }
+}
+
+/// The least tells most. Cases of equal rank are in one shard, so that their order does not depend on how many there are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Rank {
+    standing: Standing,
+    /// What it would be by its own excuse alone.
+    own: Standing,
+    weight: i64,
+    row: usize,
+    key: Option<KeyId>,
+}
+
+/// A case that the report lists.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Listed {
+    rank: Rank,
+    pub(super) example: Example,
+    pub(super) ruling: Ruling,
+}
+
+/// What a rule found, and what the judge made of it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Found {
+    extents: Vec<(Standing, Option<KeyId>, Extent)>,
+    pub(super) listed: Vec<Listed>,
+    /// The topic-partitions about which the specification was asked in vain.
+    pub(super) unsearched: Vec<(Unsearched, KeyId)>,
+}
+
+impl Found {
+    /// Has all cases judged, and then the best `max` described.
+    pub(super) fn of(
+        mut cases: Cases<'_>,
+        max: usize,
+        judge: &mut dyn FnMut(&Grounds) -> Ruling,
+    ) -> Self {
+        let (mut found, mut rulings, mut best) = (Found::default(), Vec::new(), Vec::new());
+        for (at, kind) in cases.0.iter_mut().enumerate() {
+            for bulk in kind.bulks.drain(..) {
+                let (ruling, Grounds { key, excuse, .. }) = (judge(&bulk.grounds), bulk.grounds);
+                let standing = match ruling.judgement {
+                    Judgement::Violation => Standing::Violation,
+                    _ => Standing::excused(ruling.need),
+                };
+                let own = excuse.map_or(Standing::Violation, |own| Standing::excused(own.need));
+                for one in bulk.best {
+                    let rank = Rank {
+                        standing,
+                        own,
+                        weight: one.weight.saturating_add(kind.weight),
+                        row: one.row,
+                        key,
+                    };
+                    best.push((rank, at, one, rulings.len()));
+                }
+                rulings.push(ruling);
+                found.extents.push((standing, key, bulk.extent));
+            }
+        }
+        best.order_by(Ord::cmp);
+        best.truncate(max.max(1));
+        for (at, kind) in cases.0.into_iter().enumerate() {
+            let own = || best.iter().filter(|(_, of, ..)| *of == at);
+            let examples = (kind.tell)(&Vec::from_iter(own().map(|(_, _, one, _)| one.place)));
+            for (&(rank, .., ruling), example) in own().zip(examples) {
+                found.listed.push(Listed { rank, example, ruling: rulings[ruling].clone() });
+            }
+        }
+        found.listed.order_by_key(|one| one.rank);
+        found
+    }
+
+    /// These and the cases of another shard, with at most `max` examples.
+    pub(super) fn merge(mut self, other: Found, max: usize) -> Self {
+        self.extents.extend(other.extents);
+        self.unsearched.extend(other.unsearched);
+        self.listed.extend(other.listed);
+        self.listed.order_by_key(|one| one.rank);
+        self.listed.truncate(max.max(1));
+        self
+    }
+
+    pub(super) fn is_legal(&self) -> bool {
+        self.extents.iter().all(|(standing, ..)| *standing == Standing::Legal)
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.extents.iter().map(|(.., extent)| extent.count).sum()
+    }
+
+    pub(super) fn violations(&self) -> u64 {
+        let all = self.extents.iter().filter(|(standing, ..)| *standing == Standing::Violation);
+        all.map(|(.., extent)| extent.count).sum()
+    }
+
+    /// How many cases are open, by what they need.
+    pub(super) fn open(&self) -> BTreeMap<Need, u64> {
+        let mut all = BTreeMap::new();
+        for (standing, _, extent) in &self.extents {
+            if let Standing::Open(need) = standing {
+                *all.entry(*need).or_default() += extent.count;
+            }
+        }
+        all
+    }
+
+    /// The places of the violations, or else of all cases; those with the most cases first. There are none unless each case has one.
+    pub(super) fn places(&self, history: &History) -> Vec<Place> {
+        let violations = self.violations();
+        let wanted = if violations > 0 { violations } else { self.count() };
+        if let Some(all) = usize::try_from(wanted).ok().and_then(|wanted| self.listed.get(..wanted))
+        {
+            return ranked(places_of(all.iter().map(|case| &case.example)), wanted);
+        }
+        let mut by_key = BTreeMap::<KeyId, Extent>::new();
+        for (standing, key, extent) in &self.extents {
+            if let Some(id) = key.filter(|_| violations == 0 || *standing == Standing::Violation) {
+                by_key.entry(id).or_default().merge(extent.clone());
+            }
+        }
+        let place = |(id, Extent { count, located, offsets })| {
+            let offsets = if located == count { offsets } else { Spans::default() };
+            Place { key: history.key(id).to_string(), count, offsets: offsets.into() }
+        };
+        ranked(by_key.into_iter().map(place).collect(), wanted)
+    }
+}
+
+impl Message for Found {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        for Listed { rank, example, .. } in &mut self.listed {
+            // The greatest number stands for no row, and ranks last everywhere.
+            if rank.row < usize::MAX {
+                rank.row = with(rank.row);
+            }
+            example.renumber(with);
+        }
+    }
+}

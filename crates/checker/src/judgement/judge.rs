@@ -1,0 +1,171 @@
+//! The judge. [`judge`] decides every case of every rule, and nothing changes its decision afterwards.
+
+use super::contract::Judge;
+use super::found::Found;
+use crate::facts::Context;
+use crate::facts::excuse::{Excuse, Ruling};
+use crate::facts::executions::{self, Opinion, Unsearched};
+use crate::facts::questions::Question;
+use crate::observations::{Message, Renumber};
+use crate::options::Contract;
+use crate::par;
+use crate::report::Judgement::{Unspecified, Violation};
+use crate::rules::cases::{Cases, Grounds};
+use crate::rules::{Contents, RULES, Rule, Scope, impossible_answer};
+use perjury_history::{Claim, KeyId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const APART: &str =
+    "The case rests on the order of operations of different clients, whose clocks may disagree.";
+
+/// Decides the cases that have these grounds. `opinion` asks the specification about a topic-partition.
+fn judge(
+    ctx: &Context<'_>,
+    rule: &Rule,
+    case: &Grounds,
+    opinion: &mut dyn FnMut(KeyId) -> Option<Opinion>,
+) -> Ruling {
+    let contract =
+        |promises| Judge { promises, options: ctx.options }.rule_for(rule.entry, case.was_read);
+    let promised = contract(ctx.promises);
+    if ctx.options.contract == Contract::Jepsen {
+        return promised;
+    }
+    if promised.judgement != Violation {
+        let need = promised.need.and_then(|need| case.excuse.map_or(Some(need), |own| own.need));
+        return Ruling { need, ..promised };
+    }
+    if let Some(legal) = case.excuse.filter(|own| own.need.is_none()) {
+        return legal.ruling();
+    }
+    let promises = ctx.promises.under(case.terms);
+    let in_force = contract(&promises);
+    if in_force.judgement != Violation {
+        return in_force;
+    }
+    if let Some(open) = case.excuse {
+        return open.ruling();
+    }
+    if case.spans_clocks {
+        return Excuse::unless(Claim::OneClock, APART).ruling();
+    }
+    if let Some(Opinion::Explained { ruling, is_cut }) =
+        case.key.filter(|_| case.is_specified).and_then(opinion)
+        && !(is_cut && case.follows_cut)
+    {
+        return ruling;
+    }
+    if let Some(claim) = ctx.lacking(rule.premises) {
+        let rule = format!("The case is a violation only if {}.", claim.meaning());
+        return Ruling { judgement: Unspecified, rule, need: Some(claim.into()) };
+    }
+    promised
+}
+
+/// The opinions that the judge will ask for. One pass over the history serves many topic-partitions.
+fn opinions<'a>(
+    ctx: &Context<'_>,
+    all: impl Iterator<Item = (&'a Rule, &'a Cases<'a>)>,
+) -> BTreeMap<KeyId, Opinion> {
+    let mut accused = Vec::new();
+    for (rule, cases) in all {
+        for bulk in cases.0.iter().flat_map(|kind| &kind.bulks) {
+            judge(ctx, rule, &bulk.grounds, &mut |id| {
+                accused.push(id);
+                None
+            });
+        }
+    }
+    ctx.opinions(accused)
+}
+
+/// Judges the cases of one rule, and writes the best examples.
+pub(crate) fn judged(
+    ctx: &Context<'_>,
+    rule: &Rule,
+    cases: Cases<'_>,
+    opinions: &BTreeMap<KeyId, Opinion>,
+) -> Found {
+    let mut unconfirmed = Vec::new();
+    let mut opinion = |id: KeyId| {
+        if let Opinion::None(why @ (Unsearched::TooLarge | Unsearched::OverBudget)) =
+            opinions.get(&id)?
+        {
+            unconfirmed.push((*why, id));
+        }
+        opinions.get(&id).cloned()
+    };
+    let mut found = Found::of(cases, ctx.options.examples_max, &mut |grounds| {
+        judge(ctx, rule, grounds, &mut opinion)
+    });
+    found.unsearched = unconfirmed;
+    found
+}
+
+/// Whether the specification is to be asked about a history in which the rules find nothing.
+fn asks_specification(ctx: &Context<'_>) -> bool {
+executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
+}
+
+fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
+    (rule.is_exercised)(&Contents {
+        history: ctx.history,
+        observed: ctx.observed(),
+        config: &ctx.promises.config,
+    })
+}
+
+/// The rules that run. An anomaly that the options leave out must not come back as an impossible answer, so its rule may be among them.
+pub(super) fn running(ctx: &Context<'_>) -> Vec<&'static Rule> {
+    let needs_all = asks_specification(ctx) && !ctx.history.is_shrunk();
+    let is_needed = |rule: &&Rule| needs_all || ctx.options.rules.looks_for(rule.entry.name);
+    RULES.iter().filter(|rule| rule.applies_to(ctx.history)).filter(is_needed).collect()
+}
+
+/// The judged cases of a shard. An error is the message of a panic.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Findings {
+    /// Those of the [`running`] rules.
+    pub(super) of_rules: Vec<Result<Found, String>>,
+    /// The impossible answers, if these rules have left nothing to report.
+    pub(super) impossible: Option<Result<Found, String>>,
+}
+
+impl Message for Findings {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.of_rules.renumber(with);
+        self.impossible.renumber(with);
+    }
+}
+
+pub(crate) const FINDINGS: Question<(), Findings> = Question::new("findings", |ctx, ()| {
+    let rules = running(ctx);
+    if let Some(window) = ctx.history.window()
+        && rules.iter().any(|rule| !matches!(rule.scope, Scope::Window) && is_exercised(ctx, rule))
+    {
+        window.refuse("one of its rules has to see all of it");
+    }
+    let detected =
+        par::map(rules.len(), ctx.options.threads, |at| par::attempt(|| (rules[at].detect)(ctx)));
+    let opinions = opinions(
+        ctx,
+        rules.iter().zip(&detected).filter_map(|(rule, cases)| Some((*rule, cases.as_ref().ok()?))),
+    );
+    let of_rules = rules.iter().zip(detected).map(|(rule, cases)| {
+        cases.and_then(|cases| par::attempt(|| judged(ctx, rule, cases, &opinions)))
+    });
+    let of_rules = Vec::from_iter(of_rules);
+    let is_clear = of_rules.iter().all(|found| found.as_ref().is_ok_and(Found::is_legal));
+    let impossible = (is_clear && asks_specification(ctx)).then(|| {
+        par::attempt(|| {
+            let rule = impossible_answer::RULE;
+            let mut found = judged(ctx, &rule, (rule.detect)(ctx), &opinions);
+            found.unsearched.extend(
+                ctx.refutations().iter().filter_map(|(id, result)| Some((result.err()?, *id))),
+            );
+            found
+        })
+    });
+    Findings { of_rules, impossible }
+});

@@ -1,0 +1,80 @@
+//! # What it is
+//! A topic-partition took no write for longer than the budget `gap_ms`, or else than 30 s.
+//!
+//! # How it is found
+//! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
+
+use super::durations::{lasting, ns};
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::availability;
+use crate::facts::Context;
+use crate::facts::availability::ms;
+use crate::facts::outages::Outage;
+use crate::observations::Fault;
+use crate::observations::ends_producer;
+use crate::report::Example;
+use crate::words::{self, duration};
+use perjury_history::F;
+use std::collections::BTreeSet;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &availability::AVAILABILITY_GAP,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let at @ Some(_) = ctx.at(0, None) else { return Cases::default() };
+    let (outages, limit) = (ctx.outages(), ns(ctx.promises.budgets.gap_ms.unwrap_or(30_000)));
+    let of_faults = ctx.around.faults.iter().map(|fault| (Some(fault), outages.during(fault)));
+    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+    for (fault, outage) in of_faults.chain([(None, outages.worst())]) {
+        if let Some(outage) =
+            outage.filter(|outage| ms(outage.ns) > ms(limit) && counted.insert(*outage))
+        {
+            tally.add(Case::new(at, &[]).weight(-outage.ns), (fault, outage));
+        }
+    }
+    tally.told(|(fault, outage)| example(ctx, fault, outage))
+}
+
+fn example(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Example {
+    let (key, long) = (ctx.key(outage.key()), duration(outage.ns));
+    let mut text = match fault {
+        Some(Fault { id, f, .. }) => {
+            format!("Around fault {id} ({f}), no send to {key} succeeded for {long}.")
+        }
+        None => {
+            format!("No send to {key} succeeded for {long}, from {} on.", duration(outage.began()))
+        }
+    };
+    let fault = fault.map(|fault| fault.id);
+    let ended = fault.and_then(|fault| ended_producer(ctx, fault));
+    if let Some((row, code)) = ended {
+        let send = words::capital(&ctx.op(row));
+        text += &format!(
+            " {send} ended with {code}, after which its idempotent producer could not continue."
+        );
+    }
+    lasting(
+        Example { fault, ..ctx.note(Some(&key), None, ended.map(|(row, _)| row), text) },
+        outage.ns,
+    )
+}
+
+/// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.
+fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)> {
+    let at = ctx.around.place_of(fault)?;
+    let next = ctx.around.faults.get(at + 1).map_or(ctx.history.len(), |f| f.row);
+    (ctx.around.faults[at].row..next).find_map(|row| {
+        let is_send = matches!(ctx.history.f(row), F::Send | F::Txn) && ctx.index.is_data(row);
+        let error = ctx.history.error(row).filter(|_| is_send)?;
+        ends_producer(error).then_some((row, error.code.as_str()))
+    })
+}

@@ -1,0 +1,39 @@
+//! # What it is
+//! A reader printed an offset at which a dump has a transaction marker.
+//!
+//! # How it is found
+//! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
+
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::catalogue::files;
+use crate::facts::Context;
+use perjury_history::printed::{HiddenRead, Remark};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &files::CONTROL_RECORD_READ,
+    detect,
+    premises: &[Premise::Values],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.is_printed()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.has_batch(|batch| batch.control),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for (row, remark) in &ctx.history.printed.remarks {
+        let Remark::MarkerRead(read) = remark else { continue };
+        tally.add(
+            Case::new(ctx.at_named(*row, &read.key), &[*row]).offset(Some(read.offset)),
+            (*row, read),
+        );
+    }
+    tally.told(move |(row, HiddenRead { key, file, offset, .. })| {
+        let text = format!(
+            "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
+        );
+        ctx.note(Some(key), Some(*offset), [row], text)
+    })
+}

@@ -1,0 +1,104 @@
+//! What a rule says of itself. Nothing has a default, and the judgement knows a rule only by this.
+
+use super::cases::{Case, Cases};
+use crate::catalogue::Entry;
+use crate::facts::Context;
+use crate::facts::premises::Premise;
+use crate::facts::terms::Since;
+use crate::observations::{Observed, Recording};
+use perjury_history::printed::{Batch, Remark};
+use perjury_history::{Claim, Configuration};
+
+/// The rule of one anomaly.
+#[derive(Clone, Copy)]
+pub(crate) struct Rule {
+    /// Its name, its promise and its texts.
+    pub(crate) entry: &'static Entry,
+    pub(crate) detect: for<'c> fn(&'c Context<'c>) -> Cases<'c>,
+    /// What the history has to show in full. Otherwise its cases are open.
+    pub(crate) premises: &'static [Premise],
+    pub(crate) clock: Clock,
+    pub(crate) faults_since: Since,
+    pub(crate) scope: Scope,
+    pub(crate) confirmation: Confirmation,
+    /// Whether a history holds anything that the anomaly could show in.
+    pub(crate) is_exercised: fn(&Contents<'_>) -> bool,
+    /// What makes a violation definite while the history is still being written, if anything does.
+    pub(crate) definite: Option<&'static [Definite]>,
+}
+
+/// Whose order a case rests on. Logs of several machines are merged by clocks that may disagree.
+#[derive(Clone, Copy)]
+pub(crate) enum Clock {
+    /// Nobody's: polls and offsets prove it by themselves.
+    None,
+    /// That of its operations.
+    Operations,
+    /// That of its operations and of these rows.
+    With(fn(&Context<'_>, &Case<'_>) -> Vec<usize>),
+}
+
+/// How much of a history the detector has to see.
+#[derive(Clone, Copy)]
+pub(crate) enum Scope {
+    /// The operations near a case.
+    Window,
+    /// A whole topic-partition, and what `observations::pool` brings of others.
+    Partition,
+    /// Everything. The rule applies only to such histories, and these are never divided. The test must hold for some piece of each.
+    History(fn(&Recording<'_>) -> bool),
+}
+
+/// Whether a case falls if an execution of Kafka explains its topic-partition.
+#[derive(Clone, Copy)]
+pub(crate) enum Confirmation {
+    /// No: it rests on something that the specification leaves out.
+    None,
+    Specification,
+    /// Only such a case does.
+    SpecificationIf(fn(&Context<'_>, &Case<'_>) -> bool),
+}
+
+/// What a history holds.
+pub(crate) struct Contents<'a> {
+    pub(crate) history: &'a Recording<'a>,
+    pub(crate) observed: &'a Observed,
+    pub(crate) config: &'a Configuration,
+}
+
+impl Contents<'_> {
+    pub(super) fn has_batch(&self, is_it: fn(&Batch) -> bool) -> bool {
+        self.history.printed.dumps.iter().flatten().any(|(_, batch)| is_it(batch))
+    }
+
+    pub(super) fn has_share_poll(&self) -> bool {
+        self.history
+            .printed
+            .remarks
+            .iter()
+            .any(|(_, remark)| matches!(remark, Remark::SharePoll(_)))
+    }
+}
+
+/// What must hold for a violation on a live window to be one of the whole history.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Definite {
+    /// Nobody denies this claim, and the window has not lost it.
+    Keeps(Claim),
+    /// The same, and the history has it.
+    Has(Claim),
+    /// The same, and it is stated: one that only follows from the format gives way to a later row.
+    States(Claim),
+    /// The window has every send from its invocation on.
+    AllSends,
+    /// No record with the same value is older than the window.
+    OwnValue,
+    /// Producers are idempotent and their records durable, so no copy of a record turns up.
+    OneCopy,
+    /// Brokers remember a producer for as long as it may be sending.
+    KnownProducers,
+    /// Nothing can turn out to have removed a record.
+    NothingRemoved,
+    /// No group can turn out to have moved a consumer.
+    NoGroups,
+}

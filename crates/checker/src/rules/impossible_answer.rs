@@ -1,0 +1,53 @@
+//! # What it is
+//! No execution of Kafka gives all the answers on a topic-partition.
+//!
+//! # How it is found
+//! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
+//! answer too, so this rule is asked last, and only if the others have found nothing.
+
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::log;
+use crate::facts::Context;
+use crate::observations::is_client;
+use crate::report::Example;
+use perjury_spec::Refutation;
+
+pub(crate) const RULE: Rule = Rule {
+    entry: &log::IMPOSSIBLE_ANSWER,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::Partition,
+    confirmation: Confirmation::None,
+    is_exercised: |has| !has.history.is_printed(),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for &(id, result) in ctx.refutations() {
+        let Ok(refutation @ Refutation { row, offset, .. }) = result else { continue };
+        tally.add(Case::new(ctx.at(row, id), &[row]).offset(offset), (id, refutation));
+    }
+    tally.told(|(id, refutation)| example(ctx, &ctx.key(id), refutation))
+}
+
+fn example(
+    ctx: &Context<'_>,
+    key: &str,
+    Refutation { row, why, offset, .. }: Refutation,
+) -> Example {
+    let is_final = ctx.around.final_read.as_ref().is_some_and(|read| read.end == row);
+    let last = match () {
+        () if is_client(ctx.history, row) => ctx.op(row),
+        () if is_final => "the end of the final read".into(),
+        () => format!("event {}", ctx.history.index(row)),
+    };
+    let at = offset.map(|offset| format!("at offset {offset}, ")).unwrap_or_default();
+    let (around, fault) = ctx.fault_around(row);
+    let text = format!(
+        "No execution of Kafka gives all the answers on {key} up to {last}{around}: {at}{why}."
+    );
+    Example { fault, ..ctx.note(Some(key), offset, [row], text) }
+}

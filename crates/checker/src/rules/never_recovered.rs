@@ -1,0 +1,46 @@
+//! # What it is
+//! After all faults were healed, no send succeeded for longer than the budget `recovery_ms`, or else than 30 s.
+//!
+//! # How it is found
+//! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
+
+use super::durations::{lasting, ns};
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::availability;
+use crate::facts::Context;
+use crate::facts::availability::ms;
+use crate::words::{self, duration};
+
+pub(super) const RULE: Rule = Rule {
+    entry: &availability::NEVER_RECOVERED,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+const TRIES_MIN: u64 = 10;
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let Some(healed) = ctx.around.all_healed() else { return Cases::default() };
+    let (progress, mut tally) = (ctx.progress, Tally::new(ctx, RULE));
+    let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
+    let took = until.map_or(0, |until| ctx.around.between(healed, until));
+    if ms(took) > ms(ns(ctx.promises.budgets.recovery_ms.unwrap_or(30_000))) {
+        tally.add(Case::new(ctx.at(0, None), &[]), took);
+    }
+    tally.told(move |took| {
+        let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));
+        let text = match progress.first_ok {
+            Some(_) => format!("After the last heal it took {long} until a send succeeded."),
+            None => {
+                format!("After the last heal {tries} were tried for {long}, and none succeeded.")
+            }
+        };
+        lasting(ctx.note(None, None, [], text), took)
+    })
+}

@@ -1,0 +1,43 @@
+//! # What it is
+//! An election took longer than the budget `election_ms`, or else than 10 s.
+//!
+//! # How it is found
+//! From what the cluster reported after each fault.
+
+use super::durations::{lasting, ns};
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::availability;
+use crate::facts::Context;
+use crate::facts::availability::election_ms;
+use crate::report::Example;
+use crate::words::duration;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &availability::SLOW_ELECTION,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for fault in ctx.around.faults.iter().filter(|_| !ctx.is_time_reversed) {
+        let took = ns(election_ms(ctx.around, fault).unwrap_or(0));
+        if took > ns(ctx.promises.budgets.election_ms.unwrap_or(10_000)) {
+            tally.add(Case::new(ctx.at(0, None), &[]), (fault, took));
+        }
+    }
+    tally.told(|(fault, took)| {
+        let text =
+            format!("After fault {} ({}) the election took {}.", fault.id, fault.f, duration(took));
+        lasting(
+            Example { fault: Some(fault.id), ..ctx.note(fault.key.as_deref(), None, [], text) },
+            took,
+        )
+    })
+}

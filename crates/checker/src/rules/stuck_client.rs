@@ -1,0 +1,52 @@
+//! # What it is
+//! A send, poll or transaction stayed open for longer than the budget `stuck_ms`, or else than 60 s.
+//!
+//! # How it is found
+//! From each invocation to its completion or the end of the history, without the recorder's stalls.
+
+use super::durations::{lasting, ns};
+use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use crate::catalogue::availability;
+use crate::facts::Context;
+use crate::observations::has_data;
+use crate::words::{self, duration};
+use perjury_history::Kind;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &availability::STUCK_CLIENT,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    is_exercised: |_| true,
+    definite: None,
+};
+
+/// For how many nanoseconds an operation may stay open with this budget.
+pub(crate) fn stuck_limit(budget_ms: Option<u64>) -> i64 {
+    ns(budget_ms.unwrap_or(60_000))
+}
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let limit = stuck_limit(ctx.promises.budgets.stuck_ms);
+    let mut tally = Tally::new(ctx, RULE);
+    for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
+        let ended = ctx.history.pair(i);
+        let until = ended.and_then(|j| ctx.history.time(j)).or(ctx.around.end);
+        let (Some(from), Some(until)) = (ctx.history.time(i), until) else { continue };
+        if until.saturating_sub(from) <= limit {
+            continue;
+        }
+        let took = ctx.around.between(from, until);
+        if took > limit {
+            tally.add(Case::new(ctx.at(i, None), &[i]).weight(-took), (i, ended, took));
+        }
+    }
+    tally.told(move |(i, ended, took)| {
+        let end = if ended.is_some() { "took" } else { "never returned; it was open for" };
+        let text = format!("{} {end} {}.", words::capital(&ctx.op(i)), duration(took));
+        lasting(ctx.note(None, None, [ended.unwrap_or(i)], text), took)
+    })
+}
