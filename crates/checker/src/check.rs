@@ -177,7 +177,11 @@ impl<'h> Subject<'h> {
     /// What the contract says of each anomaly that is looked for. A fault that suspended a promise shows there, unless that would
     /// contradict a violation beyond its reach.
     fn rules(&self, is_violated: bool) -> Vec<RuleReport> {
-let promises = self.promises.under(if is_violated { Terms::default() } else { self.promises.worst_faults() });
+        let promises = self.promises.under(if is_violated {
+            Terms::default()
+        } else {
+            self.promises.worst_faults()
+        });
         let is_left_out = |entry: &Entry| {
             RULES
                 .iter()
@@ -366,7 +370,9 @@ impl Draft {
         report.coverage = coverage.coverage.clone();
         if model == Model::Kafka {
             report.claims = open::claims(history, &coverage);
-if report.violations().next().is_some() { report.contract.rules = subject.rules(true); }
+            if report.violations().next().is_some() {
+                report.contract.rules = subject.rules(true);
+            }
         }
         report.goals =
             coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();

@@ -105,7 +105,7 @@ pub fn configuration(config: &Configuration) -> String {
         parts.push(format!("retention.ms={ms}"));
     }
     if parts.is_empty() {
-        return "configuration not stated".into();
+        return "Kafka's defaults assumed".into();
     }
     parts.join(", ")
 }

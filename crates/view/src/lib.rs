@@ -11,6 +11,7 @@ pub mod log;
 pub mod operation;
 pub mod sample;
 pub mod source;
+pub mod stalls;
 pub mod timeline;
 
 /// The most memory, in bytes, for one window of operations or of a log. A history's values can be arbitrarily long.

@@ -3,6 +3,7 @@
 use crate::cluster_timeline::{Band, ClusterTimeline, Leader, Mark};
 use crate::sample::{Sampler, quotas};
 use crate::source::{OpSummary, Source};
+use crate::stalls::{Stalled, Stalls};
 use perjury_history::Kind;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -62,6 +63,9 @@ pub struct Timeline {
     bands: Vec<Band>,
     leaders: Vec<Leader>,
     marks: Vec<Mark>,
+    /// The topic-partitions whose sends stalled longest in the window.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    stalls: Vec<Stalled>,
     rate: Vec<Rate>,
     /// The latencies of all operations, even if the points are only a sample.
     heat: Vec<Heat>,
@@ -87,11 +91,15 @@ pub fn timeline<S: Source>(
     let ClusterTimeline { bands, leaders, marks } = source.cluster_timeline();
     let rate_step = rate_step(to - from);
     let mut steps = Steps::new(from, to, rate_step);
+    let mut stalls = Stalls::new(rate_step);
     let mut classes: BTreeMap<Class, usize> = BTreeMap::new();
     let mut cells: BTreeMap<Cell, u64> = BTreeMap::new();
     source.visit(Some(from), Some(to), &mut |op| {
         if op.is_client() {
             op.end.iter().for_each(|t| steps.count(*t, op.kind));
+            if begins_within(op, from, to) || op.end.is_some_and(|end| (from..=to).contains(&end)) {
+                stalls.add(source, op);
+            }
             if begins_within(op, from, to) {
                 *classes.entry((op.f, op.kind)).or_default() += 1;
                 cell(op, rate_step).into_iter().for_each(|c| *cells.entry(c).or_default() += 1);
@@ -126,6 +134,7 @@ pub fn timeline<S: Source>(
         bands,
         leaders,
         marks,
+        stalls: stalls.finish(),
         rate: steps.rates,
         heat,
         rate_step,
@@ -219,6 +228,29 @@ impl Steps {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn slow_and_failed_sends_are_spans_of_their_partitions() {
+        let mut builder = perjury_history::HistoryBuilder::new(perjury_history::Header::default());
+        let sends = [
+            ("t-0", 0, 10, "ok"),
+            ("t-2", 20, 700, "ok"),
+            ("t-1", 1_000, 2_000, "info"),
+            ("t-1", 2_001, 2_002, "fail"),
+        ];
+        let rows = sends
+            .into_iter()
+            .flat_map(|(key, start, end, kind)| [(key, start, "invoke"), (key, end, kind)]);
+        for (index, (key, ms, kind)) in rows.enumerate() {
+            let row = serde_json::json!({"index": index, "time": ms * 1_000_000_i64, "process": index / 2, "type": kind, "f": "send", "value": [["send", key, 1]]});
+            builder.push(&serde_json::from_str(&row.to_string()).unwrap());
+        }
+        assert_eq!(
+            serde_json::to_string(&timeline(&builder.finish(), None, None, 1).unwrap().stalls)
+                .unwrap(),
+            r#"[{"key":"t-1","spans":[[1000000000,2002000000]]},{"key":"t-2","spans":[[20000000,700000000]]}]"#
+        );
+    }
 
     #[test]
     fn steps_are_round_and_not_too_many() {

@@ -10,14 +10,15 @@ const KINDS: Record<string, string> = {
   running: "running",
   paused: "unknown",
   cancelled: "none",
-  done: "valid",
+  // A tick would read like a verdict.
+  done: "none",
   interrupted: "unknown",
 };
 
 export function StateBadge({ state }: { state: string }) {
   const kind = KINDS[state] ?? "none";
   return (
-    <span class={`verdict state-badge ${state === "done" ? "verdict-none" : `verdict-${kind}`}`}>
+    <span class={`verdict state-badge verdict-${kind}`}>
       <Shape kind={kind} />
       <span>{state}</span>
     </span>

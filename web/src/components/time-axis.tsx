@@ -27,7 +27,7 @@ import {
   withPoints,
 } from "../lib/charts/layout";
 import { palette } from "../lib/charts/palette";
-import { clientTracks, nodeTracks, type Track } from "../lib/charts/tracks";
+import { clientTracks, nodeTracks, partitionTracks, type Track } from "../lib/charts/tracks";
 import { clock, integer, millis, plural, wall } from "../lib/format";
 import type { Place } from "../lib/hash";
 import { currentCase, provedIn, ranked } from "../lib/report";
@@ -86,7 +86,7 @@ export function TimeAxis() {
     if (timeline === null) return [];
     const led = about ?? timeline.bands.find((b) => b.key !== null)?.key ?? null;
     const marked = new Set([...marks.open, ...marks.violations]);
-    return [...nodeTracks(timeline, led), ...clientTracks(operations, marked, CLIENTS_MAX)];
+    return [...nodeTracks(timeline, led), ...partitionTracks(timeline), ...clientTracks(operations, marked, CLIENTS_MAX)];
   }, [timeline, operations, about]);
   if (whole === null || timeline === null) return null;
   if (whole.duration === 0) return <p class="quiet">This history has no times, so there is nothing to chart.</p>;

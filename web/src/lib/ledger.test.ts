@@ -51,7 +51,7 @@ it("leads with the answer, unless that would read like a pass", () => {
     leadOf({ verdict, headline: "INVALID · torn · x", answer: { records: "Counted." }, ledger: { lost } } as Report);
   expect(of("valid", 0)).toEqual(["Counted."]);
   expect(of("invalid", 3)).toEqual(["Counted.", "Torn."]);
-  expect(of("unknown", 0)).toEqual(["Counted.", "Torn."]);
+  expect(of("unknown", 0)).toEqual(["Torn.", "Counted."]);
   expect(of("invalid", 0)).toEqual(["Torn.", "Counted."]);
   const headline = "UNKNOWN · 3 acknowledged records lost, which acks=1 allows · no fault took effect";
   const unknown = { verdict: "unknown", headline, answer: { records: "Counted." }, ledger: { lost: 3 } };

@@ -94,7 +94,7 @@ export function reasonOf({ verdict, headline }: Report | RunSummary): string[] {
 }
 
 /**
- * The first sentences about a run. The answer leads, unless it reports no harm next to "Invalid":
+ * The first sentences about a run. The answer leads, unless it reports no harm next to "Invalid" or "Unknown":
  * that would read like a pass.
  */
 export function leadOf(run: Report | RunSummary): string[] {
@@ -103,7 +103,7 @@ export function leadOf(run: Report | RunSummary): string[] {
   const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
   // The answer about an application begins with its headline.
   const why = reasonOf(run).filter((text) => !records.startsWith(text));
-  return run.verdict === "invalid" && harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
+  return run.verdict !== "valid" && harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
 }
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */

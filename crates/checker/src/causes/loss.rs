@@ -12,9 +12,10 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::{Effect, Happened, Replicas, Term};
+use crate::observations::{Effect, Fault, Happened, Replicas, Term};
 use crate::report::Example;
 use crate::rules::observe::Observations;
+use crate::words;
 use perjury_history::{KeyId, ReplicaStep};
 use std::collections::BTreeSet;
 
@@ -356,7 +357,23 @@ fn first_promise(ctx: &Context<'_>, record: &Record, term: &Term) -> Link {
         );
         (Step::Read, format!("receives value {value} at offset {offset}"), text)
     };
-    operation(ctx, step, *row, Some(node), label, text)
+    let mut link = operation(ctx, step, *row, Some(node), label, text);
+    link.time = ctx.answered_at(*row, record.key, record.slot).or(link.time);
+    // The time is that at which the client saw the answer. The broker gave it while it lived.
+    let kills = |fault: &Fault| {
+        fault.kills() && fault.nodes.contains(&node) && fault.start > Some(term.time)
+    };
+    if let Some(seen) = link.time
+        && let Some(killed) =
+            ctx.around.last_during(term.time, seen, kills).and_then(|fault| fault.start)
+    {
+        link.text += &format!(
+            " The client saw the answer {} after the kill.",
+            words::duration(seen - killed)
+        );
+        link.time = Some(killed - 1);
+    }
+    link
 }
 
 /// The replicas that lost their copy of the record when they followed the new leader, each node once.

@@ -79,7 +79,7 @@ pub(crate) fn is_asked(options: &Options) -> bool {
 
 /// Whether a run that [suits windows](suits_windows) and has this many events is searched even if nothing accuses it.
 pub(crate) fn searches_plain_run(events: usize, options: &Options) -> bool {
-is_asked(options) && events as u64 * RECORDS_PER_EVENT <= records_max(Reading::Lenient, options)
+    is_asked(options) && events as u64 * RECORDS_PER_EVENT <= records_max(Reading::Lenient, options)
 }
 
 fn records_max(reading: Reading, options: &Options) -> u64 {

@@ -161,7 +161,7 @@ pub(crate) fn find(ctx: &Context<'_>) -> Vec<KeyFates> {
             proved: &proved,
             starts: ctx.beginnings().rising(id),
             furthest: OnceCell::new(),
-            is_settled: OnceCell::new(),
+            is_settled: Default::default(),
             is_topic_deleted: ctx.around.is_deleted(ctx.history.key(id))
                 && ctx.sightings(id).span().is_none(),
             is_explained,
@@ -259,7 +259,7 @@ struct Log<'a> {
     /// Whether a client asked to delete the topic, and no final read shows that it is still there.
     is_topic_deleted: bool,
     /// See [`Log::is_settled`].
-    is_settled: OnceCell<bool>,
+    is_settled: [OnceCell<bool>; 2],
     /// Whether an execution of Kafka gives its answers, and so keeps every promise.
     is_explained: bool,
 }
@@ -532,11 +532,18 @@ impl Log<'_> {
     fn was_sought(&self, record: Record, read: &FinalRead) -> bool {
         let (promises, name) = (self.ctx.promises, &self.name);
         let reached = read.reached.get(name).filter(|_| self.seen.began_at_start());
-        let Some(offset) = record.offset else {
-            // Whether a durable record is missing without a trace is for the rules to prove: it would be a violation.
-            return reached.zip(read.targets.get(name)).is_some_and(|(at, target)| at >= target)
-                && self.is_settled()
-                && !self.ctx.lasts(record.writer);
+        let is_whole = || {
+            reached.zip(read.targets.get(name)).is_some_and(|(at, target)| at >= target)
+                && self.is_settled(self.ctx.lasts(record.writer))
+                && (!self.ctx.lasts(record.writer)
+                    || (read.completed && losses::reaches_targets(self.ctx)))
+        };
+        // `losses` has the tails whose values identify them.
+        let Some(offset) = record.offset.filter(|offset| {
+            !record.is_shared || reached.is_none_or(|at| offset < at) || self.seen.came_by(*offset)
+        }) else {
+            return is_whole()
+                && self.ctx.clocks.agree(self.ctx.history, [record.writer, read.begin]);
         };
         // A run's recorder reports the target as reached when nothing more arrives. Past the last record that it received, that says nothing,
         // unless compaction empties the end of the log.
@@ -549,16 +556,19 @@ impl Log<'_> {
         self.seen.came_by(offset) || (reached.is_some_and(|at| offset < *at) && is_believed())
     }
 
-    /// Whether no transaction can have been open and have hidden the end of the log from the final read.
-    fn is_settled(&self) -> bool {
+    /// Whether no transaction can have been open and have hidden the end of the log from the final read. Before a cluster
+    /// is accused, one that was aborted counts too: its marker may be late.
+    fn is_settled(&self, is_accused: bool) -> bool {
         let (ctx, key) = (self.ctx, self.key);
         let may_be_open = |row: usize| {
-            ctx.promises.atomic(ctx.history.f(row)) && ctx.history.kind(row) != Kind::Fail
+            ctx.promises.atomic(ctx.history.f(row))
+                && (is_accused || ctx.history.kind(row) != Kind::Fail)
         };
         let unread =
             key.slots().filter(|slot| !self.seen.returned(*slot) || key.was_sent_again(*slot));
         let mut writers = unread.filter_map(|slot| key.writer(slot).or(key.open_writer(slot)));
-        !ctx.hides_uncommitted(key) || *self.is_settled.get_or_init(|| !writers.any(may_be_open))
+        !ctx.hides_uncommitted(key)
+            || *self.is_settled[usize::from(is_accused)].get_or_init(|| !writers.any(may_be_open))
     }
 
     /// Whether the start of the log may have overtaken the final read, which then missed the record or was reset past it.

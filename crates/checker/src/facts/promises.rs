@@ -315,10 +315,13 @@ impl Promises {
 
     /// Whether the records that were acknowledged in this row stay for good: that was promised, and no fault since may have taken them.
     pub(crate) fn lasts(&self, history: &Recording<'_>, writer: usize) -> bool {
-        let since = |_| Rows::since(history.pair(writer).map_or(0, |other| other.min(writer)));
-        let harms = self.risks.first.map(since).map(|rows| self.risks.during(rows, &|_| true));
-        self.durable(self.acks(history, writer))
-            && !harms.is_some_and(|harms| self.is_cut_by(harms))
+        self.durable(self.acks(history, writer)) && !self.is_cut_since(history, writer)
+    }
+
+    /// Whether a fault may have taken committed records since the operation of this row began.
+    pub(super) fn is_cut_since(&self, history: &Recording<'_>, row: usize) -> bool {
+        let rows = || Rows::since(history.pair(row).map_or(0, |other| other.min(row)));
+        self.risks.first.is_some() && self.is_cut_by(self.risks.during(rows(), &|_| true))
     }
 
     /// Whether consumers subscribe, so that rebalances may move them.

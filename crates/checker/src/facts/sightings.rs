@@ -3,7 +3,8 @@
 use super::Context;
 use super::index::kept;
 use super::index::{KeyIndex, Sign, Slot};
-use crate::observations::{Op, seeks, sought};
+use super::positions::is_unanswered;
+use crate::observations::{Op, Recorder, seeks, sought};
 use perjury_history::{F, Kind, Process, RecordsRef};
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ pub(crate) struct Sightings {
     spans: BTreeMap<Option<Process>, (i64, i64)>,
     /// The same before their seeks.
     earlier: Vec<(i64, i64)>,
-    /// Whether one of them sought anything but the beginning.
+    /// Whether one of them sought anything but the beginning, or may have received more than the history shows.
     pub(crate) has_sought: bool,
     /// Whether the final read returned a record without its offset.
     pub(crate) lacks_offsets: bool,
@@ -55,13 +56,28 @@ impl Sightings {
             let invoked = ctx.invoked(row).unwrap_or(row);
             let is_final = begin.is_some_and(|begin| invoked > begin);
             // Later polls show what is there as well, but what the final read has reached is not about their consumers.
-            let is_within = is_final && ctx.around.final_read.as_ref().is_some_and(|read| read.end < read.begin || row < read.end);
-            if is_final && ctx.history.op(row).is_seek() {
+            let is_within = is_final
+                && ctx
+                    .around
+                    .final_read
+                    .as_ref()
+                    .is_some_and(|read| read.end < read.begin || row < read.end);
+            // Perjury's consumers do not go on after a poll without an answer.
+            let is_adrift = is_final
+                && ctx.history.recorder != Recorder::Perjury
+                && is_unanswered(ctx.history, row);
+            if is_adrift || (is_final && ctx.history.op(row).is_seek()) {
                 for (id, _) in ctx.index.keys() {
-                    let Some(offset) = sought(ctx.history, row, &ctx.key(id)) else { continue };
+                    let Some(offset) = is_adrift
+                        .then_some(None)
+                        .or_else(|| sought(ctx.history, row, &ctx.key(id)))
+                    else {
+                        continue;
+                    };
                     let own = &mut all[id.index()];
                     let span = own.spans.remove(&ctx.history.process(row));
-                    own.has_sought |= is_within && (span.is_some() || offset > Some(0));
+                    own.has_sought |=
+                        is_within && (is_adrift || span.is_some() || offset > Some(0));
                     own.earlier.extend(span);
                 }
             }

@@ -34,11 +34,6 @@ impl Promises {
         Terms { harms: self.risks.during(Rows::since(0), &|_| true), ..Terms::default() }
     }
 
-    /// Whether any of them may take committed records.
-    pub(super) fn is_ever_cut(&self) -> bool {
-        self.is_cut_by(self.worst_faults().harms)
-    }
-
     /// These promises under the terms of one case.
     pub(crate) fn under(&self, terms: Terms) -> Cow<'_, Self> {
         if terms == Terms::default() {

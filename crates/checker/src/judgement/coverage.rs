@@ -339,7 +339,7 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
         .iter()
         .filter(|one| ctx.sightings(one.id).has_sought && one.ledger.fates.undetermined > 0);
     let mut behind = Vec::from_iter(
-        open.map(|one| (one.id, format!("they sought past records of {}", one.ledger.key))),
+        open.map(|one| (one.id, format!("they may have left out records of {}", one.ledger.key))),
     );
     if !ctx.history.is_run() {
         return behind;

@@ -5,6 +5,7 @@ use super::found::Found;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Ruling};
 use crate::facts::executions::{self, Opinion, Unsearched};
+use crate::facts::promises::Promises;
 use crate::facts::questions::Question;
 use crate::observations::{Message, Renumber};
 use crate::options::Contract;
@@ -26,8 +27,9 @@ fn judge(
     case: &Grounds,
     opinion: &mut dyn FnMut(KeyId) -> Option<Opinion>,
 ) -> Ruling {
-    let contract =
-        |promises| Judge { promises, options: ctx.options }.rule_for(rule.entry, case.was_read);
+    let contract = |promises: &Promises| {
+        Judge { promises, options: ctx.options }.rule_for(rule.entry, case.was_read)
+    };
     let promised = contract(ctx.promises);
     if ctx.options.contract == Contract::Jepsen {
         return promised;
@@ -50,9 +52,12 @@ fn judge(
     if case.spans_clocks {
         return Excuse::unless(Claim::OneClock, APART).ruling();
     }
+    // Once a log is cut the specification demands nothing more of it, however long ago that was.
+    let is_of_logs =
+        || contract(&ctx.promises.under(ctx.promises.worst_faults())).judgement != Violation;
     if let Some(Opinion::Explained { ruling, is_cut }) =
         case.key.filter(|_| case.is_specified).and_then(opinion)
-        && !(is_cut && case.follows_cut)
+        && !(is_cut && case.follows_cut && is_of_logs())
     {
         return ruling;
     }
@@ -105,7 +110,7 @@ pub(crate) fn judged(
 
 /// Whether the specification is to be asked about a history in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
-executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
+    executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
 }
 
 fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {

@@ -29,7 +29,7 @@ mod values;
 mod when;
 mod window;
 
-pub(crate) use bearing::{Bearing, ByExtra, Traits};
+pub(crate) use bearing::{Bearing, ByExtra};
 pub(crate) use clients::{Levels, Settings, configuration};
 pub(crate) use clocks::Clocks;
 pub(crate) use commits::{Commits, Range};

@@ -104,7 +104,8 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (sends, dumped) = (sends(ctx), super::duplicate_sequence::repetitions(ctx));
     let mut tally = Tally::new(ctx, RULE);
-for fates in ctx.fates() { let (id, key) = (fates.id, ctx.index.key(fates.id));
+    for fates in ctx.fates() {
+        let (id, key) = (fates.id, ctx.index.key(fates.id));
         let repeated = LazyCell::new(|| last_repeated(ctx, key));
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
@@ -124,7 +125,10 @@ for fates in ctx.fates() { let (id, key) = (fates.id, ctx.index.key(fates.id));
                 .or_else(|| may_be_unlogged.then(|| Excuse::unless(Claim::AllProducers, UNLOGGED)));
             let is_surplus =
                 sends.get(&(id, slot)).is_some_and(|sends| has_more_copies(ctx, key, slot, sends));
-            if key.is_tombstone(slot) && !is_surplus && !fates.duplicated.iter().any(|one| one.slot == slot) {
+            if key.is_tombstone(slot)
+                && !is_surplus
+                && !fates.duplicated.iter().any(|one| one.slot == slot)
+            {
                 continue;
             }
             let excuse = Excuse::either(excuse, || match sender {

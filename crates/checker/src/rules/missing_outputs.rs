@@ -69,7 +69,8 @@ fn has_other_source(ctx: &Context<'_>, seen: &Committed, failed: &BTreeSet<(&str
 }
 
 pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let applies = !(ctx.is_removing || ctx.promises.unclean() || ctx.observed().committed.is_empty());
+    let applies =
+        !(ctx.is_removing || ctx.promises.unclean() || ctx.observed().committed.is_empty());
     let Some(read) = ctx.around.final_read.as_ref().filter(|_| applies) else {
         return Cases::default();
     };

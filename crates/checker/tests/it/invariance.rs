@@ -83,7 +83,7 @@ fn holds(law: &str, change: impl Fn(Sample) -> Option<Vec<Value>>) {
         let one = sample(seed);
         let before = outcome(&one.rows);
         // If no poll returned anything, more traffic does prove more.
-let Some(rows) = change(one).filter(|_| before.0 != Verdict::Unknown) else { continue };
+        let Some(rows) = change(one).filter(|_| before.0 != Verdict::Unknown) else { continue };
         let after = outcome(&rows);
         guilty += usize::from(before.0 == Verdict::Invalid);
         lossy += usize::from(before.1 > 0);
@@ -145,8 +145,14 @@ fn healthy_traffic_on_another_partition_changes_nothing() {
 
 #[test]
 fn healthy_traffic_on_the_same_partition_changes_nothing() {
-    // After an unclean election new records take used offsets, and so prove losses.
-    holds("same-partition", |one| Some(with_traffic(one.rows, "t-0", one.end.filter(|_| !one.features.unclean)?)));
+    // New records prove more if they take used offsets after an unclean election, or bound those that nobody was told.
+    holds("same-partition", |one| {
+        Some(with_traffic(
+            one.rows,
+            "t-0",
+            one.end.filter(|_| !one.features.unclean && !one.features.blind)?,
+        ))
+    });
 }
 
 #[test]

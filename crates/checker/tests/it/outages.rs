@@ -2,8 +2,8 @@
 
 use crate::laws::read;
 use perjury_checker::{Options, Report, Verdict, check};
-use rand_chacha::ChaCha8Rng;
 use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 const MS: i64 = 1_000_000;

@@ -211,7 +211,7 @@ fn what_weakens_a_promise_is_not_forgotten() {
     let reused = [send(0, "t-0", 5, 1), send(1, "t-0", 5, 2)].concat();
     let settings = json!({"topic": "t", "values": {"unclean.leader.election.enable": {"value": "true", "source": "dynamic topic config"}}});
     let both =
-        |f: &str, value: Value| vec![row(2, "invoke", f, value.clone()), row(2, "ok", f, value)];
+        |f: &str, value: Value| vec![row(2, "invoke", f, value.clone()), row(2, "info", f, value)];
     for early in [
         vec![row("cluster", "info", "settings", settings)],
         vec![row(
@@ -220,6 +220,7 @@ fn what_weakens_a_promise_is_not_forgotten() {
             "lose-tail",
             json!({"fault": 0, "phase": "injected", "nodes": [1]}),
         )],
+        // Without an answer it may take place at any later time.
         both("elect-leaders", json!({"type": "unclean"})),
     ] {
         stays_excused(&json!({}), early, reused.clone());

@@ -86,14 +86,12 @@ fn histories_with_every_defect_have_the_same_reports() {
 
 #[test]
 fn a_correct_log_is_valid_and_an_accusation_waits_for_the_specification() {
-let options = Options::default().with_arguments(&["--ignore=impossible-answer".to_owned()]);
+    let options = Options::default().with_arguments(&["--ignore=impossible-answer".to_owned()]);
     let correct = in_windows(&generate(&one_partition(1)).0, &options, 30, "correct");
     assert_eq!(correct.map(|report| report.verdict), Ok(Verdict::Valid));
     let (lossy, _) =
         generate(&perjury_sim::Options { defects: vec![Defect::LoseAcked], ..one_partition(1) });
-    assert!(
-        in_windows(&lossy, &options, 30, "lossy").unwrap_err().contains("specification")
-    );
+    assert!(in_windows(&lossy, &options, 30, "lossy").unwrap_err().contains("specification"));
 }
 
 fn mops(event: &mut Event) -> &mut [Mop] {

@@ -1,4 +1,4 @@
-// Nodes and clients as rows over time: who led, what was broken, and how long each operation took.
+// Nodes, partitions and clients as rows over time: who led, what was broken, and how long each operation took.
 
 import type { Band, Operation, Timeline } from "../../api/types";
 import { ended, first, last, summary, tookMs } from "../operation";
@@ -55,6 +55,17 @@ export function nodeTracks({ bands, leaders, from, to }: Timeline, key: string |
     });
   const whole = bands.filter((b) => b.nodes === null || b.nodes.length === 0);
   return whole.length === 0 ? tracks : [...tracks, { name: "cluster", spans: whole.map(fault) }];
+}
+
+/** A row for each topic-partition whose sends failed or waited. The axis has room only for its number. */
+export function partitionTracks({ stalls = [] }: Timeline): Track[] {
+  return stalls.map(({ key, spans }) => ({
+    name: `partition ${key.slice(key.lastIndexOf("-") + 1)}`,
+    spans: spans.map(([from = 0, to = 0]) => {
+      const label = `sends stalled for ${millis((to - from) / 1e6)}`;
+      return { from, to, kind: "fail", label, text: `${key}: ${label}` };
+    }),
+  }));
 }
 
 /** A row for each client: first those whose operations are in `marked`, then those that were busy longest. */

@@ -8,7 +8,7 @@ use crate::facts::promises::Promises;
 use crate::observations::{Field, Recording, has_data, unplaced_keys};
 use crate::par;
 use perjury_history::{KeyId, Kind, MopRef, Scalar, ValueId};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 /// Where one repeated value was seen.
 #[derive(Debug, Default)]
@@ -27,24 +27,32 @@ impl Uses {
         if self.polled.contains_key(&None) {
             return Vec::new();
         }
-        let may_be_cut = promises.unclean() || promises.is_ever_cut();
-        let may_copy = |row: usize| may_be_cut || !promises.writes_once(history, row);
-        let may_be_written = |row: &usize| {
-            history.kind(*row) != Kind::Fail
-                || history.error(*row).is_some_and(|error| promises.leaves_open(error))
+        let mut sends = self.placed.values().flatten().chain(&self.unplaced);
+        let may_be_cut = promises.unclean()
+            || sends.any(|row| {
+                history.kind(*row).is_completion() && promises.is_cut_since(history, *row)
+            });
+        let may_be_written = |row: &&usize| {
+            history.kind(**row) != Kind::Fail
+                || history.error(**row).is_some_and(|error| promises.leaves_open(error))
+        };
+        let unplaced = self.unplaced.iter().filter(may_be_written).count();
+        let owner = |offset: i64| {
+            let &[row] = &self.placed.get(&offset)?[..] else { return None };
+            // Where its own record may be gone, another send may have left the one that was polled there.
+            let may_be_gone = may_be_cut || !promises.durable(promises.acks(history, row));
+            let is_doubtful = |poll: &usize| {
+                unplaced > 0
+                    || history.kind(row) != Kind::Ok
+                    || (may_be_cut && Some(*poll) < history.pair(row))
+            };
+            (!(may_be_gone && self.polled.get(&Some(offset)).is_some_and(is_doubtful)))
+                .then_some((row, offset))
         };
         let strays =
             self.polled.keys().flatten().filter(|offset| !self.placed.contains_key(offset)).count();
-        let unplaced = self.unplaced.iter().copied().filter(may_be_written).count();
-        let is_told = |(offset, rows): (&i64, &Vec<usize>)| {
-            let &[row] = &rows[..] else { return None };
-            let stays = !may_be_cut && promises.durable(promises.acks(history, row));
-            // Where its own record may be gone, another send may have left the one that was polled there.
-            let may_be_replaced = !stays
-                && self.polled.get(&Some(*offset)).is_some_and(|poll| unplaced > 0 || history.kind(row) != Kind::Ok || (may_be_cut && Some(*poll) < history.pair(row)));
-            (!may_be_replaced && !(strays > 0 && may_copy(row))).then_some((row, *offset))
-        };
-        let mut all = Vec::from_iter(self.placed.iter().filter_map(is_told));
+        let mut all = Vec::from_iter(self.placed.keys().copied().filter_map(owner));
+        all.retain(|(row, _)| strays == 0 || (!may_be_cut && promises.writes_once(history, *row)));
         // A record at an offset that nobody was told needs a send that it can be a copy of.
         if strays > unplaced && all.len() == self.placed.len() {
             let first = all

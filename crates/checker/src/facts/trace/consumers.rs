@@ -211,7 +211,10 @@ impl Consumers {
             let about = traces.all.iter().filter(|(_, (name, _))| one.is_about(name));
             about.for_each(|(id, _)| changes.entry(*id).or_default().push(change));
         }
-        let is_final = ctx.around.final_read.as_ref().is_some_and(|read| read.begin < row);
+        let is_final =
+            ctx.around.final_read.as_ref().is_some_and(|read| {
+                read.begin < row && (row < read.end || ctx.clock_doubt.is_some())
+            });
         // Nothing says between which responses of an operation its rebalances were.
         let mut shaken: BTreeMap<KeyId, Vec<Record>> = BTreeMap::new();
         let responses = history
@@ -269,7 +272,12 @@ impl Consumers {
         {
             traces.doubt(Claim::AllCommits);
         }
-        let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed || traces.reading != Reading::Lenient) else {
+        let Some(read) = ctx
+            .around
+            .final_read
+            .as_ref()
+            .filter(|read| read.completed || traces.reading != Reading::Lenient)
+        else {
             return;
         };
         let reader = Consumer::new(Group::MAX, ReadCommitted, Reset::Earliest);
@@ -292,7 +300,8 @@ impl Consumers {
             };
             // A run's recorder counts a log as read where an open transaction holds its consumer back.
             let is_open = may_hide && ctx.history.is_run();
-            if read.completed && !(is_lenient && is_open)
+            if read.completed
+                && !(is_lenient && is_open)
                 && read.targets.get(name).is_some_and(|target| target <= reached)
             {
                 let end = Request::End(level, Leader::Current, *reached);
