@@ -238,7 +238,7 @@ impl Campaign {
         self.state = if counts.running == 0 && counts.queued == 0 {
             match (counts.cancelled, counts.interrupted) {
                 (0, 0) => CampaignState::Done,
-                (0, _) => CampaignState::Interrupted,
+                (0, _) if wanted != RequestedState::Cancel => CampaignState::Interrupted,
                 _ => CampaignState::Cancelled,
             }
         } else if wanted == RequestedState::Pause {

@@ -25,6 +25,11 @@ pub(crate) fn group(example: &Example) -> Option<&str> {
     example.more.get("group")?.as_str()
 }
 
+/// The record key whose last value is gone, and the offset of the older value that was returned.
+pub(crate) fn older_value(example: &Example) -> Option<(&str, i64)> {
+    Some((example.more.get("record_key")?.as_str()?, example.more.get("older_offset")?.as_i64()?))
+}
+
 /// What of a record differs from what was sent.
 pub(crate) fn corrupt(example: &Example) -> Option<&str> {
     example.more.get("corrupt")?.as_str()

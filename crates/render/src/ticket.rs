@@ -8,7 +8,7 @@ use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
 use perjury_report::ledger::Fates;
 use perjury_report::phrases::{self, configuration, counted_cases, follows, place, qualified};
-use perjury_report::report::{Judgement, Report};
+use perjury_report::report::{Judgement, Report, Verdict};
 use perjury_report::words;
 
 /// A ticket stays on one screen.
@@ -85,7 +85,7 @@ fn blocks(
     room: Room,
 ) -> Vec<Block> {
     let mut blocks = vec![Block::Title(title(report))];
-    blocks.extend(paragraph(report).map(Block::Answer));
+    blocks.extend(paragraph(report).map(|answer| Block::Answer(lead(report, subject) + &answer)));
     let files: Vec<String> = report.files.iter().map(phrases::file).collect();
     blocks.extend(
         (!files.is_empty())
@@ -131,6 +131,19 @@ fn blocks(
         blocks.push(Block::Evidence(bundle.clone(), origin.bundle_sha256.clone()));
     }
     blocks
+}
+
+/// What must be said before an answer that finds nothing wrong with the records: the violation, or that there is no verdict.
+fn lead(report: &Report, subject: Option<Subject<'_>>) -> String {
+    let is_clean = |fates: Fates| fates.lost + fates.duplicated + fates.reordered == 0;
+    match (report.verdict, subject) {
+        _ if !report.ledger.as_ref().is_some_and(|ledger| is_clean(ledger.fates)) => String::new(),
+        (Verdict::Invalid, Some(Subject { name, anomaly, .. })) => {
+            format!("{}. ", words::capital(&counted(report, name, anomaly)))
+        }
+        (Verdict::Unknown, _) => "The verdict is unknown. ".to_owned(),
+        _ => String::new(),
+    }
 }
 
 /// The command that crashes an application at the point that the ticket tells. Unlike a cluster's, it names a program.

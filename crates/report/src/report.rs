@@ -312,7 +312,7 @@ pub struct Availability {
     pub formation_ms: Option<u64>,
     /// The faults, ordered by start time.
     pub faults: Vec<FaultReport>,
-    /// The longest time between two ok sends, in milliseconds.
+    /// The longest time for which a topic-partition took no write although clients tried, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_gap_ms: Option<u64>,
     /// When that gap began, in nanoseconds since the start of the run.

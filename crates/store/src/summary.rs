@@ -72,6 +72,13 @@ impl ReportView {
     /// signature is then the anomaly's name, as it is today wherever no cause is proved.
     fn findings(&self) -> Vec<RunFinding> {
         let mut findings = self.findings.clone();
+        // Without a cause, a list would say nothing about a finding but that.
+        for finding in findings.iter_mut().filter(|one| one.signature == one.anomaly) {
+            let title = self.anomalies.get(&finding.anomaly).map_or("", |one| &one.title);
+            if let Some((first, rest)) = title.split_at_checked(1) {
+                finding.why = format!("{}{rest}. {}", first.to_uppercase(), finding.why);
+            }
+        }
         if !findings.iter().any(RunFinding::is_violation) {
             let broken = self.anomalies.iter().filter(|(_, anomaly)| anomaly.prohibited() > 0);
             let mut broken: Vec<_> = broken.collect();
@@ -93,6 +100,8 @@ impl ReportView {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct AnomalyView {
+    /// What happened, in a few words.
+    pub title: String,
     /// How many cases.
     pub count: u64,
     /// How many of them the contract prohibits; absent in reports that judge an anomaly as a whole.
@@ -128,7 +137,7 @@ pub struct RunFinding {
     pub judgement: String,
     /// The number of cases of that anomaly.
     pub count: u64,
-    /// One sentence that states the cause, or that no cause is proved.
+    /// The cause in a sentence; if none is proved, what happened.
     pub why: String,
 }
 

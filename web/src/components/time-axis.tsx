@@ -86,7 +86,11 @@ export function TimeAxis() {
     if (timeline === null) return [];
     const led = about ?? timeline.bands.find((b) => b.key !== null)?.key ?? null;
     const marked = new Set([...marks.open, ...marks.violations]);
-    return [...nodeTracks(timeline, led), ...partitionTracks(timeline), ...clientTracks(operations, marked, CLIENTS_MAX)];
+    return [
+      ...nodeTracks(timeline, led),
+      ...partitionTracks(timeline),
+      ...clientTracks(operations, marked, CLIENTS_MAX),
+    ];
   }, [timeline, operations, about]);
   if (whole === null || timeline === null) return null;
   if (whole.duration === 0) return <p class="quiet">This history has no times, so there is nothing to chart.</p>;

@@ -72,6 +72,18 @@ it("takes fault and extent from what the headline speaks of", () => {
   expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill on brokers 1, 2, 3");
 });
 
+it("blames no fault for damage that came before all of them", () => {
+  const at = (time: number) => {
+    const diagram = { lanes: [], events: [{ lane: 0, label: "", mark: "damage" as const, time }] };
+    const common = { count: 1, judgement: "violation" } as const;
+    const examples = [{ sentence: "", ops: [7], fault: 1 }];
+    const anomalies = { G1a: { ...common, violations: 1, rule: "", title: "", analysis: "", examples } };
+    const findings = [{ ...common, signature: "s", anomaly: "G1a", cause: "s", why: "", chain: [], diagram }];
+    return factsOf(report({ verdict: "invalid", headline: "", anomalies, findings }))[1]?.value;
+  };
+  expect([at(-1), at(4)]).toEqual(["none needed", "kill on broker 2"]);
+});
+
 it("says of a valid run how much it proves, and of an unknown one that it proves nothing", () => {
   const headline =
     "VALID · 500 acknowledged records, every one of them read · 3 of 4 witnessed, 2 leader kills · acks=all";

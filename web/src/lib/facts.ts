@@ -52,13 +52,15 @@ function struck(report: Report): string | undefined {
   if (worst === null) return undefined;
   const { faults } = report.availability;
   const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} on ${brokers(hit)}`);
-  const { fault, chain = [] } = provedIn(report).find((f) => f.anomaly === worst.anomaly.name) ?? {};
+  const { fault, chain = [], diagram } = provedIn(report).find((f) => f.anomaly === worst.anomaly.name) ?? {};
   // The chain is about one case, and these words hold for all. An older report lacks them.
   if (fault !== undefined) return fault;
   const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
   const links = chain.filter((link) => link.step === "fault");
   const own = links.find((link) => link.node === promised) ?? links[0];
   if (own === undefined) {
+    const damaged = diagram?.events.find((event) => event.mark === "damage")?.time ?? NaN;
+    if (faults.length > 0 && faults.every((f) => damaged < (f.start ?? NaN))) return "none needed";
     const near = faults.find((f) => f.fault === worst.example.fault);
     return near && told(near.f, near.nodes);
   }

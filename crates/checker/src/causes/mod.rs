@@ -424,6 +424,7 @@ fn mechanism(
         names::ZOMBIE_COMMIT | names::DOUBLE_OWNERSHIP => groups::replaced(ctx, example),
         names::SKIPPED_PAST_COMMIT => groups::skipped(ctx, example),
         names::LOST_LAST_VALUE => {
+            crate::details::older_value(example)?;
             let key = example.key.clone()?;
             let why = format!(
                 "Compaction of {key} removed the newest value of a record key and kept an older one."

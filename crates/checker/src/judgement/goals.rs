@@ -36,6 +36,7 @@ pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {
     }
     let first = kills.iter().filter_map(|fault| fault.first_ok_send_after_ms).max();
     goals.push(goal("first acknowledged write after the kill", "", in_ms(first), None));
+    goals.push(goal("longest outage", "", in_ms(report.availability.longest_gap_ms), None));
     let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
     let read_all = report.coverage.final_read == names::READ_COMPLETED && fates.undetermined == 0;
     let [acknowledged, lost, present] =

@@ -84,6 +84,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let rows = [Some(last.row), instead.map(|old| old.row), read].into_iter().flatten();
         let mut example = ctx.example(id, last.slot, last.offset, rows, text);
         example.fault = fault;
+        example.more.insert("record_key".into(), name.as_str().into());
+        if let Some(offset) = instead.and_then(|old| old.offset) {
+            example.more.insert("older_offset".into(), offset.into());
+        }
         example
     })
 }

@@ -108,7 +108,9 @@ fn the_kill_of_a_leader_is_told_although_its_acknowledgement_came_afterwards() {
     rows.push(leads(2, 0));
     rows.extend(send(1, 0, 12));
     let report = report(&rows);
-    assert!(worst(&report).chain.iter().any(|link| link.label == "kill"), "{:?}", report.findings);
+    let chain = &worst(&report).chain;
+    let killed = chain.iter().position(|link| link.label == "kill").expect("the kill is told");
+    assert!(chain[..killed].iter().any(|link| link.text.ends_with("after the kill.")), "{chain:?}");
 }
 
 #[test]

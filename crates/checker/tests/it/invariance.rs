@@ -62,11 +62,15 @@ struct Sample {
 }
 
 fn sample(seed: u64) -> Sample {
-    let (legal, plant) =
-        (generate(seed), Plant::ALL[usize::try_from(seed).unwrap() % Plant::ALL.len()]);
+    let (legal, plant) = (
+        generate(seed),
+        Plant::ALL[usize::try_from(seed).expect("generated data") % Plant::ALL.len()],
+    );
     let one = legal.plant(plant, seed).filter(|_| !seed.is_multiple_of(3)).unwrap_or(legal);
     let rows = Vec::from_iter(
-        one.jsonl().lines().map(|line| serde_json::from_str::<Value>(line).unwrap()),
+        one.jsonl()
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).expect("generated data")),
     );
     let end = rows.iter().find_map(|row| row["value"]["targets"]["t-0"].as_i64());
     Sample { rows, features: one.features, end }
@@ -76,7 +80,11 @@ fn sample(seed: u64) -> Sample {
 fn holds(law: &str, change: impl Fn(Sample) -> Option<Vec<Value>>) {
     let outcome = |rows: &[Value]| {
         let report = check(&read(rows), &Options::default());
-        (report.verdict, report.ledger.as_ref().unwrap().fates.lost, contradiction(&report))
+        (
+            report.verdict,
+            report.ledger.as_ref().expect("generated data").fates.lost,
+            contradiction(&report),
+        )
     };
     let (mut wrong, mut guilty, mut lossy) = (Vec::new(), 0, 0);
     for seed in fewer_seeds() {
@@ -89,7 +97,7 @@ fn holds(law: &str, change: impl Fn(Sample) -> Option<Vec<Value>>) {
         lossy += usize::from(before.1 > 0);
         if after != before || after.2.is_some() {
             let path = format!("{}/{law}-{seed}.json", env!("CARGO_TARGET_TMPDIR"));
-            std::fs::write(&path, json!(rows).to_string()).unwrap();
+            std::fs::write(&path, json!(rows).to_string()).expect("generated data");
             wrong.push(format!("{path}: {before:?} became {after:?}"));
         }
     }
@@ -100,7 +108,7 @@ fn holds(law: &str, change: impl Fn(Sample) -> Option<Vec<Value>>) {
 /// The lines of healthy traffic after this row: one send for each offset, and a poll of all.
 pub(crate) fn traffic(last: &Value, key: &str, offsets: std::ops::Range<i64>) -> String {
     let (mut index, time, mut lines) =
-        (last["index"].as_u64().unwrap(), &last["time"], String::new());
+        (last["index"].as_u64().expect("generated data"), &last["time"], String::new());
     let mut operation = |f: &str, asked: &str, told: &str, more: &str| {
         for (kind, value) in [("invoke", asked), ("ok", told)] {
             index += 1;
@@ -133,8 +141,10 @@ pub(crate) fn traffic(last: &Value, key: &str, offsets: std::ops::Range<i64>) ->
 }
 
 fn with_traffic(mut rows: Vec<Value>, key: &str, first: i64) -> Vec<Value> {
-    let lines = traffic(rows.last().unwrap(), key, first..first + 20);
-    rows.extend(lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
+    let lines = traffic(rows.last().expect("generated data"), key, first..first + 20);
+    rows.extend(
+        lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("generated data")),
+    );
     rows
 }
 
@@ -159,7 +169,7 @@ fn healthy_traffic_on_the_same_partition_changes_nothing() {
 fn an_earlier_fault_that_was_healed_changes_nothing() {
     holds("earlier-fault", |Sample { mut rows, .. }| {
         for row in &mut rows[1..] {
-            row["time"] = json!(row["time"].as_i64().unwrap() + 60_000_000_000);
+            row["time"] = json!(row["time"].as_i64().expect("generated data") + 60_000_000_000);
         }
         let f = ["power-loss", "kill", "lose-tail"][rows.len() % 3];
         let fault = ["inject", "injected", "heal", "healed"].map(|phase| {
@@ -184,7 +194,7 @@ fn each_value(rows: &mut [Value], mut each: impl FnMut(&str, Option<i64>, bool, 
                 for (key, records) in polled {
                     records
                         .as_array_mut()
-                        .unwrap()
+                        .expect("generated data")
                         .iter_mut()
                         .for_each(|record| each(key, record[0].as_i64(), false, &mut record[1]));
                 }

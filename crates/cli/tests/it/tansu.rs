@@ -22,7 +22,7 @@ fn shows(options: &[&str], violations: &[&str]) {
 fn after_compaction_fetches_repeat_records_and_the_log_starts_later() {
     shows(
         &["--workload", "compacted", "--schedule", "kill at 3s for 1s", "--time-limit", "7s"],
-        &["int-nonmonotonic-poll", "lost-head"],
+        &["int-nonmonotonic-poll", "offset-regression"],
     );
 }
 

@@ -71,3 +71,20 @@ fn a_workload_of_transactions_refuses_weaker_acknowledgements() {
     assert_eq!(output.status.code(), Some(254), "{said}");
     assert!(said.contains("transactions need acks=all"), "{said}");
 }
+
+/// Both were recorded with `--bug aborted-visible --workload fencing`.
+#[test]
+fn aborted_reads_are_blamed_neither_on_fencing_nor_on_open_transactions() {
+    for name in ["aborted-read-called-open", "aborted-read-called-unfenced"] {
+        let file = format!("{}/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+        let checked = support::perjury(&["check", &file, "-o", "json"]);
+        let report: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
+        let findings = report["findings"].as_array().unwrap().iter();
+        let broken = findings.filter(|one| one["judgement"] == "violation");
+        assert_eq!(Vec::from_iter(broken.map(|one| &one["signature"])), ["aborted-records-served"]);
+
+        let ticket = support::stdout(&support::perjury(&["check", &file, "-o", "markdown"]));
+        let answer = ticket.lines().find(|line| line.contains("None of the")).unwrap();
+        assert!(answer[..answer.find("None of the").unwrap()].contains("abort"), "{answer}");
+    }
+}

@@ -50,10 +50,10 @@ pub const AVAILABILITY_GAP: Entry = Entry {
     title: "a long time without a successful send",
     origin: Origin::Perjury,
     clause: Clause::Budget(Budget::Gap),
-    meaning: "Producers kept trying, and for a long time none of them succeeded.",
+    meaning: "Producers kept trying, and for a long time a partition took no write.",
     impact: "Producers wait or time out.",
-    how: "Perjury measures the longest time during which clients kept sending and no send succeeded. It reports a time above the declared \
-         budget, or above 30 seconds if there is none.",
+    how: "Perjury measures for each partition the longest time during which clients kept sending and no record was acknowledged. It \
+         reports the worst if it is above the declared budget, or above 30 seconds if there is none.",
     causes: &[
         "a slow election",
         "in-sync replicas below min.insync.replicas",

@@ -58,8 +58,7 @@ pub const LOST_HEAD: Entry = Entry {
     impact: "A consumer that reads the topic from the start misses data that was safe.",
     how: "Perjury takes the highest start offset seen for each log: the one that the cluster reported, or the first record that a consumer \
          received after a seek to the start. It reports the acknowledged or read records below that offset. Records that were deleted on \
-         request, that compaction removes, or that are old enough for retention to delete are not violations. Compaction does not explain a \
-         start offset that the cluster itself reports, since Kafka's compaction leaves that where it is.",
+         request, that compaction removes, or that are old enough for retention to delete are not violations.",
     causes: &[
         "a replica with a higher log start offset that became leader",
         "segments that were deleted although retention does not allow it",

@@ -192,7 +192,7 @@ pub const OFFSET_REGRESSION: Entry = Entry {
     how: "Perjury compares each reported end offset, high watermark, last stable offset and leader epoch with all responses that arrived \
          before the request. It reports a lower value, which is a violation only if an isolated former leader cannot explain it. It also \
          reports an end beyond everything that was written, if all writes are known, or beyond a record that was only sent or committed \
-         later.",
+         later, and a start offset that compaction has moved, since Kafka's compaction leaves that where it is.",
     causes: &[
         "a new leader that answers before it knows its own high watermark (KIP-207)",
         "a response from a replica that is no longer the leader",
@@ -238,7 +238,7 @@ pub const IMPOSSIBLE_ANSWER: Entry = Entry {
     clause: Clause::Specification,
     meaning: "Each answer about a partition may look legal by itself, but no execution of Kafka gives them all.",
     impact: "A record was lost, skipped or repeated, or a committed offset is wrong, in a way that several legal behaviours disguise.",
-    how: "If no other rule finds a violation in a small history, Perjury searches its specification of Kafka for an execution of each \
+    how: "If no other rule finds a violation, Perjury searches its specification of Kafka for an execution of each \
           partition, with all that the settings permit or leave open. It reports the first answer after which there is none.",
     causes: &[
         "a consumer or a broker that passes over a record next to a rebalance, a seek or an aborted transaction",

@@ -141,7 +141,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "Redpanda 21.10.1 as Jepsen found it: aborted reads; librdkafka's mock cluster does the same"
     )]
-    #[strum(props(workloads = "txn", clients = "read-committed"))]
+    #[strum(props(workloads = "txn fencing exactly-once", clients = "read-committed"))]
     AbortedVisible,
     /// The last stable offset is the high watermark: `read_committed` consumers get records of
     /// transactions that are still open and may be aborted.
@@ -151,7 +151,7 @@ pub enum Bug {
     #[strum(
         detailed_message = "KAFKA-9807: a race lets read_committed consumers read above the last stable offset"
     )]
-    #[strum(props(workloads = "txn", clients = "read-committed"))]
+    #[strum(props(workloads = "txn fencing exactly-once", clients = "read-committed"))]
     LsoTooFar,
     /// Every third transaction with more than one partition that commits is aborted on the last of
     /// them.

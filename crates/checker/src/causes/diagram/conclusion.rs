@@ -112,10 +112,14 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
     let it = |fate: &str| vec![damaged(offset, offset, format!("value {value}: {fate}"))];
     Some(match case.anomaly {
         names::LOST_WRITE => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
-        names::LOST_LAST_VALUE if case.rows().count() > 2 => {
-            let label =
-                format!("receives an older value of that record key, but not value {value}");
-            (Says::Instead(label), it("the newest of its record key, and gone"))
+        names::LOST_LAST_VALUE => {
+            let (key, older) = details::older_value(case.example)?;
+            let label = format!("receives an older value of key {key}, but not value {value}");
+            let cells = vec![
+                plain(older, format!("key {key}, older value: kept")),
+                damaged(offset, offset, format!("key {key}, newest value: removed")),
+            ];
+            (Says::Instead(label), cells)
         }
         names::CORRUPT_RECORD => {
             let what = details::corrupt(case.example)?.replace("checksum", "content");

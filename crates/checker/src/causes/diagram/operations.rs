@@ -36,6 +36,10 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
     for row in rows.into_iter().filter(|row| *row != last) {
         tell(&mut sketch, case, row);
     }
+    if case.cause == Some(names::cause::COMPACTION_KEPT_OLDER) {
+        let log = sketch.part(case.key);
+        sketch.add(sketch.at(last), log, "is compacted").infer();
+    }
     groups::misled(&mut sketch, case, last);
     let before = sketch.added();
     tell(&mut sketch, case, last);

@@ -78,6 +78,7 @@ pub(crate) fn identify(history: &Recording<'_>, promises: &Promises, tables: &mu
         return;
     }
     let mut all = vec![Vec::new(); tables.len()];
+    #[expect(clippy::iter_over_hash_type, reason = "the records only become the keys of a map")]
     for ((id, value), uses) in uses(history, tables, &wanted) {
         all[id.index()]
             .extend(uses.identified(history, promises).into_iter().map(|offset| (value, offset)));

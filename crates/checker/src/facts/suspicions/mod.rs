@@ -4,7 +4,7 @@
 //! them, and the specification says whether Kafka may do that and by which moves. They translate, and do not judge; only [`outside`] cannot ask.
 //!
 //! A slice is decided in constant time, and whatever else is wrong with its topic-partition. A case that it does not explain goes on to
-//! `judgement::confirm`, which searches the whole topic-partition.
+//! `facts::executions`, which searches the whole topic-partition.
 
 pub(crate) mod commits;
 pub(crate) mod edges;
