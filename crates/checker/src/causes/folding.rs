@@ -94,9 +94,9 @@ fn leads_to(cause: Cause, name: &str) -> bool {
                     | names::REDELIVERY_OUTSIDE_WINDOW
             )
         }
-        // The first fetch after an assignment skips like any other.
+        // The first fetch after an assignment skips like any other, and so do those of the final read.
         cause::FETCH_BEGINS_TOO_LATE | cause::WAITING_FETCH_SKIPS => {
-            name == names::SKIPPED_PAST_COMMIT
+            matches!(name, names::SKIPPED_PAST_COMMIT | names::LOST_TAIL)
         }
         cause::OLDER_COMMIT_ANSWERED | cause::COMMITS_LOST_WITH_COORDINATOR => {
             matches!(name, names::REDELIVERY_OUTSIDE_WINDOW | names::COMMIT_REGRESSION)

@@ -276,7 +276,7 @@ pub(crate) fn outage(ctx: &Context<'_>) -> Option<String> {
                 fault.phrase()
             ),
             None => {
-                format!("The longest wait without any acknowledged write was {long}, on {key}.")
+                format!("The longest wait for an acknowledged write to {key} was {long}.")
             }
         },
     )

@@ -62,7 +62,7 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
             let time = numbers(&found[1])[0];
             Some(reader.facts.rows.iter().any(|row| integers(row).contains(&time)))
         }),
-        (r"\bsent (#) records to (@)", batch),
+        (r"\bsent (#) records? to (@)", batch),
         (r"\b(#) sends were tried", |reader, found, _| {
             let sends = reader.report.counts.sends;
             Some(numbers(&found[1])[0].unsigned_abs() <= sends.fail + sends.info)
@@ -116,6 +116,12 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(super) fn new(facts: &'a Facts, report: &'a Report) -> Self {
         Reader { facts, report, counted: counts::all(report, facts) }
+    }
+
+    /// Whether this is the last moment before a kill, at which answers that arrived after it are drawn.
+    pub(super) fn precedes_kill(&self, ns: i64) -> bool {
+        let kills = self.report.availability.faults.iter().filter(|one| one.f.contains("kill"));
+        kills.filter_map(|kill| kill.start).any(|start| start == ns + 1)
     }
 
     /// The claims of a text that are not true.

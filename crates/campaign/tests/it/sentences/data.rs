@@ -109,7 +109,10 @@ fn of_link(reader: &Reader<'_>, link: &Link) -> impl Iterator<Item = &'static st
     let was_hit = |broker: i64| {
         row.is_some_and(|row| items(&row["value"]["nodes"]).any(|hit| *hit == broker))
     };
-    let has_time = |ns: i64| row.is_none_or(|row| row["time"] == ns || row["value"]["at"] == ns);
+    let has_time = |ns: i64| {
+        row.is_none_or(|row| row["time"] == ns || row["value"]["at"] == ns)
+            || (link.text.ends_with("after the kill.") && reader.precedes_kill(ns))
+    };
     let is_of_client = row.is_some_and(|row| row["process"].is_u64());
     let is_own =
         |client: u32| row.is_some_and(|row| row["process"] == client || row["producer"] == client);

@@ -37,6 +37,9 @@ fn of_lane(reader: &Reader<'_>, lane: &Lane) -> Vec<String> {
 /// An event has the time of a row. That of a fault names the brokers on which it is drawn.
 fn has_happened(reader: &Reader<'_>, diagram: &Diagram, event: &Event) -> bool {
     let Some(time) = event.time else { return true };
+    if event.from.is_some() && reader.precedes_kill(time) {
+        return true;
+    }
     let lanes = event.also.iter().chain([&event.lane]).map(|lane| &diagram.lanes[*lane]);
     let mut drawn: BTreeSet<i64> = lanes.filter_map(broker).collect();
     // On the lane of a partition, the label names them.
