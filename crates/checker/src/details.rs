@@ -20,7 +20,7 @@ pub(crate) fn ms(example: &Example) -> Option<i64> {
     example.more.get("ms")?.as_i64()
 }
 
-/// The group that starved.
+/// The group that starved, or that cannot fetch its offsets.
 pub(crate) fn group(example: &Example) -> Option<&str> {
     example.more.get("group")?.as_str()
 }
@@ -28,6 +28,11 @@ pub(crate) fn group(example: &Example) -> Option<&str> {
 /// The record key whose last value is gone, and the offset of the older value that was returned.
 pub(crate) fn older_value(example: &Example) -> Option<(&str, i64)> {
     Some((example.more.get("record_key")?.as_str()?, example.more.get("older_offset")?.as_i64()?))
+}
+
+/// Whether the last value that is gone was a tombstone.
+pub(crate) fn is_tombstone(example: &Example) -> bool {
+    example.more.contains_key("tombstone")
 }
 
 /// What of a record differs from what was sent.

@@ -83,6 +83,8 @@ pub(crate) mod cause {
     pub(crate) const FETCH_BEGINS_TOO_LATE: &str = "fetch-begins-too-late";
     pub(crate) const LATE_END_OF_TRANSACTION: &str = "late-end-of-transaction";
     pub(crate) const LEADER_CUT_ITS_LOG: &str = "leader-cut-its-log";
+    pub(crate) const LATE_OFFSET_COMMIT: &str = "late-offset-commit";
+    pub(crate) const REPLICA_MISSED_TOMBSTONE: &str = "replica-missed-tombstone";
     pub(crate) const MARKER_MISSING: &str = "marker-missing";
     pub(crate) const MARKERS_DIFFER: &str = "markers-differ";
     pub(crate) const MISSING_BATCH_ACCEPTED: &str = "missing-batch-accepted";

@@ -6,12 +6,15 @@ use crate::style::{
 };
 use anstyle::Style;
 use perjury_campaign::audit::{Effort, Row, Scorecard, Standing};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 /// The widths of the columns of promises and of standings.
 const NAME: usize = 21;
 const STANDING: usize = 15;
+/// That of the labels below the table.
+const LABEL: usize = 9;
 
 fn colour(standing: Standing) -> Style {
     match standing {
@@ -62,14 +65,21 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     lines.push(String::new());
     let spent = style::span(Duration::from_millis(card.spent_ms));
     lines.push(format!("{BOLD}Tried{BOLD:#}    {} in {spent}", card.effort));
-    let mut runs = Vec::new();
-    for breach in card.rows.iter().filter_map(|row| row.breach.as_ref()) {
+    let (mut runs, mut told) = (Vec::new(), BTreeSet::new());
+    let mut breaches = Vec::from_iter(card.rows.iter().filter_map(|row| row.breach.as_ref()));
+    breaches.sort_by_key(|breach| &breach.run);
+    for breach in breaches {
         if !runs.contains(&&breach.run) {
             runs.push(&breach.run);
             lines.push(format!(
                 "{BOLD}Finding{BOLD:#}  perjury open {}",
                 printable(&stores::typed(&store.join(&breach.run)))
             ));
+        }
+        if let Some(bug) = breach.published.as_ref().filter(|bug| told.insert(*bug)) {
+            lines.extend(
+                wrapped(bug, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
+            );
         }
     }
     lines.push(format!(

@@ -28,6 +28,9 @@ pub struct FaultSettings {
     pub log_suffix: String,
     /// [`FaultKind::ClockSkew`]: by how much the clock jumps, in milliseconds.
     pub skew_ms: i64,
+    /// Of a whole plan: after each heal the schedule stands still until the cluster has recovered, for at most this many milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recover_ms: Option<u64>,
     /// A number that the caller derived from its seed, for choices such as which bit.
     pub pick: u64,
 }
@@ -44,6 +47,7 @@ impl Default for FaultSettings {
             flips: 1,
             log_suffix: ".log".to_owned(),
             skew_ms: 60_000,
+            recover_ms: None,
             pick: 0,
         }
     }

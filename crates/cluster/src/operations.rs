@@ -5,6 +5,7 @@ use crate::fault::FaultKind;
 use crate::node::NodeId;
 use crate::probe::{PartitionMetadata, ProbeError};
 use crate::procfs::ProcessIdentity;
+use futures::{StreamExt, TryStreamExt};
 use perjury_history::Maintenance;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -17,6 +18,9 @@ const RECOVERY_LIMIT: Duration = Duration::from_secs(120);
 const REQUEST: Duration = Duration::from_secs(3);
 /// How often the metadata is looked at.
 const POLL: Duration = Duration::from_millis(50);
+
+/// How many partitions change their leader at a time.
+const AT_ONCE: usize = 16;
 
 /// What came of maintenance.
 #[derive(Debug)]
@@ -97,6 +101,26 @@ impl Cluster {
         }
     }
 
+    /// Whether every partition of a topic has a leader, and all its replicas in sync.
+    #[must_use]
+    pub fn is_in_sync(&self, topic: &str) -> bool {
+        let mut all = self.metadata().partitions.into_iter().filter(|one| one.topic == topic);
+        all.all(|one| one.leader.is_some() && one.isr.len() == one.replicas.len())
+    }
+
+    /// Lets the next replica, in the order of node ids, lead each partition of a topic.
+    ///
+    /// # Errors
+    /// Why that was not seen.
+    pub async fn rotate_leaders(&self, topic: &str) -> Result<(), String> {
+        let all = self.metadata().partitions.into_iter().filter(|one| one.topic == topic);
+        let rotated = all.map(|mut one| async move {
+            one.replicas.sort_by_key(|node| (Some(*node) <= one.leader, *node));
+            self.assign((topic, one.partition), &one.replicas, true).await.map(drop)
+        });
+        futures::stream::iter(rotated).buffer_unordered(AT_ONCE).try_collect().await
+    }
+
     /// Goes round the nodes until one accepts a reassignment, or else an election.
     async fn ask(
         &self,
@@ -131,16 +155,10 @@ impl Cluster {
 
     /// As operators do it: the next node is stopped only when all replicas of the topic are in sync again.
     async fn upgrade(&self, nodes: &[NodeId], topic: &str) -> Result<String, String> {
-        let is_whole = || {
-            let all = self.metadata().partitions;
-            all.iter()
-                .filter(|one| one.topic == topic)
-                .all(|one| one.isr.len() == one.replicas.len())
-        };
         let mut seen = Vec::new();
         for node in nodes {
             let runs = || self.driver().exit_of(*node).is_none();
-            if !becomes(Instant::now() + LIMIT, || is_whole() && runs()).await {
+            if !becomes(Instant::now() + LIMIT, || self.is_in_sync(topic) && runs()).await {
                 return Err(format!(
                     "node {node} keeps its version: replicas were out of sync for {} s",
                     LIMIT.as_secs()

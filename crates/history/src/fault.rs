@@ -76,6 +76,8 @@ pub enum FaultType {
     RollingRestart,
     /// The leader of the fault's topic-partition and the other nodes cannot reach each other; clients reach both sides.
     IsolateLeader,
+    /// Requests of one API lose their connection, so that clients retry, and reach the victim when the fault is healed.
+    LateRequest,
 }
 
 /// The mechanism that a fault needs.
@@ -118,6 +120,7 @@ impl FaultType {
         Self::DropRequest,
         Self::DropResponse,
         Self::HoldRequest,
+        Self::LateRequest,
         Self::HoldResponse,
         Self::DuplicateRequest,
         Self::ForgeResponse,
@@ -188,6 +191,7 @@ impl FaultType {
             | Self::DropRequest
             | Self::DropResponse
             | Self::HoldRequest
+            | Self::LateRequest
             | Self::HoldResponse
             | Self::DuplicateRequest
             | Self::ForgeResponse
@@ -230,6 +234,7 @@ impl FaultType {
             | Self::DropRequest
             | Self::DropResponse
             | Self::HoldRequest
+            | Self::LateRequest
             | Self::HoldResponse
             | Self::DuplicateRequest
             | Self::ForgeResponse
@@ -263,6 +268,7 @@ impl FaultType {
             Self::Bandwidth => "bandwidth",
             Self::DropRequest => "drop-request",
             Self::DropResponse => "drop-response",
+            Self::LateRequest => "late-request",
             Self::HoldRequest => "hold-request",
             Self::HoldResponse => "hold-response",
             Self::DuplicateRequest => "duplicate-request",

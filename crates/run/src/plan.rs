@@ -96,6 +96,11 @@ impl ClusterPlan {
         matches!(self.driver.as_str(), "attach" | "command") || !self.containers.is_empty()
     }
 
+    /// Whether a run may ask for other leaders and replicas. The embedded cluster does not serve that.
+    pub(crate) fn may_move_leaders(&self) -> bool {
+        self.driver != "testbed" && (self.own || !self.outlives_runs())
+    }
+
     /// Whether the cluster tells its own size, and its own settings are under test.
     #[must_use]
     pub fn is_found(&self) -> bool {

@@ -24,11 +24,13 @@ pub enum Promise {
     Compaction,
     Offsets,
     RecoveryTime,
+    ExactlyOnce,
+    Deletion,
 }
 
 impl Promise {
     /// All of them.
-    pub const ALL: [Promise; 11] = [
+    pub const ALL: [Promise; 13] = [
         Promise::Durability,
         Promise::NoDuplicates,
         Promise::Order,
@@ -40,6 +42,8 @@ impl Promise {
         Promise::Compaction,
         Promise::Offsets,
         Promise::RecoveryTime,
+        Promise::ExactlyOnce,
+        Promise::Deletion,
     ];
 
     /// Its name, what it means, and the anomaly whose rule says whether a configuration makes it.
@@ -77,7 +81,13 @@ impl Promise {
                 ["compaction", "The last value of each key stays.", "lost-last-value"]
             }
             Promise::Offsets => {
-                ["offsets", "End offsets, lookups by time and deletions hold.", "offset-regression"]
+                ["offsets", "End offsets and lookups by time are right.", "offset-regression"]
+            }
+            Promise::ExactlyOnce => {
+                ["exactly-once", "Each input has one committed output.", "exactly-once-violation"]
+            }
+            Promise::Deletion => {
+                ["deletion", "Deleted records are not served again.", "deleted-record-read"]
             }
             Promise::RecoveryTime => [
                 "recovery time",
@@ -120,7 +130,9 @@ impl Promise {
                 matches!(workload, Workload::Group | Workload::ExactlyOnce)
             }
             Promise::Compaction => workload == Workload::Compacted,
-            Promise::Offsets => matches!(workload, Workload::ListOffsets | Workload::Admin),
+            Promise::Offsets => workload == Workload::ListOffsets,
+            Promise::ExactlyOnce => workload == Workload::ExactlyOnce,
+            Promise::Deletion => workload == Workload::Admin,
         }
     }
 
@@ -137,9 +149,9 @@ impl Promise {
             (Clause::SendOrderBetween | Clause::SendOrderWithin | Clause::RealTimeOrder, _) => {
                 Promise::Order
             }
-            (Clause::Atomicity | Clause::ExactlyOnce | Clause::TransactionTimeout, _) => {
-                Promise::AtomicTransactions
-            }
+            (Clause::ExactlyOnce, _) => Promise::ExactlyOnce,
+            (Clause::Deletion, _) => Promise::Deletion,
+            (Clause::Atomicity | Clause::TransactionTimeout, _) => Promise::AtomicTransactions,
             (Clause::NoAbortedReads | Clause::NoOwnUncommitted | Clause::NoCircularReads, _) => {
                 Promise::Isolation
             }
@@ -151,9 +163,7 @@ impl Promise {
                 Promise::CommittedOffsets
             }
             (Clause::LastValue, _) => Promise::Compaction,
-            (Clause::AcknowledgedOffset | Clause::TimeLookup | Clause::Deletion, _) => {
-                Promise::Offsets
-            }
+            (Clause::AcknowledgedOffset | Clause::TimeLookup, _) => Promise::Offsets,
             (Clause::Budget(_), _) => Promise::RecoveryTime,
             _ => Promise::Durability,
         }

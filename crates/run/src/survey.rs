@@ -56,7 +56,7 @@ pub(crate) async fn take(
         .filter_map(|one| Some((one.as_str().to_owned(), lacking(needs(one, is_classic))?)));
     let faults = possible_faults(driver).await.into_iter().filter(|(_, how)| how.is_ok());
     let mut possible: Vec<Action> = faults.map(|(kind, _)| kind.into()).collect();
-    let may_change = plan.cluster.own || !plan.cluster.outlives_runs();
+    let may_change = plan.cluster.may_move_leaders();
     if may_change && lacking(&[(45, "AlterPartitionReassignments"), (43, "ElectLeaders")]).is_none()
     {
         possible.extend([Maintenance::Reassign, Maintenance::TransferLeadership].map(Action::from));

@@ -308,7 +308,8 @@ impl Client {
             self.sequence += 1;
             payload.encode(self.record_size, &mut body);
             let record = FutureRecord::to(topic).partition(partition);
-            let mut record = record.key(payload::record_key(value));
+            let record_key = payload::record_key(value);
+            let mut record = record.key(&*record_key);
             record = if tombstone {
                 let header = Header { key: payload::HEADER, value: Some(&body) };
                 record.headers(OwnedHeaders::new().insert(header))

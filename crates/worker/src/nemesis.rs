@@ -39,13 +39,15 @@ pub async fn run(
     let began = Instant::now();
     let each = schedule.iter().zip(&healed).map(|(fault, done)| {
         let all = schedule.iter().zip(&healed);
-        let before =
-            all.filter(move |(other, _)| other.end_ms() <= fault.at_ms).map(|(_, done)| done);
+        let before = all.filter(move |(other, _)| other.end_ms() <= fault.at_ms);
         let nemesis = &nemesis;
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.
             let _done = done.drop_guard_ref();
-            nemesis.one(fault, began, before).await
+            if stop.run_until_cancelled(nemesis.due(fault, began, before)).await.is_some() {
+                nemesis.one(fault, began).await?;
+            }
+            Ok(())
         }
     });
     futures::future::join_all(each).await.into_iter().collect()
@@ -62,22 +64,48 @@ struct Nemesis<'a> {
 }
 
 impl Nemesis<'_> {
-    async fn one<'t>(
+    /// Waits for a fault's turn.
+    async fn due<'t>(
         &self,
         fault: &PlannedFault,
         began: Instant,
-        before: impl Iterator<Item = &'t CancellationToken>,
-    ) -> Result<(), RecorderError> {
-        let due = async {
-            tokio::time::sleep_until(began + Duration::from_millis(fault.at_ms)).await;
-            for healed in before {
-                healed.cancelled().await;
-            }
-        };
-        tokio::select! {
-            () = due => {}
-            () = self.stop.cancelled() => return Ok(()),
+        before: impl Iterator<Item = (&'t PlannedFault, &'t CancellationToken)>,
+    ) {
+        tokio::time::sleep_until(began + Duration::from_millis(fault.at_ms)).await;
+        if self.outlasts_clients(fault) {
+            return;
         }
+        let mut last_end = None;
+        for (other, healed) in before {
+            healed.cancelled().await;
+            last_end = last_end.max(Some(other.end_ms()));
+        }
+        if let (Some(limit), Some(end)) = (self.recovery_limit(), last_end) {
+            // A cluster that does not recover gets its next fault anyway, and the outage is in the history.
+            let _ = tokio::time::timeout(limit, self.recovered()).await;
+            tokio::time::sleep(Duration::from_millis(fault.at_ms - end)).await;
+        }
+    }
+
+    fn recovery_limit(&self) -> Option<Duration> {
+        self.shared.plan.fault_settings.recover_ms.map(Duration::from_millis)
+    }
+
+    /// Waits until all replicas are in sync, and a write has been acknowledged meanwhile.
+    async fn recovered(&self) {
+        let acknowledged = || self.shared.progress.sends_ok.load(Ordering::Relaxed);
+        let before = acknowledged();
+        while acknowledged() == before || !self.cluster.is_in_sync(&self.shared.plan.topic.topic) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// Whether these are requests that arrive after the last operation of the clients.
+    fn outlasts_clients(&self, fault: &PlannedFault) -> bool {
+        fault.f == FaultKind::LateRequest && fault.end_ms() >= self.shared.plan.time_limit_ms
+    }
+
+    async fn one(&self, fault: &PlannedFault, began: Instant) -> Result<(), RecorderError> {
         let fired = match fault.on {
             Some(event) => self.wait_for(event, fault).await.map(Some),
             None => Ok(None),
@@ -93,7 +121,8 @@ impl Nemesis<'_> {
             Err(why) => Err(why),
         };
         // Events come when they come, and delay the faults after theirs.
-        let by_clock = self.shared.plan.triggers().next().is_none();
+        let by_clock =
+            self.shared.plan.triggers().next().is_none() && self.recovery_limit().is_none();
         let start =
             if by_clock { began + Duration::from_millis(fault.at_ms) } else { Instant::now() };
         let lasts = if by_clock || nodes.is_ok() { fault.duration_ms } else { 0 };
@@ -110,6 +139,9 @@ impl Nemesis<'_> {
         let hit = self.inject(fault, &spec, &nodes).await?;
         drop(hold);
         over.await;
+        if self.outlasts_clients(fault) {
+            self.stop.cancelled().await;
+        }
         self.heal(fault, spec.ok().flatten(), &hit).await
     }
 
@@ -123,6 +155,12 @@ impl Nemesis<'_> {
             .filter(|at| *at >= fault.end_ms() && *at > fault.at_ms);
         let last = later.fold(plan.time_limit_ms.saturating_sub(fault.duration_ms), u64::min);
         let patience = Duration::from_millis(last.saturating_sub(fault.at_ms));
+        // Such a schedule has no time set aside for waiting.
+        let patience = match self.recovery_limit() {
+            Some(limit) if event.is_on_the_wire() => patience.max(limit / 8),
+            Some(limit) => patience.max(limit / 2),
+            None => patience,
+        };
         let next = tokio::time::timeout(patience, self.cluster.next(event, &plan.topic.topic));
         let fired = self.stop.run_until_cancelled(next).await;
         fired.and_then(Result::ok).ok_or_else(|| format!("no {event} came in time"))
@@ -160,6 +198,10 @@ impl Nemesis<'_> {
         let mut draft = Draft::note(step(self.shared, fault, FaultPhase::Inject, nodes));
         if let Some(event) = fault.on {
             draft = draft.with("on", event.as_str());
+        }
+        let spec = fault.spec(&self.shared.plan.fault_settings).ok().flatten();
+        if let Some(api) = spec.filter(is_of_api).and_then(|spec| spec.settings.api) {
+            draft = draft.with("api", api);
         }
         self.shared.recorder.record(draft)?;
         self.current.set(fault.fault);
@@ -213,7 +255,12 @@ impl Nemesis<'_> {
             .map(|(node, _)| *node)
             .collect();
         self.holds.lock().extend(hit.iter().map(|node| (fault.fault, spec.kind, *node)));
-        record(shared, witnessed(step(shared, fault, FaultPhase::Injected, asked), &outcome))?;
+        let mut injected = witnessed(step(shared, fault, FaultPhase::Injected, asked), &outcome);
+        if is_of_api(spec) {
+            let mut witnesses = outcome.iter().filter_map(|(_, done)| done.as_ref().ok());
+            injected.witnessed = Some(witnesses.any(|witness| witness.witnessed));
+        }
+        record(shared, injected)?;
         Ok(hit)
     }
 
@@ -248,6 +295,11 @@ impl Nemesis<'_> {
             |node: &&NodeId| holds.iter().any(|(_, other, at)| (*other, at) == (kind, *node));
         hit.iter().filter(|node| !is_one_state(kind) || !shared(node)).copied().collect()
     }
+}
+
+/// Whether it hits the frames of one API, which only some of its nodes may get.
+fn is_of_api(spec: &FaultSpec) -> bool {
+    spec.kind.domain() == FaultDomain::Frames && !is_one_state(spec.kind)
 }
 
 /// Whether two faults of this kind are one and the same state of a node, so that healing one ends both. Splits of the

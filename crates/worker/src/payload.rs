@@ -5,6 +5,7 @@
 //! topic-partition, as ` x=....`.
 
 use perjury_history::{RecordMeta, Scalar};
+use std::borrow::Cow;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
@@ -53,11 +54,22 @@ pub const HEADER: &str = "perjury";
 /// How many record keys there are.
 pub const RECORD_KEYS: i64 = 16;
 
+/// From this value on, each even value shares its key only with the next one.
+const PAIRS: i64 = 1_000_000_000_000;
+
+/// For a unique value, another one whose key only its successor has. That is left for the tombstone.
+pub(crate) fn with_own_key(value: i64) -> i64 {
+    PAIRS + 2 * value
+}
+
 /// The key of a record that carries this value: a few keys repeat, as in real topics.
-pub fn record_key(value: i64) -> &'static str {
+pub fn record_key(value: i64) -> Cow<'static, str> {
     static KEYS: LazyLock<Vec<String>> =
         LazyLock::new(|| (0..RECORD_KEYS).map(|n| format!("k{n}")).collect());
-    &KEYS[usize::try_from(value.rem_euclid(RECORD_KEYS)).unwrap_or(0)]
+    if value >= PAIRS {
+        return format!("once-{}", (value - PAIRS) / 2).into();
+    }
+    KEYS[usize::try_from(value.rem_euclid(RECORD_KEYS)).unwrap_or(0)].as_str().into()
 }
 
 /// Reads a polled payload: its value, and in `meta.corrupt` what differs from what was sent.
@@ -74,7 +86,7 @@ pub fn decode(bytes: &[u8], polled_from: &str, meta: &mut RecordMeta) -> Scalar 
         meta.corrupt = Some("checksum".into());
     } else if key != polled_from {
         meta.corrupt = Some(format!("partition: sent to {key}"));
-    } else if meta.key.as_deref() != Some(record_key(value)) {
+    } else if meta.key.as_deref() != Some(&record_key(value)) {
         meta.corrupt = Some("key".into());
     }
     Scalar::Int(value)

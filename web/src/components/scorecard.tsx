@@ -99,7 +99,7 @@ export function Grounds({ card }: { card: Scorecard }) {
               <strong>
                 {capital(name)}: {breach.title}
               </strong>
-              {breach.example} {breach.cause}
+              {breach.example} {breach.cause} {breach.published}
               <span class="run-line mono">{breach.run}</span>
             </p>
           ),
@@ -107,8 +107,8 @@ export function Grounds({ card }: { card: Scorecard }) {
       <p class="quiet">
         {card.cluster}: {tried(card.effort)} in about {roughly(card.spent_ms)}, from seed {card.seed}.{" "}
         {faults.length > 0 && `Witnessed faults: ${faults.map(([kind, n]) => `${integer(n)} ${kind}`).join(", ")}. `}
-        An aimed fault fired on an event, such as an acknowledgement or an election. A kept promise held under these
-        faults; a rarer bug may remain.
+        An aimed fault hit a request or fired on an event, such as an acknowledgement or an election. A kept promise
+        held under these faults; a rarer bug may remain.
       </p>
     </div>
   );

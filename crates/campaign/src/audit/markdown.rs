@@ -25,8 +25,13 @@ pub fn markdown(cards: &[Scorecard]) -> String {
         ));
         let breaches = card.rows.iter().filter_map(|row| Some((row.name, row.breach.as_ref()?)));
         for (at, (name, breach)) in breaches.enumerate() {
-            let told: Vec<&str> =
-                breach.example.iter().chain(&breach.cause).map(String::as_str).collect();
+            let told: Vec<&str> = breach
+                .example
+                .iter()
+                .chain(&breach.cause)
+                .chain(&breach.published)
+                .map(String::as_str)
+                .collect();
             let gap = if at == 0 { "\n" } else { "" };
             lines.push(format!(
                 "{gap}- {name}, `{}` in the run `{}`: {}",

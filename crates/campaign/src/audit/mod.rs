@@ -5,9 +5,12 @@
 pub mod blind;
 mod markdown;
 mod outcome;
+mod requests;
 mod scorecard;
 mod search;
 mod strike;
+mod threats;
+mod timers;
 
 pub use markdown::markdown;
 pub use scorecard::{Breach, Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
@@ -68,6 +71,9 @@ pub struct Audit {
     given: Vec<String>,
     /// The only faults to use, if the user named any.
     faults: Option<Vec<Action>>,
+    /// Whether its outcomes say which strikes were witnessed. Those of release 0.3.0 do not, so any fault counts for any promise there.
+    #[serde(default)]
+    has_strikes: bool,
     survey: Option<Survey>,
     /// One for each run of the campaign.
     rounds: Vec<Round>,
@@ -117,7 +123,7 @@ impl AuditPlan {
                 schedule: Some(Vec::new()),
                 nemesis: None,
                 fail_fast: Some(self.fail_fast),
-                ..settings.clone()
+                ..timers::shortened(settings)
             };
             match of_run.resolve(Some(&format!("{name}-{}", workload.as_str())), seed, asked) {
                 Ok(mut plan) => {
@@ -128,8 +134,12 @@ impl AuditPlan {
                         && worker.client.send_timeout_ms == usual
                         && !workload.is_transactional()
                     {
-                        worker.client.send_timeout_ms =
-                            usual.max(worker.fault_duration_ms.saturating_mul(FAULTS_A_SEND));
+                        worker.client.send_timeout_ms = usual.max(
+                            worker
+                                .fault_duration_ms
+                                .max(worker.nemesis_interval_ms)
+                                .saturating_mul(FAULTS_A_SEND),
+                        );
                     }
                     bases.push(plan);
                 }
@@ -147,6 +157,7 @@ impl AuditPlan {
             ruled_out,
             given,
             faults,
+            has_strikes: true,
             survey: None,
             rounds: Vec::new(),
         };

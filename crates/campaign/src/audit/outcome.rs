@@ -2,8 +2,10 @@
 
 use super::Round;
 use super::scorecard::Breach;
+use super::strike::Strike;
 use perjury_checker::{Judgement, Report};
 use perjury_history::Maintenance;
+use perjury_report::catalogue::published::Published;
 use perjury_run::Promise;
 use perjury_store::RunDir;
 use serde::{Deserialize, Serialize};
@@ -22,8 +24,11 @@ pub(super) struct Outcome {
     pub(super) acknowledged: u64,
     /// The kinds of the witnessed faults, if writes were exposed to them.
     pub(super) faults: Vec<String>,
-    /// How many of them fired on an event.
+    /// How many of them fired on an event or hit a request.
     pub(super) aimed: u64,
+    /// The strikes whose last fault is among them.
+    #[serde(default)]
+    pub(super) struck: Vec<Strike>,
     pub(super) longest_gap_ms: Option<u64>,
     /// The worst violation of each promise.
     pub(super) broken: BTreeMap<Promise, Breach>,
@@ -60,12 +65,10 @@ impl Outcome {
         let was_exposed = !report.reasons.iter().any(|reason| reason == OF_FAULTS[2]);
         let witnessed =
             || report.availability.faults.iter().filter(|fault| fault.witnessed && was_exposed);
-        let is_aimed = |number: u64| {
-            round
-                .strikes
-                .iter()
-                .any(|(last, strike)| u64::from(*last) == number && strike.event.is_some())
-        };
+        let was_seen = |number: u32| witnessed().any(|fault| fault.fault == u64::from(number));
+        let struck = Vec::from_iter(
+            round.strikes.iter().filter(|(last, _)| was_seen(*last)).map(|(_, strike)| *strike),
+        );
         let rule_of = |promise: Promise| {
             let rule = report
                 .contract
@@ -82,7 +85,9 @@ impl Outcome {
             inconclusive: missing.map(|reason| reason.message.clone()).or(unfinished),
             acknowledged: fates.acknowledged,
             faults: witnessed().map(|fault| fault.f.clone()).collect(),
-            aimed: witnessed().filter(|fault| is_aimed(fault.fault)).count() as u64,
+            aimed: struck.iter().filter(|one| one.event.is_some() || one.api.is_some()).count()
+                as u64,
+            struck,
             longest_gap_ms: report.availability.longest_gap_ms,
             broken: breaches(round, dir, &report),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
@@ -94,11 +99,15 @@ impl Outcome {
 
 fn breaches(round: &Round, dir: &RunDir, report: &Report) -> BTreeMap<Promise, Breach> {
     let mut all = BTreeMap::new();
-    for (name, anomaly) in report.by_severity() {
+    let finding_of = |name| report.findings.iter().find(|finding| finding.is_about(name));
+    let published = |name| Published::of(&finding_of(name)?.signature);
+    let mut anomalies = report.by_severity();
+    anomalies.sort_by_key(|(name, _)| published(*name).is_some());
+    for (name, anomaly) in anomalies {
         if anomaly.judgement != Judgement::Violation {
             continue;
         }
-        let finding = report.findings.iter().find(|finding| finding.is_about(name));
+        let finding = finding_of(name);
         all.entry(Promise::broken_by(name, round.workload)).or_insert_with(|| Breach {
             run: dir.id().to_string(),
             anomaly: name.to_owned(),
@@ -108,6 +117,8 @@ fn breaches(round: &Round, dir: &RunDir, report: &Report) -> BTreeMap<Promise, B
             cause: finding
                 .filter(|finding| finding.cause.is_some())
                 .map(|finding| finding.why.clone()),
+            signature: finding.map(|finding| finding.signature.clone()),
+            published: published(name).map(|bug| bug.to_string()),
         });
     }
     all

@@ -2,6 +2,8 @@
 
 use super::Audit;
 use super::outcome::Outcome;
+use super::strike::Strike;
+use super::threats::Threat;
 use crate::campaign_store::Campaign;
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
@@ -30,6 +32,8 @@ pub struct Scorecard {
     pub seed: u64,
     /// Invalid if a promise was broken, else unknown if one was not tested or none was kept.
     pub verdict: Verdict,
+    /// The same if violations that match published bugs are accepted.
+    pub verdict_without_published: Verdict,
     /// How worried the reader should be.
     pub tone: Tone,
     /// Whether the cluster can be trusted, and with what, in one or two sentences.
@@ -42,6 +46,8 @@ pub struct Scorecard {
     pub effort: Effort,
     /// The witnessed faults of those runs by kind.
     pub faults: BTreeMap<String, u64>,
+    /// How many different combinations of state, event and fault those were.
+    pub combinations: u64,
     /// One for each promise.
     pub rows: Vec<Row>,
 }
@@ -50,7 +56,7 @@ pub struct Scorecard {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
-    /// It held in conclusive runs with witnessed faults.
+    /// It held in conclusive runs, under each kind of fault that could break it.
     Kept,
     /// A run violated it.
     Broken,
@@ -58,7 +64,7 @@ pub enum Standing {
     NotPromised,
     /// The cluster lacks the APIs for it.
     NotSupported,
-    /// No conclusive run tried it under a fault.
+    /// A fault that could break it was not witnessed in any conclusive run.
     NotTested,
 }
 
@@ -103,7 +109,7 @@ pub struct Effort {
     pub runs: u64,
     /// Witnessed faults.
     pub faults: u64,
-    /// Those of them that fired on an event.
+    /// Those of them that fired on an event or hit a request.
     pub aimed: u64,
     /// Acknowledged records.
     pub records: u64,
@@ -144,6 +150,12 @@ pub struct Breach {
     pub example: Option<String>,
     /// The cause, if the run proves one.
     pub cause: Option<String>,
+    /// The signature of its finding.
+    #[serde(default)]
+    pub signature: Option<String>,
+    /// The published bug that has this cause: whose it is, its link and the remedy.
+    #[serde(default)]
+    pub published: Option<String>,
 }
 
 impl Scorecard {
@@ -183,8 +195,12 @@ impl Scorecard {
             1..=4 => Some(format!("{lead} {}.", list(names))),
             n => Some(format!("{lead} {n} of {} promises.", rows.len())),
         };
-        let conclusive =
-            || audit.outcomes().map(|(_, one)| one).filter(|one| one.inconclusive.is_none());
+        let conclusive = || {
+            audit
+                .outcomes()
+                .map(|(_, one)| one)
+                .filter(|one| one.inconclusive.is_none() || !one.broken.is_empty())
+        };
         let mut faults = BTreeMap::new();
         for kind in conclusive().flat_map(|one| &one.faults) {
             *faults.entry(kind.clone()).or_default() += 1;
@@ -197,15 +213,42 @@ impl Scorecard {
             settings,
             seed: audit.seed,
             verdict,
+            verdict_without_published: without_published(audit, &rows, verdict),
             tone,
             answer: clauses.iter().filter_map(sentence).collect::<Vec<_>>().join(" "),
             spent_ms: audit.spent_ms(),
             time_limit_ms: audit.time_limit_ms,
             effort: Effort::of(conclusive()),
             faults,
+            combinations: combinations(conclusive()),
             rows,
         })
     }
+}
+
+fn combinations<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
+    let mut different: Vec<Strike> = Vec::new();
+    for strike in outcomes.flat_map(|one| &one.struck) {
+        if !different.iter().any(|other| other.is_like(*strike)) {
+            different.push(*strike);
+        }
+    }
+    different.len() as u64
+}
+
+/// The standing of a promise that held in these runs, by the faults that they witnessed.
+fn earned(promise: Promise, runs: &[&Outcome], gap: Option<String>) -> (Standing, Option<String>) {
+    let named = |came: bool| {
+        let threats = Threat::to(promise)
+            .iter()
+            .filter(|threat| runs.iter().any(|run| threat.came_in(run)) == came);
+        let names = Vec::from_iter(threats.map(Threat::to_string));
+        (!names.is_empty()).then(|| list(&names))
+    };
+    let held = named(true).map(|faults| format!("It held under {faults}."));
+    let missing = named(false).map(|faults| format!("Not tried: {faults}."));
+    let standing = if missing.is_none() { Standing::Kept } else { Standing::NotTested };
+    (standing, Some(Vec::from_iter([held, missing, gap].into_iter().flatten()).join(" ")))
 }
 
 /// The cluster, and the settings that the user chose.
@@ -242,8 +285,48 @@ fn subject(audit: &Audit) -> (String, String) {
             .get("group.protocol")
             .map(|protocol| format!("group.protocol={protocol}")),
     );
+    settings
+        .extend(super::timers::are_short(&cluster.settings).then(|| "shortened timers".to_owned()));
     settings.extend(cluster.bugs.iter().map(|bug| format!("bug {bug}")));
     (words.join(" ") + &nodes, settings.join(", "))
+}
+
+/// The first violation of a promise. A new one comes before those of published bugs.
+fn breach(audit: &Audit, promise: Promise) -> Option<&Breach> {
+    audit
+        .outcomes()
+        .filter_map(|(_, one)| one.broken.get(&promise))
+        .min_by_key(|one| one.published.is_some())
+}
+
+/// The broken promise without which this one cannot be kept.
+fn undermined_by(audit: &Audit, promise: Promise) -> Option<Promise> {
+    let foundations: &[_] = match promise {
+        Promise::AtomicTransactions => &[Promise::Isolation],
+        Promise::ExactlyOnce => &[Promise::Isolation, Promise::AtomicTransactions],
+        _ => &[],
+    };
+    foundations.iter().copied().find(|other| breach(audit, *other).is_some())
+}
+
+/// The verdict if published bugs, and what they undermine, are accepted.
+fn without_published(audit: &Audit, rows: &[Row], verdict: Verdict) -> Verdict {
+    let is_new = |row: &Row| row.breach.as_ref().is_some_and(|one| one.published.is_none());
+    let is_open = |row: &Row| {
+        row.standing == Standing::NotTested && undermined_by(audit, row.promise).is_none()
+    };
+    match verdict {
+        Verdict::Invalid if rows.iter().any(is_new) => verdict,
+        Verdict::Invalid if rows.iter().any(is_open) => Verdict::Unknown,
+        Verdict::Invalid => Verdict::Valid,
+        _ => verdict,
+    }
+}
+
+/// For how long writes stopped in the worst run.
+fn longest_gap(audit: &Audit) -> Option<String> {
+    let ms = audit.outcomes().filter_map(|(_, one)| one.longest_gap_ms).max()?;
+    Some(format!("Writes stopped for up to {}.{} s.", ms / 1000, ms % 1000 / 100))
 }
 
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
@@ -254,20 +337,17 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
             .map(|(_, one)| one)
     };
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
-    let breach = audit.outcomes().find_map(|(_, one)| one.broken.get(&promise)).cloned();
+    let breach = breach(audit, promise).cloned();
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
-    let promised = Effort::of(conclusive().filter(|one| !one.unpromised.contains_key(&promise)));
+    let promised =
+        Vec::from_iter(conclusive().filter(|one| !one.unpromised.contains_key(&promise)));
+    let legal = || tried().filter(|one| one.broken.is_empty());
     let harm = match promise {
-        Promise::Durability => (tried().map(|one| one.lost).sum(), "lost"),
-        Promise::NoDuplicates => (tried().map(|one| one.duplicated).sum(), "duplicated"),
+        Promise::Durability => (legal().map(|one| one.lost).sum(), "lost"),
+        Promise::NoDuplicates => (legal().map(|one| one.duplicated).sum(), "duplicated"),
         _ => (0, ""),
     };
-    let gap = tried()
-        .filter_map(|one| one.longest_gap_ms)
-        .max()
-        .filter(|_| promise == Promise::RecoveryTime);
-    let gap =
-        gap.map(|ms| format!("Writes stopped for up to {}.{} s.", ms / 1000, ms % 1000 / 100));
+    let gap = longest_gap(audit).filter(|_| promise == Promise::RecoveryTime);
     // The reason that the first of its workloads has, if all of them have one.
     let excluded = |reasons: &BTreeMap<String, String>| {
         let workloads = Workload::ALL.into_iter().filter(|one| promise.is_tried_by(*one));
@@ -282,6 +362,8 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
             Standing::Broken,
             Some(format!("{} ({}).", breach.title, counted(breach.cases, "case", "cases"))),
         )
+    } else if let Some(other) = undermined_by(audit, promise) {
+        (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
     } else if harm.0 > 0 {
         let rule =
             rule.map_or("No rule of this configuration forbids these cases.", String::as_str);
@@ -289,9 +371,9 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
             Standing::NotPromised,
             Some(format!("{} {}. {rule}", counted(harm.0, "record was", "records were"), harm.1)),
         )
-    } else if promised.faults > 0 {
-        (Standing::Kept, gap)
-    } else if let Some(rule) = rule.filter(|_| promised.runs == 0) {
+    } else if promised.iter().any(|one| !one.faults.is_empty()) {
+        if audit.has_strikes { earned(promise, &promised, gap) } else { (Standing::Kept, gap) }
+    } else if let Some(rule) = rule.filter(|_| promised.is_empty()) {
         let measured = gap.map(|gap| format!("{gap} Set a limit with --budget gap_ms=MS."));
         (Standing::NotPromised, measured.or(Some(rule.clone())))
     } else if let Some(why) = audit.survey.as_ref().and_then(|survey| excluded(&survey.unsupported))

@@ -1,25 +1,27 @@
 //! Chooses the next run of an audit.
 //!
-//! Each workload first meets the plain faults. After that, several strikes are drawn for each place in a schedule, and the one that is
-//! least like the earlier ones is taken. Nothing here looks at the bugs of the embedded cluster.
+//! A workload's first run has its late requests and the plain faults. For later runs, several strikes are drawn for each place in the
+//! schedule, and the one that is least like those witnessed so far is taken. Quick strikes fill the time that is left. Nothing here looks at
+//! a cluster's version or at known bugs.
 
+use super::requests::{self, Api};
 use super::strike::{Pace, State, Strike};
-use super::{Audit, Round};
+use super::{Audit, Outcome, Round};
 use perjury_history::Maintenance;
 use perjury_run::RunPlan;
 use perjury_worker::plan::{Action, FaultKind, PlannedFault, Target, Trigger, Workload};
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 /// The order of the first pass, in which a short audit tries the most promises.
 pub(super) const ORDER: [Workload; 8] = [
     Workload::Queue,
-    Workload::Group,
     Workload::Txn,
+    Workload::Group,
+    Workload::Compacted,
     Workload::ListOffsets,
     Workload::Fencing,
-    Workload::Compacted,
     Workload::ExactlyOnce,
     Workload::Admin,
 ];
@@ -29,6 +31,13 @@ const DRAWS: usize = 6;
 const STRIKES: usize = 4;
 /// How many times the duration of a fault a rolling upgrade needs for each node.
 const UPGRADE_FAULTS_A_NODE: u64 = 2;
+
+/// How many milliseconds longer a fault lasts in a compacted topic, so that the other replicas clean their logs meanwhile.
+const CLEANING_MS: u64 = 8_000;
+/// For how many milliseconds before the end requests are held that arrive after it.
+const ENDING_MS: u64 = 1_500;
+/// The pause in milliseconds between the recovery from one strike and the next, so that there is something new to lose.
+const GAP_MS: u64 = 50;
 
 /// How often a fault is drawn. Those that destroy data or forge answers are never: they would excuse a loss, or cause one.
 fn weight(action: Action) -> u32 {
@@ -75,9 +84,12 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
     };
     let usable = || audit.bases.iter().filter(|base| is_usable(audit, base.worker.workload));
     let base = usable().min_by_key(|base| runs_of(base) * 60 / share(base.worker.workload))?;
-    let unvisited = usable().filter(|base| runs_of(base) == 0).count() as u64;
     let left = audit.time_limit_ms.saturating_sub(audit.spent_ms());
-    let room = (left / unvisited.max(1)).saturating_sub(overhead_ms(audit, base));
+    // The workloads that have not run yet share the time by what their first runs need.
+    let need = |base: &RunPlan| Search::new(audit, base).first_run_ms();
+    let needs = Vec::from_iter(usable().filter(|base| runs_of(base) == 0).map(need));
+    let free = left.saturating_sub(overhead_ms(audit, base) * needs.len().max(1) as u64);
+    let room = (free * need(base)).checked_div(needs.iter().sum()).unwrap_or(free);
 
     let mut plan = base.clone();
     plan.worker.seed = audit.seed.wrapping_add(audit.rounds.len() as u64);
@@ -106,7 +118,9 @@ fn overhead_ms(audit: &Audit, base: &RunPlan) -> u64 {
         .map(|(round, outcome)| outcome.took_ms.saturating_sub(round.planned_ms))
         .collect();
     all.sort_unstable();
-    all.get(all.len() / 2).copied().unwrap_or((base.expected_ms() - base.worker.time_limit_ms) / 2)
+    all.get(all.len().saturating_sub(1) / 2)
+        .copied()
+        .unwrap_or((base.expected_ms() - base.worker.time_limit_ms) / 4)
 }
 
 /// Alternates between one busy partition, where every client meets each failover, and several.
@@ -125,13 +139,30 @@ fn vary_load(audit: &Audit, plan: &mut RunPlan, runs_before: u64) {
     }
 }
 
+/// The plain faults that a workload meets first.
+fn opening(workload: Workload) -> Vec<Strike> {
+    use FaultKind::{Kill, Pause};
+    let all: &[_] = match workload {
+        Workload::Queue => &[(Kill, Target::Leader), (Kill, Target::Leader), (Kill, Target::All)],
+        Workload::Group | Workload::ExactlyOnce => {
+            &[(Kill, Target::Coordinator), (Pause, Target::Leader)]
+        }
+        Workload::Txn | Workload::ListOffsets | Workload::Fencing => {
+            &[(Kill, Target::Leader), (Pause, Target::Leader)]
+        }
+        Workload::Compacted | Workload::Admin => &[(Kill, Target::Leader)],
+    };
+    all.iter().map(|(kind, target)| Strike::plain(*kind, *target)).collect()
+}
+
 /// Chooses the strikes of one run.
 struct Search<'a> {
     audit: &'a Audit,
     workload: Workload,
     possible: Vec<Action>,
     has_followers: bool,
-    /// The strikes so far, with their workloads.
+    pace: Pace,
+    /// The strikes that were witnessed or are planned, with their workloads.
     seen: Vec<(Workload, Strike)>,
     rng: ChaCha8Rng,
 }
@@ -141,7 +172,14 @@ impl<'a> Search<'a> {
         let mut possible = match &audit.survey {
             Some(survey) => survey.possible.clone(),
             None if plan.cluster.outlives_runs() || plan.cluster.is_found() => Vec::new(),
-            None => vec![FaultKind::Kill.into(), FaultKind::Pause.into()],
+            None => {
+                use FaultKind::{
+                    DropRequest, DropResponse, DuplicateRequest, Kill, LateRequest, Pause,
+                };
+                [Kill, Pause, DropRequest, DropResponse, DuplicateRequest, LateRequest]
+                    .map(Action::from)
+                    .into()
+            }
         };
         let nodes =
             audit.survey.as_ref().map_or(plan.cluster.nodes as usize, |survey| survey.nodes);
@@ -157,76 +195,140 @@ impl<'a> Search<'a> {
                 && (has_followers || !needs_peers)
                 && audit.faults.as_ref().is_none_or(|only| only.contains(action))
         });
-        let of_round =
-            |round: &'a Round| round.strikes.iter().map(|(_, strike)| (round.workload, *strike));
+        let of_round = |(round, outcome): (&'a Round, &'a Outcome)| {
+            outcome.struck.iter().map(|strike| (round.workload, *strike))
+        };
         Search {
             audit,
             workload: plan.worker.workload,
             possible,
             has_followers,
-            seen: audit.rounds.iter().flat_map(of_round).collect(),
+            pace: Pace {
+                fault: plan.worker.fault_duration_ms,
+                rest: plan.worker.nemesis_interval_ms / 2,
+            },
+            seen: audit.outcomes().flat_map(of_round).collect(),
             rng: ChaCha8Rng::seed_from_u64(plan.worker.seed),
         }
     }
 
-    /// Gives the plan its schedule and its time: at least one strike, and as many more as fit into `room` milliseconds.
+    /// When the first strike comes, and how long clients work at least.
+    fn lead_and_least(&self) -> (u64, u64) {
+        match self.workload {
+            // A group takes some seconds to form, and to lose and gain its first members.
+            Workload::Group => (3_000, 9_000),
+            _ => (1_500, 3_000),
+        }
+    }
+
+    fn pace_of(&self, strike: Strike) -> Pace {
+        let is_absence = self.workload == Workload::Compacted
+            && self.has_followers
+            && !strike.brief
+            && strike.state == State::Healthy;
+        Pace { fault: self.pace.fault + if is_absence { CLEANING_MS } else { 0 }, ..self.pace }
+    }
+
+    fn cost(&self, strikes: &[Strike]) -> u64 {
+        strikes.iter().map(|strike| strike.cost(self.pace_of(*strike))).sum()
+    }
+
+    fn feasible(&self, list: fn(Workload) -> Vec<Strike>) -> Vec<Strike> {
+        let is_feasible = |strike: &Strike| {
+            self.possible.contains(&strike.action)
+                && !(self.audit.by_clock && strike.event.is_some())
+        };
+        list(self.workload).into_iter().filter(is_feasible).collect()
+    }
+
+    /// How long a first run would like to take.
+    fn first_run_ms(&self) -> u64 {
+        let lists = [requests::late, opening, requests::quick];
+        self.lead_and_least().0
+            + lists.into_iter().map(|list| self.cost(&self.feasible(list))).sum::<u64>()
+    }
+
+    /// The strikes that a run is for: at least one, and as many more as fit into `room` milliseconds.
+    fn main_strikes(&mut self, is_first: bool, room: u64) -> Vec<Strike> {
+        let (mut all, mut plain) = (self.feasible(requests::late), self.feasible(opening));
+        if !is_first {
+            all = all.choose(&mut self.rng).copied().into_iter().collect();
+            plain.clear();
+        }
+        for at in 0..if plain.is_empty() { STRIKES } else { plain.len() } {
+            let Some(strike) = plain.get(at).copied().or_else(|| self.novel()) else { break };
+            if at > 0 && self.cost(&all) + self.cost(&[strike]) > room {
+                break;
+            }
+            all.push(strike);
+            self.seen.push((self.workload, strike));
+        }
+        all
+    }
+
+    /// The quick strikes, those first that were witnessed least.
+    fn quick_strikes(&mut self) -> Vec<Strike> {
+        let mut all = self.feasible(requests::quick);
+        all.shuffle(&mut self.rng);
+        all.sort_by_cached_key(|new| {
+            (
+                self.seen.iter().filter(|(_, old)| old.is_like(*new)).count(),
+                new.action != FaultKind::DropResponse,
+            )
+        });
+        all
+    }
+
+    /// Gives the plan its schedule and its time, about `room` milliseconds at most.
+    ///
+    /// The schedule stands still while the cluster recovers. So it has more quick strikes than are expected to fit.
     fn fill(&mut self, plan: &mut RunPlan, is_first: bool, room: u64) -> Round {
-        let worker = &plan.worker;
-        let pace = Pace { fault: worker.fault_duration_ms, rest: worker.nemesis_interval_ms / 2 };
-        // A group takes some seconds to form, and to lose and gain its first members.
-        let (lead, least) =
-            if self.workload == Workload::Group { (3_000, 9_000) } else { (1_500, 3_000) };
+        let (lead, least) = self.lead_and_least();
         let upgrade = plan
             .cluster
             .upgrade_to
             .as_ref()
-            .map(|_| UPGRADE_FAULTS_A_NODE * pace.fault * u64::from(plan.cluster.nodes));
-        let mut plain = if is_first { self.opening() } else { Vec::new() };
-        let most = if plain.is_empty() || upgrade.is_some() { STRIKES } else { plain.len() };
-        let (mut schedule, mut strikes, mut at) =
-            (Vec::<PlannedFault>::new(), Vec::new(), lead + self.rng.random_range(0..200));
-        while strikes.len() < most
-            && let Some(strike) = plain.pop().or_else(|| self.novel())
-        {
-            let partition = self.rng.random_range(0..worker.topic.partitions);
-            let (faults, next) = strike.faults(at, pace, partition, self.rng.random());
-            if next > room.max(upgrade.unwrap_or(0)) && !strikes.is_empty() {
-                break;
-            }
-            schedule.extend(faults.into_iter().map(|fault| self.of_api(fault)));
+            .map(|_| UPGRADE_FAULTS_A_NODE * self.pace.fault * u64::from(plan.cluster.nodes));
+        let least = least.max(upgrade.unwrap_or(0));
+        let (quick, last) = (self.quick_strikes(), self.feasible(requests::last));
+        let share = self.cost(&quick) / if is_first { 1 } else { 4 };
+        let main = self.main_strikes(is_first, room.max(least).saturating_sub(lead + share / 2));
+        let needed = lead + self.cost(&main) + if last.is_empty() { 0 } else { ENDING_MS };
+        let planned_ms = (needed + share).min(room).max(needed + share / 4).max(least);
+
+        let (mut schedule, mut strikes) = (Vec::<PlannedFault>::new(), Vec::new());
+        let mut add = |strike: Strike, faults: Vec<PlannedFault>| {
+            schedule.extend(faults);
             strikes.push((u32::try_from(schedule.len() - 1).unwrap_or(u32::MAX), strike));
-            self.seen.push((self.workload, strike));
-            at = next;
+        };
+        let mut at = lead + self.rng.random_range(0..200);
+        for strike in main.iter().copied().chain(quick.repeat(3)) {
+            let partition = self.rng.random_range(0..plan.worker.topic.partitions);
+            let faults = strike.faults(at, self.pace_of(strike), partition, self.rng.random());
+            let end = faults.iter().map(PlannedFault::end_ms).fold(at, u64::max);
+            if end < planned_ms {
+                add(strike, faults);
+                at = end + GAP_MS;
+            }
         }
-        let planned_ms = at.max(least).max(upgrade.unwrap_or(0));
-        if upgrade.is_some() {
-            schedule.push(PlannedFault::upgrade(0, lead, planned_ms));
+        for strike in last {
+            let faults = strike.faults(planned_ms - ENDING_MS, self.pace, 0, 0).into_iter();
+            add(
+                strike,
+                faults.map(|fault| PlannedFault { duration_ms: ENDING_MS, ..fault }).collect(),
+            );
         }
+        schedule.extend(upgrade.map(|_| PlannedFault::upgrade(0, lead, planned_ms)));
         plan.worker.time_limit_ms = planned_ms;
+        plan.worker.fault_settings.recover_ms.get_or_insert(2 * (self.pace.fault + self.pace.rest));
         plan.follow(
             (0..).zip(schedule).map(|(fault, one)| PlannedFault { fault, ..one }).collect(),
         );
+        // A run is inconclusive if it lacks a kind of fault that it asks for, and the quick ones may not get their turn.
+        let has =
+            |strikes: &[Strike], action: Action| strikes.iter().any(|one| one.action == action);
+        plan.worker.nemesis.retain(|action| has(&main, *action) || !has(&quick, *action));
         Round { workload: self.workload, strikes, planned_ms, outcome: None }
-    }
-
-    /// The plain faults that a workload meets first, the last one first.
-    fn opening(&self) -> Vec<Strike> {
-        use FaultKind::{Kill, Pause};
-        let all: &[_] = match self.workload {
-            Workload::Queue => {
-                &[(Kill, Target::Leader), (Kill, Target::Leader), (Kill, Target::All)]
-            }
-            Workload::Group | Workload::ExactlyOnce => {
-                &[(Kill, Target::Coordinator), (Pause, Target::Leader)]
-            }
-            Workload::Txn | Workload::ListOffsets => {
-                &[(Kill, Target::Leader), (Pause, Target::Leader)]
-            }
-            Workload::Fencing => &[(Pause, Target::Leader)],
-            Workload::Compacted | Workload::Admin => &[(Kill, Target::Leader)],
-        };
-        let strikes = all.iter().rev().map(|(kind, target)| Strike::plain(*kind, *target));
-        strikes.filter(|strike| self.possible.contains(&strike.action)).collect()
     }
 
     /// Of several draws, the one that is least like the strikes so far.
@@ -271,7 +373,10 @@ impl<'a> Search<'a> {
             _ => true,
         });
         let target = action.aimed_at(*targets.choose(&mut self.rng)?);
+        let takes = |api: &Api| action.injection().is_some_and(|kind| api.takes(kind));
+        let apis = Vec::from_iter(Api::of(self.workload).iter().copied().filter(takes));
         Some(Strike {
+            api: apis.choose(&mut self.rng).copied(),
             state,
             event,
             action,
@@ -314,29 +419,5 @@ impl<'a> Search<'a> {
             std::iter::repeat_n((state, event), if is_own(event) { 3 } else { 1 })
         })
         .collect()
-    }
-
-    /// Aims a fault of single frames at a request that this workload makes.
-    fn of_api(&mut self, mut fault: PlannedFault) -> PlannedFault {
-        use FaultKind::{DropRequest, DropResponse, DuplicateRequest, HoldRequest, HoldResponse};
-        let own = match self.workload {
-            Workload::Group => "OffsetCommit",
-            workload if workload.is_transactional() => "EndTxn",
-            _ => "Produce",
-        };
-        let api = match fault.f {
-            Action::Fault(DropRequest | DropResponse | HoldRequest | HoldResponse)
-                if self.rng.random() =>
-            {
-                own
-            }
-            // Only Produce has sequence numbers, by which a broker can know a copy.
-            Action::Fault(
-                DropRequest | DropResponse | HoldRequest | HoldResponse | DuplicateRequest,
-            ) => "Produce",
-            _ => return fault,
-        };
-        fault.with.insert("api".into(), api.into());
-        fault
     }
 }

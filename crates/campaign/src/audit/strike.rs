@@ -1,9 +1,17 @@
 //! A strike: a state that the cluster is put into, an event, and the fault that fires on it.
 
+use super::requests::Api;
 use perjury_history::Maintenance;
 use perjury_worker::plan::{Action, FaultKind, PlannedFault, Target, Trigger};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// By how many milliseconds a late request is late: enough for its retry and further requests.
+const LATE_MS: u64 = 1_000;
+/// How many requests to each node are late at a time. Each meets its client at another point.
+const LATE_REQUESTS: u32 = 5;
+/// About how many milliseconds it takes to hit a request and to see the next write.
+const SLACK_MS: u64 = 250;
 
 /// What the cluster is going through when a fault strikes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,13 +23,15 @@ pub(super) enum State {
     CoordinatorDown,
     FollowersPaused,
     Reassigning,
+    /// Clients do their last operations.
+    Ending,
 }
 
 impl State {
     /// The fault that brings it about.
     pub(super) fn cause(self) -> Option<(Action, Target)> {
         Some(match self {
-            State::Healthy => return None,
+            State::Healthy | State::Ending => return None,
             State::LeaderDown => (FaultKind::Kill.into(), Target::Leader),
             State::FollowerDown => (FaultKind::Kill.into(), Target::Follower),
             State::CoordinatorDown => (FaultKind::Kill.into(), Target::Coordinator),
@@ -40,7 +50,7 @@ impl State {
                 matches!(event, Some(IsrShrink | Recovery | IsrGrow | Ack | LostAck))
             }
             State::CoordinatorDown => matches!(event, None | Some(Recovery | Rebalance)),
-            State::FollowersPaused => event.is_none(),
+            State::FollowersPaused | State::Ending => event.is_none(),
             State::Reassigning => matches!(event, None | Some(IsrGrow)),
         }
     }
@@ -55,6 +65,9 @@ pub(super) struct Strike {
     pub(super) target: Target,
     /// Whether the fault is healed before the cluster notices it.
     pub(super) brief: bool,
+    /// The requests that a fault of single frames hits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) api: Option<Api>,
 }
 
 /// The times of a cluster, in milliseconds.
@@ -69,17 +82,70 @@ pub(super) struct Pace {
 impl Strike {
     /// A fault by the clock on a healthy cluster.
     pub(super) fn plain(kind: FaultKind, target: Target) -> Strike {
-        Strike { state: State::Healthy, event: None, action: kind.into(), target, brief: false }
+        Strike {
+            state: State::Healthy,
+            event: None,
+            action: kind.into(),
+            target,
+            brief: false,
+            api: None,
+        }
     }
 
-    /// Its faults, if it begins at `at_ms`, and when the next strike may begin. They are not numbered yet.
+    /// Whether state, event and fault are the same, whichever nodes are hit.
+    pub(super) fn is_like(self, other: Strike) -> bool {
+        self == Strike { target: self.target, ..other }
+    }
+
+    fn lasts(self, pace: Pace) -> u64 {
+        match self.action {
+            Action::Fault(FaultKind::LateRequest) => LATE_MS,
+            _ if self.brief => pace.fault / 20,
+            _ => pace.fault,
+        }
+    }
+
+    fn state_lasts(self, pace: Pace) -> u64 {
+        match self.state {
+            State::Healthy | State::Ending => 0,
+            // Followers that are paused any longer leave the in-sync replicas, and no acknowledgement depends on them.
+            State::FollowersPaused => pace.fault / 4,
+            _ => pace.fault,
+        }
+    }
+
+    /// When it begins to wait for its event, and when that is expected.
+    fn timing(self, pace: Pace) -> (u64, u64) {
+        let lasts = self.state_lasts(pace);
+        match (self.state, self.event) {
+            (_, Some(Trigger::Election | Trigger::IsrShrink)) => (0, lasts / 2),
+            (_, Some(Trigger::Recovery | Trigger::IsrGrow)) => {
+                (lasts * 9 / 10, lasts + pace.rest / 2)
+            }
+            (State::Reassigning, _) => (lasts / 50, lasts / 50),
+            _ => (lasts * 2 / 3, lasts * 2 / 3),
+        }
+    }
+
+    /// About how long it takes until the cluster has recovered.
+    pub(super) fn cost(self, pace: Pace) -> u64 {
+        let restarts = self.action == FaultKind::Kill || self.state.cause().is_some();
+        let rest = match (restarts, self.brief) {
+            (true, _) => pace.rest,
+            (false, true) => 0,
+            (false, false) => pace.rest / 3,
+        };
+        (self.timing(pace).1 + self.lasts(pace)).max(self.state_lasts(pace)) + rest + SLACK_MS
+    }
+
+    /// Its faults, if it begins at `at_ms`. They are not numbered yet.
     pub(super) fn faults(
         self,
         at_ms: u64,
         pace: Pace,
         partition: i32,
         pick: u32,
-    ) -> (Vec<PlannedFault>, u64) {
+    ) -> Vec<PlannedFault> {
         let fault = |(f, target), at_ms, on, duration_ms| PlannedFault {
             fault: 0,
             at_ms,
@@ -91,23 +157,18 @@ impl Strike {
             pick,
             with: BTreeMap::new(),
         };
-        // Followers that are paused any longer leave the in-sync replicas, and no acknowledgement depends on them.
-        let state_lasts =
-            if self.state == State::FollowersPaused { pace.fault / 4 } else { pace.fault };
-        // When it begins to wait for its event, and when that is expected.
-        let (armed, expected) = match (self.state, self.event) {
-            (State::Healthy, _) => (0, 0),
-            (_, Some(Trigger::Election | Trigger::IsrShrink)) => (0, state_lasts / 2),
-            (_, Some(Trigger::Recovery | Trigger::IsrGrow)) => {
-                (state_lasts * 9 / 10, state_lasts + pace.rest / 2)
-            }
-            (State::Reassigning, _) => (state_lasts / 50, state_lasts / 50),
-            _ => (state_lasts * 2 / 3, state_lasts * 2 / 3),
-        };
-        let lasts = if self.brief { pace.fault / 20 } else { pace.fault };
-        let first = self.state.cause().map(|cause| fault(cause, at_ms, None, state_lasts));
-        let end = (expected + lasts).max(first.as_ref().map_or(0, |first| first.duration_ms));
-        let second = fault((self.action, self.target), at_ms + armed, self.event, lasts);
-        (first.into_iter().chain([second]).collect(), at_ms + end + pace.rest)
+        let first =
+            self.state.cause().map(|cause| fault(cause, at_ms, None, self.state_lasts(pace)));
+        let mut second = fault(
+            (self.action, self.target),
+            at_ms + self.timing(pace).0,
+            self.event,
+            self.lasts(pace),
+        );
+        second.with.extend(self.api.map(|api| ("api".into(), serde_json::json!(api))));
+        if self.action == FaultKind::LateRequest {
+            second.with.insert("frames".into(), LATE_REQUESTS.into());
+        }
+        first.into_iter().chain([second]).collect()
     }
 }

@@ -21,6 +21,7 @@ fn survey() -> Survey {
         FaultType::Kill,
         FaultType::Pause,
         FaultType::DropResponse,
+        FaultType::LateRequest,
         FaultType::ForgeResponse,
         FaultType::BitFlip,
     ];
@@ -49,6 +50,7 @@ fn played(
             took_ms: round.planned_ms + 3_000,
             operations: 1,
             faults,
+            struck: round.strikes.iter().map(|(_, strike)| *strike).collect(),
             ..Outcome::default()
         };
         show(round.workload, &mut outcome);
@@ -209,4 +211,71 @@ fn what_an_audit_decides_or_avoids_is_refused() {
         let why = begun(settings, 1).unwrap_err();
         assert!(why.contains(named), "{why}");
     }
+}
+
+#[test]
+fn a_lost_answer_says_nothing_about_durability_and_kills_nothing_about_late_requests() {
+    let remark = |settings, promise| {
+        let card = scorecard(played(settings, 1, &survey(), |_, _| ()).0);
+        assert_eq!(standing(&card, promise), Standing::NotTested);
+        card.rows.into_iter().find(|row| row.promise == promise).unwrap().remark.unwrap()
+    };
+    assert_eq!(
+        remark("nemesis = ['drop-response']", Promise::Durability),
+        "Not tried: a killed broker."
+    );
+    assert_eq!(
+        remark("nemesis = ['kill']", Promise::Isolation),
+        "It held under a killed broker. Not tried: a late EndTxn."
+    );
+    assert_eq!(
+        scorecard(played("", 1, &survey(), |_, _| ()).0).verdict,
+        perjury_checker::Verdict::Valid
+    );
+}
+
+#[test]
+fn the_search_does_not_look_at_the_version() {
+    let schedules = |version| {
+        let settings = format!("cluster = 'kafka'\ncluster_version = '{version}'");
+        Vec::from_iter(
+            played(&settings, 1, &survey(), |_, _| ()).1.into_iter().map(|plan| plan.worker),
+        )
+    };
+    assert_eq!(schedules("3.6.0"), schedules("4.4.0"));
+}
+
+#[test]
+fn timers_are_shortened_unless_the_user_sets_one() {
+    let settings = |set| {
+        begun(&format!("cluster = 'kafka'\ncluster_set = {{ {set} }}"), 1)
+            .unwrap()
+            .1
+            .cluster
+            .settings
+    };
+    let beside = settings("'num.io.threads' = 4");
+    assert!(timers::are_short(&beside) && beside["num.io.threads"] == "4");
+    assert_eq!(settings("'broker.heartbeat.interval.ms' = 2000").len(), 1);
+}
+
+#[test]
+fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
+    use perjury_checker::Verdict::{Invalid, Valid};
+    let card = |has_new: bool| {
+        let show = |workload, outcome: &mut Outcome| {
+            let published = match workload {
+                Workload::Txn => Some("known"),
+                Workload::Fencing if has_new => None,
+                _ => return,
+            };
+            let breach = serde_json::json!({"run": "a/1", "anomaly": "G1a", "title": "", "cases": 1, "published": published});
+            outcome.broken.insert(Promise::Isolation, serde_json::from_value(breach).unwrap());
+        };
+        scorecard(played("", 1, &survey(), show).0)
+    };
+    let known = card(false);
+    assert_eq!((known.verdict, known.verdict_without_published), (Invalid, Valid));
+    assert_eq!(standing(&known, Promise::ExactlyOnce), Standing::NotTested);
+    assert_eq!(card(true).verdict_without_published, Invalid);
 }

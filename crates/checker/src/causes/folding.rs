@@ -40,7 +40,9 @@ fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
         Some(cause::ABORTED_POSITION_KEPT) => {
             &[names::EXACTLY_ONCE_VIOLATION, names::PHANTOM_COMMIT]
         }
-        Some(cause::COMPACTION_KEPT_OLDER) => &[names::LOST_LAST_VALUE],
+        Some(cause::COMPACTION_KEPT_OLDER | cause::REPLICA_MISSED_TOMBSTONE) => {
+            &[names::LOST_LAST_VALUE]
+        }
         Some(cause::BEGINNING_DELETED | cause::RETENTION) => &[names::LOST_HEAD],
         Some(cause::BEGINNING_KEPT) => &[names::DELETED_RECORD_READ],
         Some(cause::RECORD_CHANGED_BY_LEADER) => &[names::CORRUPT_RECORD],

@@ -7,6 +7,7 @@
 
 mod answers;
 mod chain;
+mod compaction;
 mod copies;
 mod diagram;
 mod faults;
@@ -407,6 +408,9 @@ fn mechanism(
         names::STARVED_PARTITION => answers::nothing(ctx, example),
         names::DUPLICATE => copies::prove(ctx, seen, example),
         names::OFFSET_REGRESSION | names::STALE_READ => leaders::prove(ctx, example),
+        names::HANGING_TRANSACTION if crate::details::group(example).is_some() => {
+            transactions::late_offsets(ctx, example)
+        }
         names::G1A
         | names::EARLY_READ
         | names::PRECOMMITTED_READ
@@ -423,15 +427,7 @@ fn mechanism(
         names::COMMIT_REGRESSION => groups::gone_back(ctx, example),
         names::ZOMBIE_COMMIT | names::DOUBLE_OWNERSHIP => groups::replaced(ctx, example),
         names::SKIPPED_PAST_COMMIT => groups::skipped(ctx, example),
-        names::LOST_LAST_VALUE => {
-            crate::details::older_value(example)?;
-            let key = example.key.clone()?;
-            let why = format!(
-                "Compaction of {key} removed the newest value of a record key and kept an older one."
-            );
-            let chain = chain::of_example(ctx, example);
-            Some(Proof::new(cause::COMPACTION_KEPT_OLDER, why, key, chain))
-        }
+        names::LOST_LAST_VALUE => compaction::prove(ctx, example),
         _ => None,
     }
 }

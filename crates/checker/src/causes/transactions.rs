@@ -8,11 +8,12 @@
 
 use super::Proof;
 use super::chain::{self, did};
+use crate::details;
 use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names;
 use crate::names::cause;
-use crate::observations::{Committed, asked_offsets, says_transaction_ended};
+use crate::observations::{Committed, Fault, Op, asked_offsets, says_transaction_ended};
 use crate::report::Example;
 use perjury_history::Kind;
 
@@ -44,20 +45,25 @@ pub(super) fn prove(
     let is_of_reads = matches!(name, names::G1A | names::EARLY_READ)
         && violated(names::G1A)
         && !violated(names::TORN_TRANSACTION);
+    let delivered = late_end(ctx, example);
     let (cause, why) = if is_of_reads && ctx.around.final_read.is_some() && are_served(ctx, &key)? {
         served()
     } else if violated(names::ZOMBIE_WRITE) {
         let why = "A producer kept writing after another one had taken over its transactional id: it was not fenced.";
         (cause::OLD_PRODUCER_ACCEPTED, why.to_owned())
-    } else if violated(names::HANGING_TRANSACTION) {
+    } else if violated(names::HANGING_TRANSACTION)
+        && (name == names::HANGING_TRANSACTION || delivered.is_none())
+    {
         let why = format!(
             "A transaction ended, but {key} never got its marker: there it stays open, and holds back read_committed consumers, until \
              another transaction of its producer ends."
         );
         (cause::MARKER_MISSING, why)
-    } else if let Some(refused) = refused(ctx) {
+    } else if delivered.is_some() || refused(ctx).is_some() {
         let done = "was refused, because its transaction had already been ended".to_owned();
-        chain.push(did(ctx, Step::Acknowledged, refused, None, done));
+        chain.extend(
+            delivered.or_else(|| Some(did(ctx, Step::Acknowledged, refused(ctx)?, None, done))),
+        );
         let why = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
                    applied to the next.";
         (cause::LATE_END_OF_TRANSACTION, why.to_owned())
@@ -77,6 +83,51 @@ pub(super) fn prove(
         return None;
     };
     Some(Proof::new(cause, why, key, chain))
+}
+
+/// The delivery of a delayed EndTxn while a transaction of the example was open.
+fn late_end(ctx: &Context<'_>, example: &Example) -> Option<Link> {
+    let rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    let transactions = rows.filter(|row| ctx.history.op(*row) == Op::Txn);
+    let mut late = ctx.around.faults.iter().filter(|fault| fault.delayed(ctx.history, "EndTxn"));
+    let fault = late.find(|fault| {
+        transactions
+            .clone()
+            .any(|row| fault.released_in < Some(row) && fault.healed_in > ctx.invoked(row))
+    })?;
+    delivery(ctx, fault, "EndTxn")
+}
+
+fn delivery(ctx: &Context<'_>, fault: &Fault, api: &str) -> Option<Link> {
+    let text =
+        format!("{api} requests that had been delayed in the network reached their coordinators.");
+    Some(chain::operation(
+        ctx,
+        Step::Fault,
+        fault.released_in?,
+        None,
+        format!("late {api} arrives"),
+        text,
+    ))
+}
+
+/// Proves that a group's offsets are held by a commit that arrived after the group's last transaction.
+pub(super) fn late_offsets(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    const API: &str = "TxnOffsetCommit";
+    let (group, key) = (details::group(example)?, example.key.clone()?);
+    let commits = ctx.observed().commits.get(&(group.to_owned(), key.clone()))?;
+    let ended = commits.iter().filter_map(|commit| ctx.history.pair(commit.invoked)).max()?;
+    let mut late = ctx.around.faults.iter().filter(|fault| fault.delayed(ctx.history, API));
+    let fault = late.find(|fault| fault.row < ended && Some(ended) < fault.released_in)?;
+    let mut chain = chain::of_example(ctx, example);
+    let done =
+        format!("ended the last transaction that commits an offset of {key} for group {group}");
+    chain.extend([did(ctx, Step::Acknowledged, ended, None, done), delivery(ctx, fault, API)?]);
+    let why = format!(
+        "The coordinator of group {group} accepted a {API} that arrived after its transaction had ended. No marker follows it, so \
+         read_committed consumers of the group cannot start."
+    );
+    Some(Proof::new(cause::LATE_OFFSET_COMMIT, why, key, chain))
 }
 
 /// The consumer that read past the example's record.

@@ -12,6 +12,7 @@ use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
 use perjury_history::Acks;
+use perjury_report::catalogue::published::Published;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -196,8 +197,13 @@ pub(crate) fn write(
         tone: tone(report.verdict, fates),
         records: records(report, fates, allowed).join(" "),
         availability,
-        remedy: allowed.remedy(),
+        remedy: published(report).or_else(|| allowed.remedy()),
     })
+}
+
+/// What others have published about the cause of the worst finding.
+fn published(report: &Report) -> Option<String> {
+    Some(Published::of(report.findings.first()?.cause.as_deref()?)?.to_string())
 }
 
 fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> {

@@ -4,6 +4,7 @@ use super::foreign::{Effect, ForeignFault, elects_unclean};
 use super::replicas::Nodes;
 use super::when::When;
 use super::{Op, Recording, is_client, topic_of, writes_count};
+use perjury_history::FaultType;
 use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
 use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
 use serde_json::Value;
@@ -33,6 +34,8 @@ pub(crate) struct Fault {
     pub(crate) healed: Option<i64>,
     /// The row that says so.
     pub(crate) healed_in: Option<usize>,
+    /// The row in which its healing began.
+    pub(crate) released_in: Option<usize>,
     /// Whether an independent observation proves that it took effect.
     pub(crate) witnessed: bool,
     /// Why that is believed, or not.
@@ -44,6 +47,14 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
+    /// Whether it kept requests of this API from the brokers, and delivered them when it was healed.
+    pub(crate) fn delayed(&self, history: &Recording<'_>, api: &str) -> bool {
+        let named = history.extra(self.row).and_then(|extra| extra.ext.get("api")?.as_str());
+        self.witnessed
+            && matches!(self.f.parse(), Ok(FaultType::LateRequest | FaultType::HoldRequest))
+            && named.is_some_and(|named| named.eq_ignore_ascii_case(api))
+    }
+
     fn beginning(note: &FaultNote, row: usize, start: Option<i64>) -> Self {
         Fault {
             id: note.fault,
@@ -56,6 +67,7 @@ impl Fault {
             start,
             healed: None,
             healed_in: None,
+            released_in: None,
             witnessed: false,
             why: None,
             hit_leader: false,
@@ -303,8 +315,10 @@ impl FaultTimeline {
         if self.faults[at].effect == Effect::Opaque {
             self.first_opaque.get_or_insert(row);
         }
-        if note.phase == FaultPhase::Healed {
-            self.faults[at].healed_in = Some(row);
+        match note.phase {
+            FaultPhase::Heal => self.faults[at].released_in = Some(row),
+            FaultPhase::Healed => self.faults[at].healed_in = Some(row),
+            _ => {}
         }
         self.faults[at].goes_on(note, time, leading);
     }

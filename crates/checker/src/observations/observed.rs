@@ -140,6 +140,8 @@ pub(crate) struct Observed {
     pub(crate) transactional: BTreeSet<String>,
     /// Answers about committed offsets.
     pub(crate) committed: Vec<Committed>,
+    /// Refusals to give one, since a transaction that commits it is open.
+    pub(crate) unstable: Vec<Committed>,
     /// The assignments of topic-partitions to members.
     pub(crate) assignments: Vec<Assignment>,
     /// Members that kept reading another member's topic-partition.
@@ -253,6 +255,7 @@ impl Observed {
         self.ends.retain(|ends| !gone(&ends.key));
         self.commits.retain(|(_, key), _| !gone(key));
         self.committed.retain(|answer| !gone(&answer.at.1));
+        self.unstable.retain(|answer| !gone(&answer.at.1));
         self.starts.retain(|start| !gone(&start.at.1));
         self.accepted.retain(|commit| !gone(&commit.at.1));
         self.deletions.retain(|deletion| !gone(&deletion.key));
@@ -294,14 +297,19 @@ impl Observed {
             (Op::ListOffsets, Kind::Ok) => self.ends(history, row),
             (_, Kind::Invoke) if history.pair(row).is_some() => {}
             _ if asked_offsets(history, row).is_some() => self.commit(history, members, row),
-            (Op::Committed, Kind::Ok) => {
+            (Op::Committed, Kind::Ok | Kind::Fail) => {
+                let all = match history.error(row) {
+                    _ if kind == Kind::Ok => &mut self.committed,
+                    Some(error) if error.code == "UNSTABLE_OFFSET_COMMIT" => &mut self.unstable,
+                    _ => return,
+                };
                 let group = members.group(history, row);
                 let Some(invoked) = history.pair(row) else { return };
                 let answers = object(history, row).into_iter().flatten();
                 for (key, offset) in answers.filter(|(_, offset)| is_offset_or_none(offset)) {
                     let at = (group.clone(), key.clone());
                     let offset = offset_in(offset);
-                    self.committed.push(Committed { at, invoked, row, offset });
+                    all.push(Committed { at, invoked, row, offset });
                 }
             }
             (Op::Assigned | Op::Revoked, Kind::Ok | Kind::Info) => {

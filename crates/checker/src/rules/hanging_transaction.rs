@@ -10,6 +10,9 @@
 //! that brokers allow by default. A fault may keep the coordinator from ending a transaction: in histories of other recorders, whose
 //! faults may last for any time, the wait starts again after it.
 //!
+//! A transaction may also hang in the log of a group's coordinator. A case is a committed offset that was refused as unstable for as long,
+//! after the last commit of it had ended.
+//!
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
@@ -18,7 +21,7 @@ use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
-use crate::observations::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use crate::observations::{Committed, Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
@@ -32,7 +35,11 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
-    is_exercised: |has| !has.observed.ends.is_empty() || has.has_batch(|batch| batch.transactional),
+    is_exercised: |has| {
+        !has.observed.ends.is_empty()
+            || !has.observed.unstable.is_empty()
+            || has.has_batch(|batch| batch.transactional)
+    },
     definite: None,
 };
 
@@ -56,7 +63,7 @@ fn limit(timeout_ms: u64) -> i64 {
 const OWN_TIMES: &str = "Applications may give their records any timestamps (Kafka topic configuration, message.timestamp.type).";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    in_answers(ctx).and(in_dumps(ctx))
+    in_answers(ctx).and(in_groups(ctx)).and(in_dumps(ctx))
 }
 
 type Dumped<'a> = &'a (usize, Batch);
@@ -176,5 +183,54 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             last.figures[HIGH_WATERMARK].unwrap_or_default(),
         );
         ctx.note(Some(&last.key), offset, [first.row, last.row], text)
+    })
+}
+
+const OTHERS: &str = "Producers that the history does not show may have kept committing this offset in new transactions (KIP-447).";
+
+fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (observed, declared) = (ctx.observed(), ctx.promises.budgets.transaction_ms);
+    let mut refusals = BTreeMap::<_, Vec<&Committed>>::new();
+    observed.unstable.iter().for_each(|one| refusals.entry(&one.at).or_default().push(one));
+    let answered = BTreeMap::from_iter(observed.committed.iter().map(|one| (&one.at, one.row)));
+    let mut tally = Tally::new(ctx, RULE);
+    for (at, all) in refusals {
+        let commits = observed.commits.get(at).into_iter().flat_map(|commits| commits.iter());
+        let ends = commits.map(|commit| ctx.history.pair(commit.invoked).unwrap_or(usize::MAX));
+        let quiet = ends.chain(answered.get(at).copied()).max();
+        let first = all.iter().copied().find(|one| Some(one.invoked) > quiet);
+        let (Some(first), Some(&last)) = (first, all.last()) else { continue };
+        let times = ctx.history.time(first.row).zip(ctx.history.time(last.invoked));
+        let stood = times.map_or(0, |(from, to)| to.saturating_sub(from));
+        if stood <= limit(declared.unwrap_or(TIMEOUT_MS)) {
+            continue;
+        }
+        let is_foreign = ctx.history.recorder != Recorder::Perjury;
+        let excuse =
+            if is_foreign && ctx.around.may_have_moved(ctx.history, first.row, last.invoked) {
+                Some(Excuse::unspecified(FAULT))
+            } else if declared.is_none() && stood <= limit(TIMEOUT_MAX_MS) {
+                Some(Excuse::unless(Need::TransactionTimeout, UNSAID))
+            } else {
+                ctx.history
+                    .lacks(Claim::AllProducers)
+                    .then(|| Excuse::unless(Claim::AllProducers, OTHERS))
+            };
+        tally.add(
+            Case::new(ctx.at_named(last.row, &at.1), &[first.row, last.row]).excuse(excuse),
+            (first, last, stood),
+        );
+    }
+    tally.told(move |(first, last, stood)| {
+        let (group, key) = &last.at;
+        let text = format!(
+            "Group {group} could not fetch its offset of {key} for {}, from {} to {}: a transaction that commits it was open all that time.",
+            duration(stood),
+            ctx.op(first.row),
+            ctx.op(last.row),
+        );
+        let mut example = ctx.note(Some(key), None, [first.row, last.row], text);
+        example.more.insert("group".into(), group.as_str().into());
+        example
     })
 }

@@ -85,6 +85,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let mut example = ctx.example(id, last.slot, last.offset, rows, text);
         example.fault = fault;
         example.more.insert("record_key".into(), name.as_str().into());
+        if last.tombstone {
+ example.more.insert("tombstone".into(), true.into());
+}
         if let Some(offset) = instead.and_then(|old| old.offset) {
             example.more.insert("older_offset".into(), offset.into());
         }

@@ -25,6 +25,9 @@ pub(crate) struct Args {
     /// Inject faults by the clock and one at a time, not on events or in pairs.
     #[arg(long)]
     by_clock: bool,
+    /// Do not fail for violations that match published bugs. The scorecard still shows them.
+    #[arg(long, conflicts_with = "fail_fast")]
+    accept_published: bool,
     /// Print the scorecards of earlier audits instead, side by side [default: the newest].
     ///
     /// Each is an identifier from `perjury campaign list`, or a name for its newest audit.
@@ -104,7 +107,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         (Form::Json, _) => serde_json::to_string_pretty(&cards)?,
     })?;
-    Ok(exit::of(cards.iter().map(|card| card.verdict).max().unwrap_or_default()))
+    let verdict = |card: &Scorecard| {
+        if args.accept_published { card.verdict_without_published } else { card.verdict }
+    };
+    Ok(exit::of(cards.iter().map(verdict).max().unwrap_or_default()))
 }
 
 /// Executes an audit as a campaign.

@@ -141,3 +141,25 @@ fn it_keeps_its_promises_through_a_rolling_upgrade() {
     let why = report["availability"]["faults"][0]["why"].as_str().unwrap();
     assert_eq!(why.matches("runs 4.4.0").count(), 3, "{why}");
 }
+
+/// Audits recorded these on Apache Kafka: the late offset commit on 3.6.0, the others on 4.4.0.
+#[test]
+fn published_bugs_are_named_by_their_causes() {
+    for (cause, link) in [
+        ("late-end-of-transaction", "KAFKA-17754"),
+        ("late-offset-commit", "KAFKA-15449"),
+        ("replica-missed-tombstone", "log-compaction-bug"),
+    ] {
+        let file = format!("{}/tests/recordings/{cause}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+        let report: Value =
+            serde_json::from_slice(&ended(binary().args(["check", &file, "-o", "json"])).stdout)
+                .unwrap();
+        let findings = report["findings"].as_array().unwrap().iter();
+        assert_eq!(Vec::from_iter(findings.map(|one| &one["cause"])), [cause]);
+        assert!(
+            report["answer"]["remedy"].as_str().unwrap().contains(link),
+            "{}",
+            report["answer"]
+        );
+    }
+}

@@ -178,7 +178,15 @@ fn audits_keep_their_scorecards() {
     // The first two releases had no audits.
     for release in &releases("store")[2..] {
         let card = json_of(&["audit", "--show", "-o", "json", "--store", text(&release.store())]);
-        assert!(holds(&card, &json_in(&release.folder.join("scorecard.json"))), "{card:#}");
+        let mut old = json_in(&release.folder.join("scorecard.json"));
+        // Rows are added at the end, and text for people may change.
+        let rows = old.as_object_mut().unwrap().remove("rows").unwrap();
+        old["answer"] = card["answer"].clone();
+        assert!(holds(&card, &old), "{card:#}");
+        for (at, mut row) in rows.as_array().unwrap().iter().cloned().enumerate() {
+            row["meaning"] = card["rows"][at]["meaning"].clone();
+            assert!(holds(&card["rows"][at], &row), "{card:#}");
+        }
     }
 }
 

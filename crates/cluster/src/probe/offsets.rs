@@ -6,12 +6,15 @@
 use super::types::ProbeError;
 use super::wire::{Connection, topic_name};
 use crate::node::NodeId;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::{
     BrokerId, FindCoordinatorRequest, GroupId, ListOffsetsRequest, OffsetCommitRequest,
+    OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use std::collections::BTreeMap;
@@ -27,6 +30,15 @@ pub struct EndOffset {
     pub offset: i64,
     /// The leader epoch of the answer, if the broker reports one.
     pub leader_epoch: Option<i32>,
+}
+
+/// What a coordinator says of a group's offsets in one topic.
+#[derive(Clone, Debug, Default)]
+pub struct StableOffsets {
+    /// The committed offset of each partition, if it has one.
+    pub committed: BTreeMap<i32, Option<i64>>,
+    /// The partitions that are left out, since an open transaction commits them.
+    pub unstable: Vec<i32>,
 }
 
 /// A commit of one offset on behalf of a member.
@@ -96,6 +108,41 @@ impl Connection {
         let answer = self.request(&request, version, deadline).await?;
         self.check(answer.error_code, answer.error_message.as_ref())?;
         Ok((NodeId(answer.node_id.0), format!("{}:{}", answer.host, answer.port)))
+    }
+
+    /// Fetches a group's offsets as a `read_committed` consumer does (KIP-447). Clients retry while a transaction is open, and do not
+    /// say why.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn stable_offsets(
+        &mut self,
+        group: &str,
+        topic: &str,
+        partitions: i32,
+        deadline: Instant,
+    ) -> Result<StableOffsets, ProbeError> {
+        let version = self.version::<OffsetFetchRequest>(7, 7)?;
+        let topic = OffsetFetchRequestTopic::default()
+            .with_name(topic_name(topic))
+            .with_partition_indexes((0..partitions).collect());
+        let request = OffsetFetchRequest::default()
+            .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+            .with_require_stable(true)
+            .with_topics(Some(vec![topic]));
+        let answer = self.request(&request, version, deadline).await?;
+        self.check(answer.error_code, None)?;
+        let mut all = StableOffsets::default();
+        for one in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+            if one.error_code == ResponseError::UnstableOffsetCommit.code() {
+                all.unstable.push(one.partition_index);
+            } else {
+                self.check(one.error_code, None)?;
+                all.committed
+                    .insert(one.partition_index, Some(one.committed_offset).filter(|at| *at >= 0));
+            }
+        }
+        Ok(all)
     }
 
     /// Commits offsets at this broker, which should be the group's coordinator.

@@ -50,7 +50,14 @@ impl FrameFaults<'_> {
         let before = link.counts();
         link.add_rule(rule);
         let deadline = Instant::now() + OPPORTUNITY;
-        while !effect(rule, &before, &link.counts()) && Instant::now() < deadline {
+        // Most requests go to one leader or coordinator, so the other nodes of a fault may never get one.
+        let went_elsewhere = || {
+            !link.has_hit(rule) && proxy.each(|_, _| true).iter().any(|other| other.has_hit(rule))
+        };
+        while !effect(rule, &before, &link.counts())
+            && !went_elsewhere()
+            && Instant::now() < deadline
+        {
             tokio::time::sleep(POLL).await;
         }
         Ok(vec![self.seen_at(&link, node, rule, &before)])
@@ -153,6 +160,7 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
         FaultKind::DropRequest => (Direction::Up, FrameAction::Drop, "Produce"),
         FaultKind::DropResponse => (Direction::Down, FrameAction::Drop, "Produce"),
         FaultKind::HoldRequest => (Direction::Up, FrameAction::Hold, "Produce"),
+        FaultKind::LateRequest => (Direction::Up, FrameAction::Late, "Produce"),
         FaultKind::HoldResponse => (Direction::Down, FrameAction::Hold, "Produce"),
         FaultKind::DuplicateRequest => (Direction::Up, FrameAction::Duplicate, "Produce"),
         FaultKind::ForgeResponse => (Direction::Up, FrameAction::Forge, "Produce"),
@@ -189,7 +197,7 @@ fn effect(rule: FrameRule, before: &LinkCounts, after: &LinkCounts) -> bool {
     };
     match rule.action {
         FrameAction::Drop | FrameAction::Forge => hit && since(|c| c.dropped) > 0,
-        FrameAction::Hold | FrameAction::Delay(_) => hit && missing,
+        FrameAction::Hold | FrameAction::Late | FrameAction::Delay(_) => hit && missing,
         FrameAction::Duplicate => hit && since(|c| c.added) > 0,
         FrameAction::Cut => hit && since(|c| c.changed) > 0,
     }

@@ -223,6 +223,11 @@ impl Link {
         self.state.conditions.send_modify(|_| {});
     }
 
+    /// Whether such a rule is in force and has hit a frame.
+    pub(super) fn has_hit(&self, rule: FrameRule) -> bool {
+        self.state.rules.lock().has_hit(rule)
+    }
+
     /// The traffic counters so far.
     #[must_use]
     pub fn counts(&self) -> LinkCounts {

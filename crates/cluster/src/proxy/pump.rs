@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
 /// How many frames wait in each direction of a connection before its sender has to wait too.
@@ -61,7 +61,8 @@ pub(super) async fn carry(
     let (up, upward) = mpsc::channel(QUEUE);
     let (down, downward) = mpsc::channel(QUEUE);
     let pending = Pending::default();
-    let connection = Connection { state: &state, pending: &pending, number };
+    let connection =
+        Connection { state: &state, pending: &pending, number, abandoned: Notify::new() };
     // The downstream direction ends with the node, not with a task that may forge a response.
     let forger = down.downgrade();
     let upwards = async {
@@ -72,11 +73,15 @@ pub(super) async fn carry(
         read.and(written)
     };
     let downwards = async {
-        let (read, written) = tokio::join!(
+        let both = futures::future::join(
             connection.responses(from_node, down),
             connection.write(Direction::Down, downward, to_client),
         );
-        read.and(written)
+        tokio::select! {
+            (read, written) = both => return read.and(written),
+            () = connection.abandoned.notified() => {}
+        }
+        std::future::pending().await
     };
     // The end of one side ends the other: half a Kafka connection is of no use.
     tokio::select! {
@@ -89,6 +94,8 @@ struct Connection<'a> {
     state: &'a LinkState,
     pending: &'a Pending,
     number: u64,
+    /// Closes the client's side, while a late request still waits on the node's.
+    abandoned: Notify,
 }
 
 /// The reader's side is closed: the connection ends.
@@ -139,6 +146,13 @@ impl Connection<'_> {
                     if self.forge(success, (head, passage), &down).await? {
                         continue;
                     }
+                }
+                Some((rule, FrameAction::Late)) => {
+                    self.abandoned.notify_one();
+                    return up
+                        .send(Outgoing { held_by: Some(rule), ..outgoing })
+                        .await
+                        .map_err(ended);
                 }
                 Some((rule, FrameAction::Hold)) => outgoing.held_by = Some(rule),
                 Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),

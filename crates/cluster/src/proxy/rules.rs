@@ -20,6 +20,8 @@ pub enum FrameAction {
     Drop,
     /// It, and what follows on its connection, waits until the rule is gone.
     Hold,
+    /// A request waits until the rule is gone, and its client loses the connection at once.
+    Late,
     /// It, and what follows on its connection, is delayed by this long.
     Delay(Duration),
     /// A request is forwarded twice, and the second answer is withheld.
@@ -61,6 +63,10 @@ impl Rules {
         if let Some(at) = self.rules.iter().position(|(_, other, _)| *other == rule) {
             self.rules.remove(at);
         }
+    }
+
+    pub(super) fn has_hit(&self, rule: FrameRule) -> bool {
+        self.rules.iter().any(|(_, other, hit)| *other == rule && *hit > 0)
     }
 
     /// The numbers of the rules in force, for frames that wait for the end of theirs.

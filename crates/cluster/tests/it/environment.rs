@@ -146,6 +146,29 @@ async fn held_frames_go_on_when_their_rule_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_late_request_loses_its_client_at_once_and_reaches_the_node_when_its_rule_goes() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let node = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = perjury_cluster::proxy::Proxy::new();
+    let address = proxy.client_link(NodeId(1), node.local_addr().unwrap()).unwrap();
+    let link = proxy.of_clients(NodeId(1)).unwrap();
+    let rule =
+        FrameRule { api: 26, direction: Direction::Up, action: FrameAction::Late, frames: None };
+    link.add_rule(rule);
+
+    let request = [0, 0, 0, 10, 0, 26, 0, 1, 0, 0, 0, 7, 0, 0];
+    let mut client = tokio::net::TcpStream::connect(address).await.unwrap();
+    client.write_all(&request).await.unwrap();
+    let answered = tokio::time::timeout(LONG, client.read(&mut [0])).await.unwrap().unwrap();
+    assert_eq!((answered, link.counts().up_out), (0, 0));
+
+    link.remove_rule(rule);
+    let (mut stream, mut arrived) = (node.accept().await.unwrap().0, Vec::new());
+    tokio::time::timeout(LONG, stream.read_to_end(&mut arrived)).await.unwrap().unwrap();
+    assert_eq!(arrived, request);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_disk_of_its_own_fills_slows_and_breaks() {
     if let Err(why) = possible(FaultKind::DiskFull, true) {
         return crate::support::left_out(&why);

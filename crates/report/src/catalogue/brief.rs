@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, Error};
 pub type Cause = &'static str;
 
 /// Each cause, as the end of "33 acknowledged records lost: …".
-const BRIEF: [(&str, &str); 39] = [
+const BRIEF: [(&str, &str); 41] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),
@@ -22,6 +22,7 @@ const BRIEF: [(&str, &str); 39] = [
     ("end-of-log-committed", "the log end was stored instead of the committed offset"),
     ("fetch-begins-too-late", "fetches were answered from a later offset"),
     ("late-end-of-transaction", "a late request ended the next transaction"),
+    ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
     ("leader-cut-its-log", "a new leader truncated its own log"),
     ("marker-missing", "a partition was not told that its transaction had ended"),
     ("markers-differ", "committed on some partitions, aborted on others"),
@@ -37,6 +38,7 @@ const BRIEF: [(&str, &str); 39] = [
     ("producers-forgotten", "a new leader had forgotten the producers' sequence numbers"),
     ("rebalance-did-not-wait", "a rebalance did not wait for the previous members"),
     ("record-changed-by-leader", "changed by the leader"),
+    ("replica-missed-tombstone", "a replica was away until its tombstones had been removed"),
     ("retention", "deleted by retention"),
     ("retry-appended-again", "retried batches were appended again"),
     ("retry-without-idempotence", "retries of producers that are not idempotent"),

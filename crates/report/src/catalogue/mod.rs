@@ -17,6 +17,7 @@ pub mod invariants;
 pub mod log;
 pub mod models;
 pub mod order;
+pub mod published;
 mod selection;
 pub mod transactions;
 

@@ -107,14 +107,15 @@ pub const PRECOMMITTED_READ: Entry = Entry {
 pub const HANGING_TRANSACTION: Entry = Entry {
     name: "hanging-transaction",
     counted: ("hanging transaction", "hanging transactions"),
-    title: "the last stable offset is stuck",
+    title: "a transaction never ends",
     origin: Origin::Perjury,
     clause: Clause::TransactionTimeout,
     meaning: "A transaction stayed open for longer than its timeout, so nothing after it can be read.",
     impact: "Consumers with read_committed make no progress.",
     how: "The last stable offset stops at the first open transaction. Perjury reports it if it stays at one offset below the high \
          watermark for longer than the transaction timeout plus 20 seconds. The timeout is 60 seconds unless the history names another. In a dump, it looks for \
-          a transaction without a marker, and at the timestamps of the batches after it.",
+          a transaction without a marker, and at the timestamps of the batches after it. It also reports a group whose stable offsets \
+          cannot be fetched for as long, although nobody commits any.",
     causes: &[
         "a late produce request that reopened an ended transaction (KIP-890)",
         "a marker that never reached the partition",

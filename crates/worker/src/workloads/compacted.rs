@@ -3,6 +3,8 @@
 //! Each record key has a fixed partition. Only a moving subset of the keys is in use at a time, so that keys go idle and
 //! their last values must stay; some records are tombstones. Consumers occasionally read from the beginning, as an
 //! application that restores a table does.
+//!
+//! A key that is used again hides what happened to it before. So other keys are written once, and deleted at most once.
 
 use super::Description;
 use crate::client::StartAt;
@@ -40,6 +42,8 @@ const IN_USE: i64 = 6;
 const MOVES_ON_AFTER: i64 = 24;
 /// One send in this many is a tombstone.
 const TOMBSTONE_ONE_IN: u32 = 12;
+/// One send in this many writes or deletes a key of its own.
+const OWN_KEY_ONE_IN: u32 = 3;
 /// One poll in this many restarts its consumer at the beginning of the log.
 const RESTORE_ONE_IN: u32 = 40;
 
@@ -79,12 +83,23 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
     let mut session = Session::new(shared.clone(), turn.thread)?;
     let wait = Duration::from_millis(shared.plan.client.poll_ms);
     let partitions = shared.plan.topic.partitions;
-    let (mut sent, mut assigned) = (0, Vec::new());
+    let (mut sent, mut assigned, mut written) = (0, Vec::new(), Vec::new());
     while turn.is_due(&shared, stream.gap()).await {
         match stream.next_op() {
             Planned::Assign(partitions) => {
                 session.assign(&partitions, StartAt::Recent).await?;
                 assigned = partitions;
+            }
+            Planned::Send { partition, .. } if rng.random_ratio(1, OWN_KEY_ONE_IN) => {
+                if !written.is_empty() && rng.random_ratio(1, 3) {
+                    let (partition, value): (i32, i64) =
+                        written.swap_remove(rng.random_range(0..written.len()));
+                    session.send_as(partition, &[value + 1], true).await?;
+                } else {
+                    let value = payload::with_own_key(stream.next_value());
+                    session.send_as(partition, &[value], false).await?;
+                    written.push((partition, value));
+                }
             }
             Planned::Send { .. } => {
                 let tombstone = rng.random_ratio(1, TOMBSTONE_ONE_IN);
@@ -116,7 +131,7 @@ mod tests {
     fn keys_come_into_use_and_fall_silent() {
         let plan = crate::plan::tests::plan(3);
         let mut stream = OpStream::new(&plan, 1);
-        let keys = |stream: &mut OpStream, from: i64| -> BTreeSet<&str> {
+        let keys = |stream: &mut OpStream, from: i64| -> BTreeSet<_> {
             let values = (from..from + 20).filter_map(|sent| next_in_use(stream, sent));
             values.map(payload::record_key).collect()
         };

@@ -9,6 +9,7 @@ use crate::generator::OpStream;
 use crate::plan::TopicSettings;
 use crate::recorder::Draft;
 use crate::session::{Session, SessionError, Shared};
+use perjury_cluster::Cluster;
 use perjury_history::Note;
 use perjury_history::note::{FinalReads, RunPhase};
 use std::collections::BTreeMap;
@@ -61,6 +62,15 @@ pub(super) async fn final_phase(
     shared: Arc<Shared>,
     stop: CancellationToken,
 ) -> Result<FinalPhase, SessionError> {
+    of_replicas(shared, None, stop).await
+}
+
+/// The same. If the leaders of `cluster` can be moved, every replica is read while it leads.
+pub(super) async fn of_replicas(
+    shared: Arc<Shared>,
+    cluster: Option<&Cluster>,
+    stop: CancellationToken,
+) -> Result<FinalPhase, SessionError> {
     let mut session = Session::new(shared.clone(), shared.plan.concurrency)?;
     session.mark_final();
     let mut stream = OpStream::new(&shared.plan, shared.plan.concurrency);
@@ -81,6 +91,9 @@ pub(super) async fn final_phase(
             session.crash().await?;
             let limit = Instant::now() + Duration::from_millis(shared.plan.final_time_limit_ms);
             reads.reached = read_all(&mut session, &targets, limit, &stop).await?;
+            if let Some(cluster) = cluster {
+                read_followers(&mut session, cluster, &targets, &stop).await?;
+            }
             reads.targets = targets.into_iter().map(|(p, end)| (topic.key(p), end)).collect();
         }
         Err(error) => {
@@ -91,6 +104,29 @@ pub(super) async fn final_phase(
     let ended = reads.report(&shared)?;
     session.close().await;
     Ok(ended)
+}
+
+async fn read_followers(
+    session: &mut Session,
+    cluster: &Cluster,
+    targets: &BTreeMap<i32, i64>,
+    stop: &CancellationToken,
+) -> Result<(), SessionError> {
+    let plan = &session.shared.clone().plan;
+    for _ in 1..plan.topic.replication_factor {
+        let Some(moved) = stop.run_until_cancelled(cluster.rotate_leaders(&plan.topic.topic)).await
+        else {
+            break;
+        };
+        if let Err(why) = moved {
+            tracing::warn!("not every replica is read, since the leaders cannot be moved: {why}");
+            break;
+        }
+        session.crash().await?;
+        let limit = Instant::now() + Duration::from_millis(plan.final_time_limit_ms);
+        read_all(session, targets, limit, stop).await?;
+    }
+    Ok(())
 }
 
 /// Records the result of the final phase.

@@ -12,6 +12,7 @@ mod group;
 mod list_offsets;
 mod observers;
 mod queue;
+mod stable_offsets;
 mod stream;
 mod transactional;
 mod txn;
@@ -22,7 +23,7 @@ pub use final_reads::{FinalPhase, beginnings};
 use crate::pacing::{self, Pacer};
 use crate::plan::{TopicSettings, WorkerPlan};
 use crate::session::{SessionError, Shared};
-use perjury_cluster::Trigger;
+use perjury_cluster::{Cluster, Trigger};
 use perjury_history::{Configuration, SubVia};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -189,12 +190,13 @@ pub async fn main_phase(shared: Arc<Shared>, stop: CancellationToken) -> Result<
     }
 }
 
-/// Runs the final phase of the plan's workload. All faults are healed.
+/// Runs the final phase of the plan's workload. All faults are healed. `cluster` is there if its leaders may be moved.
 ///
 /// # Errors
 /// When an event cannot be recorded or librdkafka refuses the settings.
 pub async fn final_phase(
     shared: Arc<Shared>,
+    cluster: Option<&Cluster>,
     stop: CancellationToken,
 ) -> Result<FinalPhase, SessionError> {
     match shared.plan.workload {
@@ -203,9 +205,9 @@ pub async fn final_phase(
         }
         Workload::Group => group::final_phase(shared, stop).await,
         Workload::ListOffsets => list_offsets::final_phase(shared, stop).await,
-        Workload::Queue | Workload::Compacted | Workload::Admin => {
-            final_reads::final_phase(shared, stop).await
-        }
+        // Each replica compacts its own log, so being in sync does not make them equal.
+        Workload::Compacted => final_reads::of_replicas(shared, cluster, stop).await,
+        Workload::Queue | Workload::Admin => final_reads::final_phase(shared, stop).await,
     }
 }
 

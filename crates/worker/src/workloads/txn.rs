@@ -8,6 +8,7 @@ use super::stream::{Planned, Stream};
 use super::{Description, transactional};
 use crate::client::StartAt;
 use crate::pacing::Pacer;
+use crate::plan::WorkerPlan;
 use crate::session::{Session, SessionError, Shared};
 use std::sync::Arc;
 
@@ -46,9 +47,14 @@ pub(super) const DESCRIPTION: Description = Description {
     ],
 };
 
+/// A thread's transactional id, which also names its group.
+pub(super) fn id(plan: &WorkerPlan, thread: u32) -> String {
+    format!("{}-{thread}", plan.topic.topic)
+}
+
 pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
     let topic = &shared.plan.topic;
-    let id = format!("{}-{}", topic.topic, turn.thread);
+    let id = id(&shared.plan, turn.thread);
     let role = transactional::writer(&shared.plan, topic, &id, &id);
     let mut stream = Stream::new(&shared.plan, turn.thread);
     let mut session = Session::with(shared.clone(), turn.thread, role)?;

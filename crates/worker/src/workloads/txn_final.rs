@@ -3,12 +3,12 @@
 //! With all faults healed, one more thread commits transactions to each partition until its log has grown past the
 //! highest acknowledged offset. Then it waits until every last stable offset has reached the high watermark, which takes
 //! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning with
-//! `read_committed`, and once more with `read_uncommitted`.
+//! `read_committed`, and once more with `read_uncommitted`. Last, it fetches the offsets of every group.
 
 use super::final_reads::{FinalPhase, Reads, beginnings, note, read_all};
 use super::observers::Observer;
 use super::stream::Stream;
-use super::transactional;
+use super::{stable_offsets, transactional};
 use crate::plan::TopicSettings;
 use crate::session::{Role, Session, SessionError, Shared};
 use crate::transaction_ops::{Consumed, End, Ended, Request, Step};
@@ -63,6 +63,8 @@ pub(super) async fn final_phase(
         session = Some(observer.end().await);
     }
     if let Some(session) = session {
+        let patience = Duration::from_millis(shared.plan.transaction_timeout_ms) + HANGS_AFTER;
+        stable_offsets::fetch_all(&session, patience, &stop).await?;
         session.close().await;
     }
     reads.report(&shared)

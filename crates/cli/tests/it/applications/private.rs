@@ -83,11 +83,11 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
     for reset_ends_with in [0, 1] {
         let home = tempfile::tempdir().unwrap();
         let home = home.path();
-        let secrets: [String; 7] = std::array::from_fn(|_| Alphanumeric.sample_string(rng, 12));
-        let [run, reset, effects, value, inherited, filed, name] = &secrets;
+        let secrets: [String; 8] = std::array::from_fn(|_| Alphanumeric.sample_string(rng, 12));
+        let [run, reset, effects, value, inherited, filed, attached, name] = &secrets;
         let name = format!("V{name}");
         fs::write(home.join("client.properties"), format!("login={filed}\n")).unwrap();
-        fs::write(home.join("program"), format!("login({inherited})\n")).unwrap();
+        fs::write(home.join("program"), format!("login({attached})\n")).unwrap();
         let mut echo = |secret: &str| {
             let before = ["", "-p", "--token=", "DB_PASS=", "-u me:", "redis://:", "So. "]
                 .choose(rng)
@@ -112,7 +112,7 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
             "--attach=program".into(),
         ];
         let options = options.each_ref().map(String::as_str);
-        said(home, &[(&name, inherited)], &[&APP[..], &options].concat(), 2);
+        said(home, &[(&name, inherited), ("LOGIN", attached)], &[&APP[..], &options].concat(), 2);
         assert!(!is_stored(home, inherited) && is_stored(home, filed));
 
         let sent = exported(home) + &shared(home, r#"{"hours":1}"#);

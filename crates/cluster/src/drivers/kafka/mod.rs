@@ -3,6 +3,7 @@
 //! A node's files are in `<run>/nodes/<n>/`: `server.properties`, `log4j2.properties`, `format.log`, `data/`,
 //! `stdout.log`, `stderr.log`. The jars are in the cache ([`cache_dir`]).
 
+mod archive;
 mod diagnostics;
 mod jars;
 mod properties;
@@ -17,6 +18,7 @@ use crate::drivers::local::{NodeSpec, Place, PreparedNode};
 use crate::logs::{LineReader, LogFact};
 use crate::node::NodeId;
 use crate::process::ProcessSpec;
+use archive::Archive;
 use async_trait::async_trait;
 use properties::Addresses;
 use serde_json::{Value, json};
@@ -106,15 +108,17 @@ impl Kafka {
         cluster: &[(NodeId, Addresses)],
         node: NodeId,
         at: Addresses,
+        archive: Option<&Archive>,
     ) -> Result<PreparedNode, DriverError> {
         let data_dir = place.data_dir(node)?;
         let settings = properties::of_node(node, cluster, &data_dir, &self.options.settings);
         let file = place.write(node, "server.properties", &properties::text(&settings))?;
         let logs = place.write(node, "log4j2.properties", LOG_SETTINGS)?;
         if !data_dir.join("meta.properties").exists() {
-            self.format(place, node, &file).await?;
+            self.format(place, node, &file, archive).await?;
         }
         let mut args = self.options.jvm.clone();
+        args.extend(archive.map(Archive::flag));
         args.push(format!("-Dlog4j2.configurationFile={}", logs.display()));
         args.push(format!("-Dkafka.logs.dir={}", place.node_dir(node)?.display()));
         args.extend(["-cp".to_owned(), self.class_path(), "kafka.Kafka".to_owned()]);
@@ -136,9 +140,11 @@ impl Kafka {
         place: Place<'_>,
         node: NodeId,
         file: &std::path::Path,
+        archive: Option<&Archive>,
     ) -> Result<(), DriverError> {
         let run = Command::new(&self.options.java)
             .args(["-Xshare:auto", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx128m"])
+            .args(archive.map(Archive::flag))
             .args(["-cp", &self.class_path(), "kafka.tools.StorageTool", "format"])
             .args(["--cluster-id", CLUSTER_ID, "--config"])
             .arg(file)
@@ -228,7 +234,21 @@ impl NodeSpec for Kafka {
             .into_iter()
             .map(|(node, at)| (node, Addresses { kafka: at[0], controller: at[1] }))
             .collect();
-        let each = cluster.iter().map(|(node, at)| self.prepare_node(place, &cluster, *node, *at));
+        // An archive fits only the jars from which it was made.
+        let archive = match self.options.upgrade {
+            None if self.options.libs.is_dir() => {
+                Archive::of(&self.options.java, &self.options.libs)
+                    .await
+                    .inspect_err(
+                        |error| tracing::debug!(%error, "brokers start without a class archive"),
+                    )
+                    .ok()
+            }
+            _ => None,
+        };
+        let each = cluster
+            .iter()
+            .map(|(node, at)| self.prepare_node(place, &cluster, *node, *at, archive.as_ref()));
         futures::future::try_join_all(each).await
     }
 

@@ -1,0 +1,66 @@
+//! The faults that could break each promise. It is kept only if it held under all of them.
+
+use super::outcome::Outcome;
+use super::requests::Api;
+use perjury_run::Promise;
+use perjury_worker::plan::FaultKind;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Threat {
+    Crash,
+    /// A crash, or anything else that stops a broker for a while.
+    Outage,
+    LostAnswer(Api),
+    Late(Api),
+}
+
+impl Threat {
+    pub(super) fn to(promise: Promise) -> &'static [Threat] {
+        use Threat::{Crash, Late, LostAnswer, Outage};
+        match promise {
+            Promise::Durability
+            | Promise::Compaction
+            | Promise::Offsets
+            | Promise::Deletion
+            | Promise::RecoveryTime
+            | Promise::CommittedOffsets => &[Crash],
+            Promise::NoDuplicates | Promise::Order => {
+                &[Crash, LostAnswer(Api::Produce), Late(Api::Produce)]
+            }
+            Promise::AtomicTransactions | Promise::ExactlyOnce => {
+                &[Crash, Late(Api::EndTxn), Late(Api::TxnOffsetCommit)]
+            }
+            Promise::Isolation => &[Crash, Late(Api::EndTxn)],
+            Promise::Fencing => &[Outage, Late(Api::Produce)],
+            Promise::GroupOwnership => &[Outage],
+        }
+    }
+
+    /// Whether a run witnessed it.
+    pub(super) fn came_in(self, outcome: &Outcome) -> bool {
+        let hit = |kind: FaultKind, api| {
+            outcome.struck.iter().any(|one| one.action == kind && one.api == Some(api))
+        };
+        match self {
+            Threat::Crash => outcome.faults.iter().any(|kind| kind == FaultKind::Kill.as_str()),
+            Threat::Outage => {
+                let mut long = outcome.struck.iter().filter(|one| !one.brief);
+                Threat::Crash.came_in(outcome)
+                    || long.any(|one| one.action.injection().is_some_and(FaultKind::takes_down))
+            }
+            Threat::LostAnswer(api) => hit(FaultKind::DropResponse, api),
+            Threat::Late(api) => hit(FaultKind::LateRequest, api),
+        }
+    }
+}
+
+impl std::fmt::Display for Threat {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Threat::Crash => f.write_str("a killed broker"),
+            Threat::Outage => f.write_str("a broker outage"),
+            Threat::LostAnswer(api) => write!(f, "a lost {api:?} response"),
+            Threat::Late(api) => write!(f, "a late {api:?}"),
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Asks at the end for the offsets that transactions have committed. One that hangs in the coordinator's own log shows nowhere else.
+
+use super::{Workload, observers, txn};
+use crate::plan::WorkerPlan;
+use crate::session::{Session, SessionError, Shared};
+use perjury_cluster::probe::{ProbeError, StableOffsets};
+use perjury_history::{F, Kind, OpError, Payload};
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+const REQUEST: Duration = Duration::from_secs(3);
+/// How long a group may be without a coordinator that answers.
+const UNANSWERED: Duration = Duration::from_secs(10);
+
+fn groups(plan: &WorkerPlan) -> Vec<String> {
+    let workers = plan.concurrency - observers::observers(plan.concurrency);
+    match plan.workload {
+        Workload::Txn => (0..workers).map(|thread| txn::id(plan, thread)).collect(),
+        other => other.group(plan).into_iter().collect(),
+    }
+}
+
+/// Asks every group until it answers with offsets, for as long as `patience`.
+pub(super) async fn fetch_all(
+    session: &Session,
+    patience: Duration,
+    stop: &CancellationToken,
+) -> Result<(), SessionError> {
+    let (mut open, began) = (groups(&session.shared.plan), Instant::now());
+    for address in session.shared.bootstrap.split(',').cycle() {
+        for group in std::mem::take(&mut open) {
+            if stop.is_cancelled() || began.elapsed() >= patience {
+                return Ok(());
+            }
+            let is_open = match fetch(session, address, &group).await? {
+                Ok(answer) => !answer.unstable.is_empty(),
+                Err(ProbeError::Version { .. }) => return Ok(()),
+                Err(_) => began.elapsed() < UNANSWERED,
+            };
+            open.extend(is_open.then_some(group));
+        }
+        if open.is_empty() {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Ok(())
+}
+
+/// One question, as an operation.
+async fn fetch(
+    session: &Session,
+    address: &str,
+    group: &str,
+) -> Result<Result<StableOffsets, ProbeError>, SessionError> {
+    let (shared, topic) = (&session.shared, &session.shared.plan.topic);
+    let asked =
+        session.draft(Kind::Invoke, F::parse("committed"), Payload::None).with("group", group);
+    shared.recorder.record(asked.clone())?;
+    let answer = ask(shared, address, group).await;
+    let failed = |code: &str, message| {
+        asked.clone().ended(Kind::Fail).with_error(OpError { code: code.into(), message })
+    };
+    shared.recorder.record(match &answer {
+        Ok(StableOffsets { committed, unstable }) if unstable.is_empty() => {
+            let offsets =
+                committed.iter().map(|(partition, at)| (topic.key(*partition), json!(at)));
+            asked.ended(Kind::Ok).with_value(Payload::Json(offsets.collect()))
+        }
+        Ok(StableOffsets { unstable, .. }) => {
+            let keys = unstable.iter().map(|partition| (topic.key(*partition), Value::Null));
+            failed("UNSTABLE_OFFSET_COMMIT", "a transaction that commits them is open".into())
+                .with_value(Payload::Json(keys.collect()))
+        }
+        Err(error) => failed("no-answer", error.to_string()),
+    })?;
+    Ok(answer)
+}
+
+async fn ask(shared: &Shared, address: &str, group: &str) -> Result<StableOffsets, ProbeError> {
+    let (soon, topic) = (Instant::now() + REQUEST, &shared.plan.topic);
+    let (_, coordinator) =
+        shared.security.connect(address, soon).await?.group_coordinator(group, soon).await?;
+    let mut connection = shared.security.connect(&coordinator, soon).await?;
+    connection.stable_offsets(group, &topic.topic, topic.partitions, soon).await
+}
