@@ -63,7 +63,7 @@ export function partitionTracks({ stalls = [] }: Timeline): Track[] {
     name: `partition ${key.slice(key.lastIndexOf("-") + 1)}`,
     spans: spans.map(([from = 0, to = 0]) => {
       const label = `sends stalled for ${millis((to - from) / 1e6)}`;
-      return { from, to, kind: "fail", label, text: `${key}: ${label}` };
+      return { from, to, kind: "fail", label: "", text: `${key}: ${label}` };
     }),
   }));
 }

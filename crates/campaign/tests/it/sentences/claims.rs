@@ -3,6 +3,7 @@
 use super::counts::{self, Counted, Where};
 use super::facts::{Facts, integers, items, text};
 use perjury_checker::Report;
+use perjury_report::catalogue::published::PUBLISHED;
 use regex::{Captures, Regex};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -63,6 +64,9 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
             Some(reader.facts.rows.iter().any(|row| integers(row).contains(&time)))
         }),
         (r"\bsent (#) records? to (@)", batch),
+        (r"\bwrite to (@) was", |reader, found, _| {
+            Some(reader.facts.records.contains_key(&found[1]))
+        }),
         (r"\b(#) sends were tried", |reader, found, _| {
             let sends = reader.report.counts.sends;
             Some(numbers(&found[1])[0].unsigned_abs() <= sends.fail + sends.info)
@@ -127,8 +131,13 @@ impl<'a> Reader<'a> {
     /// The claims of a text that are not true.
     pub(super) fn untrue(&self, text: &str, scope: Scope<'_>) -> Vec<String> {
         let mut untrue = Vec::new();
+        // What others have published says nothing about this history.
+        let own = PUBLISHED.iter().fold(text.to_owned(), |text, bug| {
+            let (plain, bug) = (text.replace('`', ""), bug.to_string());
+            if plain.contains(&bug) { plain.replace(&bug, "") } else { text }
+        });
         let in_digits = self
-            .without_quotations(text)
+            .without_quotations(&own)
             .replace("None of ", "0 of ")
             .replace(", twice", ", 2 times");
         let (mut rest, places) = self.places(&in_digits);
