@@ -34,7 +34,7 @@ pub(super) enum Scope<'a> {
 type Rule = fn(&Reader<'_>, &Captures<'_>, Scope<'_>) -> Option<bool>;
 
 static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
-    let rules: [(&str, Rule); 19] = [
+    let rules: [(&str, Rule); 20] = [
         (r"(RF|min\.ISR) (#)", setting),
         // Settings, sources and the names of anomalies.
         (r"[\w.]+=-?\w+|\b(?:KIP|KAFKA|PL)-\d+|\bG\d\w*|at least 3 replicas", |_, _, _| Some(true)),
