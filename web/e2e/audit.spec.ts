@@ -23,7 +23,7 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   await page.getByRole("button", { name: "Start the campaign" }).click();
   const durability = page.getByTestId("promise-durability");
   await expect(durability).toContainText("broken", { timeout: 180_000 });
-  await expect(page.getByTestId("conclusion")).toContainText("It broke durability");
+  await expect(page.getByTestId("conclusion")).toContainText("Broken: durability");
   await page.setViewportSize({ width: 1280, height: 900 });
   await expect(page.getByTestId("promise-recovery-time")).toBeInViewport();
   await shoot(page, "scorecard");

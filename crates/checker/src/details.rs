@@ -10,6 +10,11 @@ pub(crate) fn asked(example: &Example) -> Option<i64> {
     example.more.get("asked")?.as_i64()
 }
 
+/// The timestamp that a broker called the largest.
+pub(crate) fn largest(example: &Example) -> Option<i64> {
+    example.more.get("largest")?.as_i64()
+}
+
 /// The offset that a lookup by time returned, if any.
 pub(crate) fn told(example: &Example) -> Option<i64> {
     example.more.get("told")?.as_i64()

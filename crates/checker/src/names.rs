@@ -85,6 +85,9 @@ pub(crate) mod cause {
     pub(crate) const LEADER_CUT_ITS_LOG: &str = "leader-cut-its-log";
     pub(crate) const LATE_OFFSET_COMMIT: &str = "late-offset-commit";
     pub(crate) const REPLICA_MISSED_TOMBSTONE: &str = "replica-missed-tombstone";
+    pub(crate) const REPLICA_MISSED_MARKER: &str = "replica-missed-marker";
+    pub(crate) const LAST_REPLICA_LOST_TAIL: &str = "last-replica-lost-tail";
+    pub(crate) const LARGEST_TIMESTAMP_MISPLACED: &str = "largest-timestamp-misplaced";
     pub(crate) const MARKER_MISSING: &str = "marker-missing";
     pub(crate) const MARKERS_DIFFER: &str = "markers-differ";
     pub(crate) const MISSING_BATCH_ACCEPTED: &str = "missing-batch-accepted";

@@ -96,6 +96,7 @@ async fn shared(
         shape: Shape::Pipelined,
         burst,
         key_dist: None,
+        transactions: false,
         time_limit_ms: 60_000,
         recovery_limit_ms: 10_000,
         final_time_limit_ms: 10_000,

@@ -51,6 +51,9 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
         }
         return lines.join("\n");
     };
+    if card.problem.is_some() {
+        return lines.join("\n");
+    }
     for row in &card.rows {
         // With the aimed faults it would not fit on the line; the total has them.
         let effort =
@@ -65,27 +68,31 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     lines.push(String::new());
     let spent = style::span(Duration::from_millis(card.spent_ms));
     lines.push(format!("{BOLD}Tried{BOLD:#}    {} in {spent}", card.effort));
-    let (mut runs, mut told) = (Vec::new(), BTreeSet::new());
-    let mut breaches = Vec::from_iter(card.rows.iter().filter_map(|row| row.breach.as_ref()));
-    breaches.sort_by_key(|breach| &breach.run);
-    for breach in breaches {
-        if !runs.contains(&&breach.run) {
-            runs.push(&breach.run);
-            lines.push(format!(
-                "{BOLD}Finding{BOLD:#}  perjury open {}",
-                printable(&stores::typed(&store.join(&breach.run)))
-            ));
-        }
-        if let Some(bug) = breach.published.as_ref().filter(|bug| told.insert(*bug)) {
-            lines.extend(
-                wrapped(bug, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
-            );
-        }
-    }
+    lines.extend(findings(card, store));
     lines.push(format!(
         "{BOLD}Page{BOLD:#}     perjury audit --show {} --store {} -o html > scorecard.html",
         card.id,
         stores::typed(store)
     ));
     lines.join("\n")
+}
+
+fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
+    let (mut lines, mut told) = (Vec::new(), BTreeSet::new());
+    for breach in &card.findings {
+        let run = stores::typed(&store.join(&breach.run));
+        lines.push(format!("{BOLD}Finding{BOLD:#}  perjury open {}", printable(&run)));
+        let published = breach.published.as_deref().map(|bug| {
+            if told.insert(bug) { bug } else { "This is another form of the published bug above." }
+        });
+        let text = format!(
+            "{}. {}",
+            breach.heading(),
+            published.or(breach.cause.as_deref()).unwrap_or_default()
+        );
+        lines.extend(
+            wrapped(&text, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
+        );
+    }
+    lines
 }

@@ -5,6 +5,7 @@ use crate::fault::FaultKind;
 use crate::node::NodeId;
 use crate::probe::{PartitionMetadata, ProbeError};
 use crate::procfs::ProcessIdentity;
+use crate::targets::INTERNAL_TOPICS;
 use futures::{StreamExt, TryStreamExt};
 use perjury_history::Maintenance;
 use std::time::Duration;
@@ -119,6 +120,24 @@ impl Cluster {
             self.assign((topic, one.partition), &one.replicas, true).await.map(drop)
         });
         futures::stream::iter(rotated).buffer_unordered(AT_ONCE).try_collect().await
+    }
+
+    /// Gives every group and every transactional id another coordinator.
+    pub async fn move_coordinators(&self) -> Operated {
+        let known = self.metadata().partitions;
+        let used =
+            Vec::from_iter(INTERNAL_TOPICS.into_iter().filter(|topic| {
+                known.iter().any(|one| one.topic == *topic && one.replicas.len() > 1)
+            }));
+        let seen = if used.is_empty() {
+            Err("no internal topic has a follower".to_owned())
+        } else {
+            let moved =
+                futures::future::try_join_all(used.iter().map(|topic| self.rotate_leaders(topic)))
+                    .await;
+            moved.map(|_| format!("the metadata has new leaders for {}", used.join(" and ")))
+        };
+        Operated { seen, restore: None }
     }
 
     /// Goes round the nodes until one accepts a reassignment, or else an election.

@@ -35,6 +35,9 @@ pub enum Target {
     Node(NodeId),
 }
 
+/// The topics in which Kafka keeps offsets and transactions.
+pub(crate) const INTERNAL_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+
 /// The roles by their names.
 const ROLES: [(&str, Target); 8] = [
     ("leader", Target::Leader),
@@ -105,8 +108,7 @@ impl Target {
 /// The leaders of the topics that Kafka keeps offsets and transactions in. Their partitions' leaders
 /// coordinate the groups and transactional ids that hash to them.
 fn coordinators(metadata: &ClusterMetadata) -> Vec<NodeId> {
-    let internal = ["__consumer_offsets", "__transaction_state"];
-    let own = metadata.partitions.iter().filter(|p| internal.contains(&p.topic.as_str()));
+    let own = metadata.partitions.iter().filter(|p| INTERNAL_TOPICS.contains(&p.topic.as_str()));
     let leaders: BTreeSet<_> = own.filter_map(|p| p.leader).collect();
     leaders.into_iter().collect()
 }

@@ -127,6 +127,7 @@ pub async fn driver(
             let libs = kafka::libs_dir(&kafka::cache_dir(), version);
             let mut options = KafkaOptions::new(version, libs, java);
             options.nodes = plan.nodes as usize;
+            options.separate_controller = plan.separate_controller;
             options.settings = settings;
             let with_jars = |to: &String| (to.clone(), kafka::libs_dir(&kafka::cache_dir(), to));
             options.upgrade = plan.upgrade_to.as_ref().map(with_jars);

@@ -18,9 +18,7 @@ use crate::stop::Stop;
 use crate::topics;
 use chrono::{SecondsFormat, Utc};
 use perjury_checker::{Report, Verdict};
-use perjury_cluster::{
-    Cluster, Driver, FaultKind, FormationError, GuardCommand, RunContext, TopicError,
-};
+use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::Header;
 use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_store::{RunDir, RunId, Store, StoreError};
@@ -213,10 +211,6 @@ async fn test_cluster(
         tracing::warn!(%error, "cannot note what the cluster supports");
     }
     let bootstrap = cluster.driver().bootstrap_servers();
-    if plan.cluster.driver == "kafka" && plan.cluster.nodes > 1 {
-        // Brokers that all stop at once wait in vain for a controller to hand their partitions to.
-        cluster.inject(FaultKind::Kill, &cluster.driver().nodes()).await;
-    }
     cluster.shutdown().await;
     if let Some(cut) = &cut {
         note_cut(&recorder, cut, console);

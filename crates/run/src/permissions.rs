@@ -64,7 +64,7 @@ pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
         ("topic", Delete | Alter) => workload == Workload::Admin,
         ("topic", _) => true,
         ("group", _) => workload == Workload::Group || workload.is_transactional(),
-        _ => workload.is_transactional(),
+        _ => plan.worker.has_transactions(),
     };
     let mut findings = Vec::new();
     for (kind, wanted) in NEEDED {

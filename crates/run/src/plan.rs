@@ -21,6 +21,9 @@ pub struct ClusterPlan {
     pub driver: String,
     /// How many nodes.
     pub nodes: u32,
+    /// Whether they are only brokers, and one more process is their controller.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub separate_controller: bool,
     /// The program of a node; the running `perjury` itself when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binary: Option<PathBuf>,
@@ -157,6 +160,7 @@ impl ClusterPlan {
                 ));
             }
         }
+        self.validate_controller()?;
         if self.driver == "tansu" && self.nodes != 1 {
             return Err("Tansu runs as one node here: give --nodes 1".to_owned());
         }
@@ -187,6 +191,19 @@ impl ClusterPlan {
             }
             _ => Ok(()),
         }
+    }
+
+    fn validate_controller(&self) -> Result<(), String> {
+        let why = match () {
+            () if !self.separate_controller => return Ok(()),
+            () if self.driver != "kafka" => "works only with --cluster kafka",
+            () if self.upgrade_to.is_some() => "does not work with --upgrade-to",
+            () if self.placement.namespaces => {
+                "does not work with network namespaces, which faults between brokers need"
+            }
+            () => return Ok(()),
+        };
+        Err(format!("--separate-controller {why}"))
     }
 
     fn validate_containers(&self) -> Result<(), String> {
@@ -390,6 +407,8 @@ mod tests {
     #[test]
     fn what_would_have_no_effect_or_no_end_is_refused() {
         for (toml, words) in [
+            ("separate_controller = true", "only with --cluster kafka"),
+            ("transactions = true", "only with --workload compacted"),
             ("own_disk = 999999999", "65536 MiB"),
             ("fault_set = { flips = 4000000000 }", "flips must be at most 10000"),
             ("cluster_set = { 'num.io.threads' = 4 }", "does not take num.io.threads=4"),

@@ -155,6 +155,7 @@ impl Settings {
             shape: self.shape.unwrap_or(Shape::Mixed),
             burst: self.burst.unwrap_or(burst()),
             key_dist: self.key_dist,
+            transactions: self.transactions == Some(true),
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
             final_time_limit_ms: millis(self.final_time_limit, timing.last_reads),
@@ -199,6 +200,7 @@ impl Settings {
     fn cluster(&self, driver: &str) -> Result<ClusterPlan, String> {
         let mut plan =
             ClusterPlan::new(driver, self.nodes.unwrap_or(if driver == "tansu" { 1 } else { 3 }));
+        plan.separate_controller = self.separate_controller == Some(true);
         plan.binary = self.program(driver)?;
         plan.version.clone_from(&self.cluster_version);
         if driver == "kafka" && plan.version.is_none() {
@@ -289,7 +291,7 @@ impl Settings {
             self.send_timeout.map(Span::millis),
         )?;
         // Transactions mean little to consumers that read uncommitted: they do so only if asked.
-        let usual = if workload.is_transactional() {
+        let usual = if workload.is_transactional() || self.transactions == Some(true) {
             IsolationLevel::ReadCommitted
         } else {
             IsolationLevel::ReadUncommitted

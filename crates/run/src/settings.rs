@@ -64,6 +64,9 @@ pub struct Settings {
     /// Number of nodes [default: 3; 1 for tansu].
     #[arg(long, help_heading = CLUSTER)]
     pub nodes: Option<u32>,
+    /// Give Apache Kafka a controller of its own, which no fault hits. It then elects leaders while most brokers are down.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLUSTER)]
+    pub separate_controller: Option<bool>,
     /// Path of the program that a node runs. CHRONIK_SERVER and TANSU_SERVER also name it.
     #[arg(long, value_name = "PATH", help_heading = CLUSTER)]
     pub binary: Option<PathBuf>,
@@ -204,6 +207,9 @@ pub struct Settings {
     #[arg(long, value_name = "DISTRIBUTION", help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub key_dist: Option<KeyDist>,
+    /// Let every third client of the workload compacted write in transactions, and abort half of them.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
+    pub transactions: Option<bool>,
     /// Pad records to random sizes up to this one; 0 pads none [default: 0].
     #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
     pub record_size: Option<usize>,

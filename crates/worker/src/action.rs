@@ -44,7 +44,7 @@ impl Action {
             (Action::Maintenance(Maintenance::Reassign), Target::All | Target::Followers) => {
                 Target::Follower
             }
-            (Action::Maintenance(Maintenance::Reassign), _) => target,
+            (Action::Maintenance(Maintenance::Reassign), _) | (_, Target::Coordinator) => target,
             (Action::Maintenance(_), _) => Target::Leader,
         }
     }

@@ -17,6 +17,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::{BorrowedMessage, Header, Headers, Message, OwnedHeaders};
 use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord, Producer};
+use rdkafka::util::current_time_millis;
 use rdkafka::{Offset, TopicPartitionList};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -226,6 +227,8 @@ pub struct Client {
     pub(crate) consumer: Reader<LogContext>,
     send_limit: Duration,
     record_size: usize,
+    /// By up to how many milliseconds the timestamps of its records are ahead, so that they are not in the order of their offsets.
+    pub(crate) ahead_ms: Option<u32>,
     /// The next offset to read of each assigned partition, once known.
     positions: BTreeMap<i32, Option<i64>>,
     sequence: u64,
@@ -288,6 +291,7 @@ impl Client {
             consumer: Reader::new(&consumer, LogContext::default())?,
             send_limit: Duration::from_millis(send_limit) + Duration::from_secs(5),
             record_size: settings.record_size,
+            ahead_ms: None,
             positions: BTreeMap::new(),
             sequence: 0,
         })
@@ -310,6 +314,9 @@ impl Client {
             let record = FutureRecord::to(topic).partition(partition);
             let record_key = payload::record_key(value);
             let mut record = record.key(&*record_key);
+            record.timestamp = self
+                .ahead_ms
+                .map(|most| current_time_millis() + i64::from(payload::drawn(value, most)));
             record = if tombstone {
                 let header = Header { key: payload::HEADER, value: Some(&body) };
                 record.headers(OwnedHeaders::new().insert(header))

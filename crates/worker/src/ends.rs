@@ -98,6 +98,22 @@ impl EndOffsetClient {
         (reply, troubles)
     }
 
+    /// The offset and the timestamp of a partition's record with the largest timestamp, from the leader that answered last.
+    pub(crate) async fn largest_timestamp(
+        &mut self,
+        partition: i32,
+    ) -> Result<Option<(i64, i64)>, String> {
+        let known = self.leaders.get(&partition).and_then(|at| self.connections.remove_entry(at));
+        let (leader, mut connection) = known.ok_or("its leader is not known")?;
+        let epoch = self.epochs.get(&partition).copied().unwrap_or(-1);
+        let found = connection
+            .largest_timestamp((&self.topic, partition), epoch, Instant::now() + BROKER_LIMIT)
+            .await
+            .map_err(|error| error.to_string())?;
+        self.connections.insert(leader, connection);
+        Ok(found)
+    }
+
     /// Sends one query to one broker, and returns the partitions' errors.
     async fn ask_one(
         &mut self,

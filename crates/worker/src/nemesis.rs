@@ -71,12 +71,13 @@ impl Nemesis<'_> {
         began: Instant,
         before: impl Iterator<Item = (&'t PlannedFault, &'t CancellationToken)>,
     ) {
-        tokio::time::sleep_until(began + Duration::from_millis(fault.at_ms)).await;
-        if self.outlasts_clients(fault) {
-            return;
+        let time = began + Duration::from_millis(fault.at_ms);
+        // A schedule by the clock may be too long for each fault to follow all before it from the start.
+        if self.recovery_limit().is_none() {
+            tokio::time::sleep_until(time).await;
         }
         let mut last_end = None;
-        for (other, healed) in before {
+        for (other, healed) in before.filter(|_| !self.outlasts_clients(fault)) {
             healed.cancelled().await;
             last_end = last_end.max(Some(other.end_ms()));
         }
@@ -85,6 +86,8 @@ impl Nemesis<'_> {
             let _ = tokio::time::timeout(limit, self.recovered()).await;
             tokio::time::sleep(Duration::from_millis(fault.at_ms - end)).await;
         }
+        // This comes last, or the second of two faults that overlap would wait for the recovery from the first.
+        tokio::time::sleep_until(time).await;
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
@@ -105,6 +108,16 @@ impl Nemesis<'_> {
         fault.f == FaultKind::LateRequest && fault.end_ms() >= self.shared.plan.time_limit_ms
     }
 
+    /// On a cluster that Perjury did not start, only its own topics get other leaders.
+    fn target_of(&self, fault: &PlannedFault) -> Target {
+        let is_transfer = fault.f == Action::Maintenance(Maintenance::TransferLeadership);
+        if is_transfer && self.cluster.driver().local_nodes().is_none() {
+            Target::Leader
+        } else {
+            fault.target
+        }
+    }
+
     async fn one(&self, fault: &PlannedFault, began: Instant) -> Result<(), RecorderError> {
         let fired = match fault.on {
             Some(event) => self.wait_for(event, fault).await.map(Some),
@@ -114,8 +127,11 @@ impl Nemesis<'_> {
             Ok(Some(Fired { node, partition, hold })) => (*partition, Some(*node), hold.clone()),
             _ => (None, None, None),
         };
-        let fault =
-            &PlannedFault { partition: partition.unwrap_or(fault.partition), ..fault.clone() };
+        let fault = &PlannedFault {
+            partition: partition.unwrap_or(fault.partition),
+            target: self.target_of(fault),
+            ..fault.clone()
+        };
         let nodes = match fired.map(drop) {
             Ok(()) => resolve(self.cluster, self.shared, fault, involved, self.stop).await,
             Err(why) => Err(why),
@@ -182,7 +198,12 @@ impl Nemesis<'_> {
             record(shared, FaultNote { witnessed, witness, ..step(shared, fault, phase, nodes) })
         };
         self.announce(fault, nodes)?;
-        let done = cluster.operate(what, nodes, of, fault.pick).await;
+        let done = match (what, fault.target) {
+            (Maintenance::TransferLeadership, Target::Coordinator) => {
+                cluster.move_coordinators().await
+            }
+            _ => cluster.operate(what, nodes, of, fault.pick).await,
+        };
         note(FaultPhase::Injected, Some(done.seen))?;
         over.await;
         note(FaultPhase::Heal, None)?;

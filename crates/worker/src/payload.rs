@@ -30,9 +30,7 @@ impl Payload<'_> {
         let _ =
             write!(text, "v={} p={} s={} k={}", self.value, self.process, self.sequence, self.key);
         if size > 0 {
-            // The multiplier is the golden ratio's, which spreads neighbouring values (Knuth, Fibonacci hashing).
-            let drawn = self.value.unsigned_abs().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 33;
-            let drawn = usize::try_from(drawn).unwrap_or(0) % (size + 1);
+            let drawn = drawn(self.value, u32::try_from(size + 1).unwrap_or(u32::MAX)) as usize;
             let filler = drawn.saturating_sub(text.len() + FILLER.len() + CHECKSUM_LEN);
             if filler > 0 {
                 text.push_str(FILLER);
@@ -60,6 +58,18 @@ const PAIRS: i64 = 1_000_000_000_000;
 /// For a unique value, another one whose key only its successor has. That is left for the tombstone.
 pub(crate) fn with_own_key(value: i64) -> i64 {
     PAIRS + 2 * value
+}
+
+/// Whether this value is such a successor.
+pub(crate) fn deletes_own_key(value: i64) -> bool {
+    value >= PAIRS && value % 2 == 1
+}
+
+/// A number below `bound` that follows from a value, and is far from those of its neighbours.
+pub(crate) fn drawn(value: i64, bound: u32) -> u32 {
+    // The multiplier is the golden ratio's (Knuth, Fibonacci hashing).
+    let drawn = value.unsigned_abs().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 33;
+    u32::try_from(drawn).unwrap_or(0) % bound
 }
 
 /// The key of a record that carries this value: a few keys repeat, as in real topics.

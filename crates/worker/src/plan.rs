@@ -222,6 +222,9 @@ pub struct WorkerPlan {
     /// How sends are spread over partitions; if absent, exponentially in transactions and otherwise uniformly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_dist: Option<KeyDist>,
+    /// Whether some clients of the workload `compacted` write in transactions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub transactions: bool,
     /// How long the main phase lasts.
     pub time_limit_ms: u64,
     /// How long the cluster has after the last heal to come back.
@@ -272,6 +275,11 @@ pub const fn burst() -> u32 {
 const BATCHES: [&str; 2] = ["2", "8"];
 
 impl WorkerPlan {
+    /// Whether any of its producers is transactional.
+    pub fn has_transactions(&self) -> bool {
+        self.transactions || self.workload.is_transactional()
+    }
+
     /// How many records this thread sends at once, at most.
     pub(crate) fn burst_of(&self, thread: u32) -> u32 {
         match self.shape {
@@ -353,6 +361,10 @@ impl WorkerPlan {
             let _ = configuration.set(name, value, "client property");
         }
         self.workload.configure(&mut configuration);
+        if self.transactions {
+            // Only the operations with a transactional id are transactions.
+            configuration.transactional = None;
+        }
         let sources = &mut configuration.sources;
         sources
             .extend(configuration.compacted.map(|_| ("compacted".into(), "the workload".into())));
@@ -372,7 +384,7 @@ impl WorkerPlan {
         let sources = [
             ("acks", given(client.acks == usual.acks)),
             ("idempotence", idempotence),
-            ("isolation_level", given(is_committed == self.workload.is_transactional())),
+            ("isolation_level", given(is_committed == self.has_transactions())),
             ("delivery_timeout_ms", given(client.send_timeout_ms == usual.send_timeout_ms)),
             ("auto_commit", given(true)),
             ("max_in_flight", "librdkafka's default"),
@@ -403,6 +415,10 @@ impl WorkerPlan {
                 self.key_dist.is_some() && self.workload == Workload::Compacted,
                 "--key-dist cannot be used with the workload compacted, where record keys decide the partition",
             ),
+            (
+                self.transactions && (self.workload != Workload::Compacted || self.concurrency < 3),
+                "--transactions works only with --workload compacted and at least 3 clients",
+            ),
             (!(1..=10_000).contains(&self.burst), "--burst must be between 1 and 10000 records"),
             (self.client.record_size > 900_000, "--record-size must be at most 900000 bytes"),
             (self.time_limit_ms < 1000, "--time-limit must be at least 1s"),
@@ -420,7 +436,7 @@ impl WorkerPlan {
                 "idempotence needs acks=all: give --acks all or --idempotence false",
             ),
             (
-                self.workload.is_transactional()
+                self.has_transactions()
                     && !(self.client.idempotence && self.client.acks == Acks::All),
                 "transactions need acks=all and idempotence: leave --acks and --idempotence out, or choose another \
                  --workload",
@@ -457,6 +473,7 @@ pub(crate) mod tests {
             shape: Shape::OneByOne,
             burst: burst(),
             key_dist: None,
+            transactions: false,
             time_limit_ms: 30_000,
             recovery_limit_ms: 10_000,
             final_time_limit_ms: 10_000,

@@ -96,7 +96,15 @@ impl Role {
     fn client(&self, shared: &Shared, process: u32) -> Result<Client, KafkaError> {
         let epochs = Epochs::new(shared.recorder.clone(), shared.progress.clone(), process);
         let transactional = self.transactional.as_ref();
-        Client::with(&shared.bootstrap, &self.topic, &self.settings, transactional, Some(epochs))
+        let mut client = Client::with(
+            &shared.bootstrap,
+            &self.topic,
+            &self.settings,
+            transactional,
+            Some(epochs),
+        )?;
+        client.ahead_ms = shared.plan.workload.timestamps_ahead_ms();
+        Ok(client)
     }
 }
 

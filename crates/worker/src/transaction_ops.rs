@@ -2,6 +2,8 @@
 
 use crate::client::{Polled, Sending};
 use crate::outcome::Outcome;
+use crate::payload;
+use crate::plan::Workload;
 use crate::session::{Session, SessionError};
 use crate::transactions::{Class, TxnError};
 use perjury_history::{F, Kind, Mop, OpError, Payload, Record, Scalar};
@@ -158,6 +160,15 @@ impl Session {
                 fields.insert("offsets".into(), Value::Object(keyed.collect()));
             }
         }
+        // There a transaction has one record.
+        if self.shared.plan.workload == Workload::Compacted
+            && let Some(Step::Send { value, .. }) = request.steps.first()
+        {
+            fields.insert("record_key".into(), json!(payload::record_key(*value)));
+            fields.extend(
+                payload::deletes_own_key(*value).then(|| ("tombstone".into(), true.into())),
+            );
+        }
         if !request.consumed.derived.is_empty() {
             fields.insert("derived".into(), json!(request.consumed.derived));
         }
@@ -272,8 +283,15 @@ impl Session {
                 Step::Send { partition, value } => {
                     let record = (*partition, *value);
                     let to = (request.topic.as_str(), *partition);
-                    under_way
-                        .push((record, self.client.enqueue(self.process, to, &[*value], false)));
+                    under_way.push((
+                        record,
+                        self.client.enqueue(
+                            self.process,
+                            to,
+                            &[*value],
+                            payload::deletes_own_key(*value),
+                        ),
+                    ));
                     if !self.pipelines {
                         answers.wait_for(request, &mut under_way).await?;
                     }

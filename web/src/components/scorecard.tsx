@@ -45,6 +45,7 @@ interface Props {
 }
 
 export function Scorecards({ cards, linked = false }: Props) {
+  if (cards.every((card) => card.problem)) return null;
   const several = cards.length > 1;
   return (
     <Scroll>
@@ -87,23 +88,24 @@ export function Scorecards({ cards, linked = false }: Props) {
   );
 }
 
-/** What a scorecard rests on: the first case of each broken promise, and the faults. */
-export function Grounds({ card }: { card: Scorecard }) {
+/** What a scorecard rests on: the first case of each finding, and the faults. */
+export function Grounds({ card, linked = false }: { card: Scorecard; linked?: boolean }) {
+  if (card.problem) return null;
   const faults = Object.entries(card.faults).sort(([, a], [, b]) => b - a);
   return (
     <div class="grounds">
-      {card.rows.map(
-        ({ name, breach }) =>
-          breach && (
-            <p key={name} class="answer tone-bad">
-              <strong>
-                {capital(name)}: {breach.title}
-              </strong>
-              {breach.example} {breach.cause} {breach.published}
-              <span class="run-line mono">{breach.run}</span>
-            </p>
-          ),
-      )}
+      {card.findings.map((breach) => (
+        <p key={breach.signature ?? breach.anomaly} class="answer tone-bad">
+          <strong>
+            {capital(breach.title)}
+            {breach.party && ` (at fault: the ${breach.party})`}
+          </strong>
+          {breach.example} {breach.cause} {breach.published}
+          <span class="run-line mono">
+            {linked ? <Link href={`/runs/${runPath(breach.run)}`}>{breach.run}</Link> : breach.run}
+          </span>
+        </p>
+      ))}
       <p class="quiet">
         {card.cluster}: {tried(card.effort)} in about {roughly(card.spent_ms)}, from seed {card.seed}.{" "}
         {faults.length > 0 && `Witnessed faults: ${faults.map(([kind, n]) => `${integer(n)} ${kind}`).join(", ")}. `}

@@ -93,7 +93,7 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
         <Steering campaign={c} reload={reload} />
       </header>
       <Section id="matrix" title={c.scorecard ? "Evidence" : "Verdicts by setting and seed"}>
-        {c.scorecard ? <Grounds card={c.scorecard} /> : <CampaignMatrix campaign={c} />}
+        {c.scorecard ? <Grounds card={c.scorecard} linked /> : <CampaignMatrix campaign={c} />}
         <Troubles runs={c.runs} />
       </Section>
       {now?.run && (

@@ -5,6 +5,9 @@ use super::scorecard::{Row, Scorecard, Standing};
 /// One table with a column for each scorecard, and below it what was broken.
 #[must_use]
 pub fn markdown(cards: &[Scorecard]) -> String {
+    if let [card @ Scorecard { problem: Some(_), .. }] = cards {
+        return format!("**{}.** {}", text(&card.cluster), text(&card.answer));
+    }
     let line = |cells: Vec<String>| format!("| {} |", cells.join(" | "));
     let heads = cards.iter().map(|card| text(&format!("{} ({})", card.cluster, card.settings)));
     let mut lines = vec![
@@ -20,11 +23,10 @@ pub fn markdown(cards: &[Scorecard]) -> String {
         lines.push(format!(
             "\n**{}.** {} {} in {seconds} s, seed {seed}.",
             text(&card.cluster),
-            card.answer,
+            text(&card.answer),
             card.effort
         ));
-        let breaches = card.rows.iter().filter_map(|row| Some((row.name, row.breach.as_ref()?)));
-        for (at, (name, breach)) in breaches.enumerate() {
+        for (at, breach) in card.findings.iter().enumerate() {
             let told: Vec<&str> = breach
                 .example
                 .iter()
@@ -34,7 +36,8 @@ pub fn markdown(cards: &[Scorecard]) -> String {
                 .collect();
             let gap = if at == 0 { "\n" } else { "" };
             lines.push(format!(
-                "{gap}- {name}, `{}` in the run `{}`: {}",
+                "{gap}- {}, `{}` in the run `{}`: {}",
+                text(&breach.heading()),
                 breach.anomaly,
                 breach.run,
                 text(&told.join(" "))

@@ -3,31 +3,36 @@
 //! Its state is part of `campaign.json`, so it resumes like any campaign. The next run follows from that state and the seed.
 
 pub mod blind;
+mod failovers;
 mod markdown;
 mod outcome;
+pub mod real;
 mod requests;
 mod scorecard;
 mod search;
 mod strike;
 mod threats;
 mod timers;
+mod variety;
 
 pub use markdown::markdown;
 pub use scorecard::{Breach, Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
 
 use crate::matrix::Resolved;
 use outcome::Outcome;
+use perjury_report::catalogue::brief::brief;
 use perjury_run::{ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::RunDir;
-use perjury_worker::plan::{Action, ClientSettings, Workload};
+use perjury_worker::plan::{Action, ClientSettings, FaultKind, WorkerPlan, Workload};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use strike::Strike;
 
 /// The settings that an audit chooses itself.
-pub const DECIDED_BY_AUDIT: [&str; 9] = [
+pub const DECIDED_BY_AUDIT: [&str; 10] = [
+    "transactions",
     "app",
     "target",
     "schedule",
@@ -53,6 +58,9 @@ pub struct AuditPlan {
     pub fail_fast: bool,
     /// Whether faults come by the clock and one at a time, not on events or in pairs.
     pub by_clock: bool,
+    /// It stops once it has findings with all of these causes. They do not steer its search.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub until: Vec<String>,
 }
 
 /// The state of an audit.
@@ -63,6 +71,8 @@ pub struct Audit {
     time_limit_ms: u64,
     fail_fast: bool,
     by_clock: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    until: Vec<String>,
     /// A plan without faults for each workload that the settings allow. These were admitted, and later runs use nothing else.
     bases: Vec<RunPlan>,
     /// The workloads that the settings rule out, each with the reason.
@@ -91,6 +101,20 @@ struct Round {
 }
 
 impl AuditPlan {
+    fn validate_for(&self, bases: &[RunPlan], faults: &[Action]) -> Result<(), String> {
+        if let Some(cause) = self.until.iter().find(|cause| brief(cause).is_none()) {
+            return Err(format!(
+                "until: there is no cause {cause:?}; a report names that of each finding"
+            ));
+        }
+        if faults.contains(&FaultKind::LoseTail.into())
+            && !bases.iter().any(failovers::tolerates_power_loss)
+        {
+            return Err("lose-tail destroys data, so an audit uses it only where other replicas promise to keep that: with --cluster kafka, acks=all and min.insync.replicas of 2 or more".into());
+        }
+        Ok(())
+    }
+
     /// The first run of an audit of the cluster in `settings`. It carries the audit's state.
     pub(crate) fn begin(
         &self,
@@ -127,19 +151,8 @@ impl AuditPlan {
             };
             match of_run.resolve(Some(&format!("{name}-{}", workload.as_str())), seed, asked) {
                 Ok(mut plan) => {
-                    let (usual, worker) =
-                        (ClientSettings::default().send_timeout_ms, &mut plan.worker);
-                    // A transaction's own timeout bounds its sends.
-                    if settings.send_timeout.is_none()
-                        && worker.client.send_timeout_ms == usual
-                        && !workload.is_transactional()
-                    {
-                        worker.client.send_timeout_ms = usual.max(
-                            worker
-                                .fault_duration_ms
-                                .max(worker.nemesis_interval_ms)
-                                .saturating_mul(FAULTS_A_SEND),
-                        );
+                    if settings.send_timeout.is_none() {
+                        outlast_faults(&mut plan.worker);
                     }
                     bases.push(plan);
                 }
@@ -147,12 +160,14 @@ impl AuditPlan {
                 Err(why) => drop(ruled_out.insert(workload.as_str().to_owned(), why)),
             }
         }
+        self.validate_for(&bases, faults.as_deref().unwrap_or_default())?;
         let mut audit = Audit {
             name: name.to_owned(),
             seed,
             time_limit_ms: time_limit.millis(),
             fail_fast: self.fail_fast,
             by_clock: self.by_clock,
+            until: self.until.clone(),
             bases,
             ruled_out,
             given,
@@ -164,6 +179,15 @@ impl AuditPlan {
         let first = audit.next().ok_or("there is no workload to run")?;
         first.plan.validate()?;
         Ok(Resolved { audit: Some(Box::new(audit)), ..first })
+    }
+}
+
+/// Raises the usual timeout of sends. A transaction's own timeout bounds its sends.
+fn outlast_faults(worker: &mut WorkerPlan) {
+    let usual = ClientSettings::default().send_timeout_ms;
+    if worker.client.send_timeout_ms == usual && !worker.workload.is_transactional() {
+        let fault = worker.fault_duration_ms.max(worker.nemesis_interval_ms);
+        worker.client.send_timeout_ms = usual.max(fault.saturating_mul(FAULTS_A_SEND));
     }
 }
 
@@ -184,20 +208,33 @@ impl Audit {
         self.rounds.iter().filter_map(|round| Some((round, round.outcome.as_ref()?)))
     }
 
+    /// The first violation of each kind, in the order in which they were found.
+    fn findings(&self) -> Vec<&Breach> {
+        let all =
+            self.outcomes().flat_map(|(_, one)| one.findings.iter().chain(one.broken.values()));
+        let mut known = BTreeSet::new();
+        all.filter(|one| known.insert(one.signature.as_ref().unwrap_or(&one.anomaly))).collect()
+    }
+
     /// Takes in what its last run has shown. `problem` says why that did not end as planned.
     pub(crate) fn learn(&mut self, dir: &RunDir, problem: Option<&str>, took: Option<Duration>) {
         self.survey = self.survey.take().or_else(|| Survey::of(dir));
+        let before_ms = self.spent_ms();
         if let Some(round) = self.rounds.last_mut() {
             let took_ms = took.map_or(round.planned_ms, |took| Span(took).millis());
-            round.outcome = Some(Outcome::of(round, dir, problem, took_ms));
+            round.outcome = Some(Outcome::of(round, dir, problem, before_ms..before_ms + took_ms));
         }
     }
 
     /// Its next run, unless it is over.
     pub(crate) fn next(&mut self) -> Option<Resolved> {
         let is_broken = self.outcomes().any(|(_, outcome)| !outcome.broken.is_empty());
+        let has_found = |cause: &String| {
+            self.findings().iter().any(|one| one.signature.as_ref() == Some(cause))
+        };
+        let has_found_all = !self.until.is_empty() && self.until.iter().all(has_found);
         let is_unreachable = self.survey.is_none() && !self.rounds.is_empty();
-        if is_unreachable || (self.fail_fast && is_broken) {
+        if is_unreachable || has_found_all || (self.fail_fast && is_broken) {
             return None;
         }
         let (round, plan) = search::next(self)?;

@@ -5,11 +5,12 @@ use super::scorecard::Breach;
 use super::strike::Strike;
 use perjury_checker::{Judgement, Report};
 use perjury_history::Maintenance;
-use perjury_report::catalogue::published::Published;
+use perjury_report::catalogue::published::{Published, party};
 use perjury_run::Promise;
 use perjury_store::RunDir;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// Reasons of an unknown verdict that say only how hard a run was. A scorecard counts the witnessed faults itself.
 const OF_FAULTS: [&str; 3] =
@@ -26,21 +27,34 @@ pub(super) struct Outcome {
     pub(super) faults: Vec<String>,
     /// How many of them fired on an event or hit a request.
     pub(super) aimed: u64,
-    /// The strikes whose last fault is among them.
+    /// The strikes whose faults are among them.
     #[serde(default)]
     pub(super) struck: Vec<Strike>,
     pub(super) longest_gap_ms: Option<u64>,
     /// The worst violation of each promise.
     pub(super) broken: BTreeMap<Promise, Breach>,
+    /// The violation that leads each of its findings.
+    #[serde(default)]
+    pub(super) findings: Vec<Breach>,
     /// The promises that its configuration does not make, each with the rule that says so.
     pub(super) unpromised: BTreeMap<Promise, String>,
     /// Records that were lost or duplicated, whether or not that broke a promise.
     pub(super) lost: u64,
     pub(super) duplicated: u64,
+    /// Records that compaction or a deletion has removed.
+    #[serde(default)]
+    pub(super) removed: u64,
 }
 
 impl Outcome {
-    pub(super) fn of(round: &Round, dir: &RunDir, problem: Option<&str>, took_ms: u64) -> Outcome {
+    /// That of a run in these milliseconds of its audit.
+    pub(super) fn of(
+        round: &Round,
+        dir: &RunDir,
+        problem: Option<&str>,
+        during: Range<u64>,
+    ) -> Outcome {
+        let took_ms = during.end - during.start;
         let Ok(Some(report)) = dir.report::<Report>() else {
             return Outcome {
                 took_ms,
@@ -65,9 +79,16 @@ impl Outcome {
         let was_exposed = !report.reasons.iter().any(|reason| reason == OF_FAULTS[2]);
         let witnessed =
             || report.availability.faults.iter().filter(|fault| fault.witnessed && was_exposed);
-        let was_seen = |number: u32| witnessed().any(|fault| fault.fault == u64::from(number));
+        let seen = |number: u32| witnessed().find(|fault| fault.fault == u64::from(number));
+        let came = |(last, strike): &&(u32, Strike)| match (seen(last.wrapping_sub(1)), seen(*last)) {
+            (_, None) => false,
+            _ if strike.state.cause().is_none() => true,
+            (None, _) => false,
+            // One that does not wait for an event has to come while its state lasts.
+            (Some(first), Some(second)) => strike.event.is_some() || second.start < first.end,
+        };
         let struck = Vec::from_iter(
-            round.strikes.iter().filter(|(last, _)| was_seen(*last)).map(|(_, strike)| *strike),
+            round.strikes.iter().filter(came).map(|(_, strike)| *strike),
         );
         let rule_of = |promise: Promise| {
             let rule = report
@@ -79,6 +100,9 @@ impl Outcome {
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+        let all = breaches(dir, &report, during.end);
+        let leads =
+            |one: &&Breach| report.findings.iter().any(|finding| finding.anomaly == one.anomaly);
         Outcome {
             took_ms,
             operations: report.operations,
@@ -89,37 +113,40 @@ impl Outcome {
                 as u64,
             struck,
             longest_gap_ms: report.availability.longest_gap_ms,
-            broken: breaches(round, dir, &report),
+            findings: all.iter().filter(leads).cloned().collect(),
+            broken: all
+                .into_iter()
+                .rev()
+                .map(|one| (Promise::broken_by(&one.anomaly, round.workload), one))
+                .collect(),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
             lost: fates.lost,
             duplicated: fates.duplicated,
+            removed: fates.removed,
         }
     }
 }
 
-fn breaches(round: &Round, dir: &RunDir, report: &Report) -> BTreeMap<Promise, Breach> {
-    let mut all = BTreeMap::new();
-    let finding_of = |name| report.findings.iter().find(|finding| finding.is_about(name));
-    let published = |name| Published::of(&finding_of(name)?.signature);
-    let mut anomalies = report.by_severity();
-    anomalies.sort_by_key(|(name, _)| published(*name).is_some());
-    for (name, anomaly) in anomalies {
-        if anomaly.judgement != Judgement::Violation {
-            continue;
-        }
-        let finding = finding_of(name);
-        all.entry(Promise::broken_by(name, round.workload)).or_insert_with(|| Breach {
+/// All violations: the worst first, and new ones before those of published bugs.
+fn breaches(dir: &RunDir, report: &Report, at_ms: u64) -> Vec<Breach> {
+    let violations =
+        report.by_severity().into_iter().filter(|(_, one)| one.judgement == Judgement::Violation);
+    let mut all = Vec::from_iter(violations.map(|(name, anomaly)| {
+        let finding = report.findings.iter().find(|finding| finding.is_about(name));
+        let cause = finding.and_then(|finding| finding.cause.as_deref());
+        Breach {
             run: dir.id().to_string(),
             anomaly: name.to_owned(),
             title: anomaly.title.clone(),
             cases: anomaly.violations,
             example: anomaly.examples.first().map(|example| example.sentence.clone()),
-            cause: finding
-                .filter(|finding| finding.cause.is_some())
-                .map(|finding| finding.why.clone()),
+            cause: cause.and(finding).map(|finding| finding.why.clone()),
             signature: finding.map(|finding| finding.signature.clone()),
-            published: published(name).map(|bug| bug.to_string()),
-        });
-    }
+            party: cause.map(|cause| party(cause).to_owned()),
+            published: cause.and_then(Published::of).map(|bug| bug.to_string()),
+            found_after_ms: Some(at_ms),
+        }
+    }));
+    all.sort_by_key(|one| one.published.is_some());
     all
 }

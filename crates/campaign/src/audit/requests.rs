@@ -86,12 +86,13 @@ pub(super) fn quick(workload: Workload) -> Vec<Strike> {
     let events =
         Trigger::ALL.into_iter().filter(|event| event.is_on_the_wire() && workload.has(*event));
     let on_events = events.flat_map(|event| {
+        let asked = if Workload::Queue.has(event) { Target::Leader } else { Target::Coordinator };
         [Action::from(Maintenance::TransferLeadership), FaultKind::Pause.into()].map(|action| {
             Strike {
                 state: State::Healthy,
                 event: Some(event),
                 action,
-                target: action.aimed_at(Target::Involved),
+                target: if action == FaultKind::Pause { Target::Involved } else { asked },
                 brief: true,
                 api: None,
             }

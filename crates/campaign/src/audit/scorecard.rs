@@ -7,7 +7,7 @@ use super::threats::Threat;
 use crate::campaign_store::Campaign;
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
-use perjury_report::words::{counted, list};
+use perjury_report::words::{capital, counted, list};
 use perjury_run::Promise;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
@@ -42,7 +42,7 @@ pub struct Scorecard {
     pub spent_ms: u64,
     /// How long it was to take.
     pub time_limit_ms: u64,
-    /// All conclusive runs together.
+    /// All runs together that were conclusive or found a violation.
     pub effort: Effort,
     /// The witnessed faults of those runs by kind.
     pub faults: BTreeMap<String, u64>,
@@ -50,6 +50,10 @@ pub struct Scorecard {
     pub combinations: u64,
     /// One for each promise.
     pub rows: Vec<Row>,
+    /// The first violation of each kind, in the order in which they were found. Several may break one promise.
+    pub findings: Vec<Breach>,
+    /// Why nothing could be tested, if the cluster never answered.
+    pub problem: Option<String>,
 }
 
 /// What became of a promise.
@@ -156,6 +160,23 @@ pub struct Breach {
     /// The published bug that has this cause: whose it is, its link and the remedy.
     #[serde(default)]
     pub published: Option<String>,
+    /// Who is at fault, if the cause is proved: `broker`, `client`, `protocol` or `configuration`.
+    #[serde(default)]
+    pub party: Option<String>,
+    /// How long the audit had taken by the end of that run, in milliseconds.
+    #[serde(default)]
+    pub found_after_ms: Option<u64>,
+}
+
+impl Breach {
+    /// Its title, and who is at fault.
+    #[must_use]
+    pub fn heading(&self) -> String {
+        match &self.party {
+            Some(party) => format!("{} (at fault: the {party})", capital(&self.title)),
+            None => capital(&self.title),
+        }
+    }
 }
 
 impl Scorecard {
@@ -166,43 +187,28 @@ impl Scorecard {
         let is_over = campaign.state.is_over();
         let rows: Vec<Row> =
             Promise::ALL.into_iter().map(|promise| row(audit, promise, is_over)).collect();
-        let named = |standing| -> Vec<&str> {
-            rows.iter().filter(|row| row.standing == standing).map(|row| row.name).collect()
-        };
-        let [kept, broken, untested] =
-            [Standing::Kept, Standing::Broken, Standing::NotTested].map(named);
+        let has = |standing| rows.iter().any(|row| row.standing == standing);
         let is_harmed = audit.outcomes().any(|(_, one)| one.lost + one.duplicated > 0);
-        let (verdict, tone) = match (broken.is_empty(), untested.is_empty() && !kept.is_empty()) {
-            (false, _) => (Verdict::Invalid, Tone::Bad),
-            (true, whole) => {
-                let (verdict, tone) = if whole {
-                    (Verdict::Valid, Tone::Good)
-                } else {
-                    (Verdict::Unknown, Tone::Unknown)
-                };
-                (verdict, if is_harmed { Tone::Warning } else { tone })
-            }
-        };
-        let clauses = [
-            ("It broke", broken),
-            ("It kept", kept),
-            ("Not promised as configured:", named(Standing::NotPromised)),
-            ("Not supported:", named(Standing::NotSupported)),
-            (if is_over { "Not tested:" } else { "Not tested yet:" }, untested),
-        ];
-        let sentence = |(lead, names): &(&str, Vec<&str>)| match names.len() {
-            0 => None,
-            1..=4 => Some(format!("{lead} {}.", list(names))),
-            n => Some(format!("{lead} {n} of {} promises.", rows.len())),
-        };
-        let conclusive = || {
+        let (verdict, tone) =
+            match (!has(Standing::Broken), !has(Standing::NotTested) && has(Standing::Kept)) {
+                (false, _) => (Verdict::Invalid, Tone::Bad),
+                (true, whole) => {
+                    let (verdict, tone) = if whole {
+                        (Verdict::Valid, Tone::Good)
+                    } else {
+                        (Verdict::Unknown, Tone::Unknown)
+                    };
+                    (verdict, if is_harmed { Tone::Warning } else { tone })
+                }
+            };
+        let counted = || {
             audit
                 .outcomes()
                 .map(|(_, one)| one)
                 .filter(|one| one.inconclusive.is_none() || !one.broken.is_empty())
         };
         let mut faults = BTreeMap::new();
-        for kind in conclusive().flat_map(|one| &one.faults) {
+        for kind in counted().flat_map(|one| &one.faults) {
             *faults.entry(kind.clone()).or_default() += 1;
         }
         let (cluster, settings) = subject(audit);
@@ -215,15 +221,45 @@ impl Scorecard {
             verdict,
             verdict_without_published: without_published(audit, &rows, verdict),
             tone,
-            answer: clauses.iter().filter_map(sentence).collect::<Vec<_>>().join(" "),
+            answer: problem(audit).map_or_else(
+                || answer(&rows, is_over),
+                |why| format!("The cluster could not be tested. {}", capital(why)),
+            ),
+            problem: problem(audit).cloned(),
+            findings: audit.findings().into_iter().cloned().collect(),
             spent_ms: audit.spent_ms(),
             time_limit_ms: audit.time_limit_ms,
-            effort: Effort::of(conclusive()),
+            effort: Effort::of(counted()),
             faults,
-            combinations: combinations(conclusive()),
+            combinations: combinations(counted()),
             rows,
         })
     }
+}
+
+fn problem(audit: &Audit) -> Option<&String> {
+    let (_, only) = audit.outcomes().next().filter(|_| audit.survey.is_none())?;
+    only.inconclusive.as_ref().filter(|_| only.operations == 0)
+}
+
+fn answer(rows: &[Row], is_over: bool) -> String {
+    let leads = [
+        ("Broken", Standing::Broken),
+        ("Kept", Standing::Kept),
+        ("Not promised as configured", Standing::NotPromised),
+        ("Not supported", Standing::NotSupported),
+        (if is_over { "Not tested" } else { "Not tested yet" }, Standing::NotTested),
+    ];
+    let sentence = |(lead, standing): (&str, Standing)| {
+        let names =
+            Vec::from_iter(rows.iter().filter(|row| row.standing == standing).map(|row| row.name));
+        match names.len() {
+            0 => None,
+            1..=4 => Some(format!("{lead}: {}.", list(&names))),
+            n => Some(format!("{lead}: {n} of {} promises.", rows.len())),
+        }
+    };
+    Vec::from_iter(leads.into_iter().filter_map(sentence)).join(" ")
 }
 
 fn combinations<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
@@ -237,9 +273,14 @@ fn combinations<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
 }
 
 /// The standing of a promise that held in these runs, by the faults that they witnessed.
-fn earned(promise: Promise, runs: &[&Outcome], gap: Option<String>) -> (Standing, Option<String>) {
+fn earned(
+    audit: &Audit,
+    promise: Promise,
+    runs: &[&Outcome],
+    gap: Option<String>,
+) -> (Standing, Option<String>) {
     let named = |came: bool| {
-        let threats = Threat::to(promise)
+        let threats = Threat::to(promise, audit)
             .iter()
             .filter(|threat| runs.iter().any(|run| threat.came_in(run)) == came);
         let names = Vec::from_iter(threats.map(Threat::to_string));
@@ -341,7 +382,9 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
     let promised =
         Vec::from_iter(conclusive().filter(|one| !one.unpromised.contains_key(&promise)));
-    let legal = || tried().filter(|one| one.broken.is_empty());
+    // Where the promise is made, damage is a violation of it or of another one, as a lost tombstone is of compaction.
+    let legal =
+        || tried().filter(|one| one.broken.is_empty() || one.unpromised.contains_key(&promise));
     let harm = match promise {
         Promise::Durability => (legal().map(|one| one.lost).sum(), "lost"),
         Promise::NoDuplicates => (legal().map(|one| one.duplicated).sum(), "duplicated"),
@@ -360,7 +403,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let (standing, remark) = if let Some(breach) = &breach {
         (
             Standing::Broken,
-            Some(format!("{} ({}).", breach.title, counted(breach.cases, "case", "cases"))),
+            Some(format!("{} ({}).", capital(&breach.title), counted(breach.cases, "case", "cases"))),
         )
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
@@ -372,7 +415,11 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
             Some(format!("{} {}. {rule}", counted(harm.0, "record was", "records were"), harm.1)),
         )
     } else if promised.iter().any(|one| !one.faults.is_empty()) {
-        if audit.has_strikes { earned(promise, &promised, gap) } else { (Standing::Kept, gap) }
+        if audit.has_strikes {
+            earned(audit, promise, &promised, gap)
+        } else {
+            (Standing::Kept, gap)
+        }
     } else if let Some(rule) = rule.filter(|_| promised.is_empty()) {
         let measured = gap.map(|gap| format!("{gap} Set a limit with --budget gap_ms=MS."));
         (Standing::NotPromised, measured.or(Some(rule.clone())))

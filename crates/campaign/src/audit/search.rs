@@ -1,13 +1,13 @@
 //! Chooses the next run of an audit.
 //!
-//! A workload's first run has its late requests and the plain faults. For later runs, several strikes are drawn for each place in the
-//! schedule, and the one that is least like those witnessed so far is taken. Quick strikes fill the time that is left. Nothing here looks at
-//! a cluster's version or at known bugs.
+//! A run has late requests, then the failovers of its workload that were witnessed least. Once all have been, others follow them: of
+//! several draws, the one that is least like those witnessed so far. Quick strikes fill the time that is left. Nothing here looks at a
+//! cluster's version or at published bugs.
 
 use super::requests::{self, Api};
 use super::strike::{Pace, State, Strike};
-use super::{Audit, Outcome, Round};
-use perjury_history::Maintenance;
+use super::{Audit, Outcome, Round, failovers, variety};
+use perjury_history::{FaultDomain, Maintenance};
 use perjury_run::RunPlan;
 use perjury_worker::plan::{Action, FaultKind, PlannedFault, Target, Trigger, Workload};
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -28,14 +28,16 @@ pub(super) const ORDER: [Workload; 8] = [
 /// How many strikes are drawn for each one that is taken.
 const DRAWS: usize = 6;
 /// How many strikes a run has after the first pass: enough to be worth forming a cluster, and few enough to read.
-const STRIKES: usize = 4;
+const STRIKES: usize = 5;
+/// By how many of its failovers a workload claims its share of the first pass.
+const CLAIMED: usize = 3;
 /// How many times the duration of a fault a rolling upgrade needs for each node.
 const UPGRADE_FAULTS_A_NODE: u64 = 2;
 
 /// How many milliseconds longer a fault lasts in a compacted topic, so that the other replicas clean their logs meanwhile.
-const CLEANING_MS: u64 = 8_000;
+const CLEANING_MS: u64 = 9_500;
 /// For how many milliseconds before the end requests are held that arrive after it.
-const ENDING_MS: u64 = 1_500;
+const ENDING_MS: u64 = 2_500;
 /// The pause in milliseconds between the recovery from one strike and the next, so that there is something new to lose.
 const GAP_MS: u64 = 50;
 
@@ -53,15 +55,19 @@ fn weight(action: Action) -> u32 {
     }
 }
 
+fn is_of_network(action: Action) -> bool {
+    action.injection().is_some_and(|kind| kind.domain() == FaultDomain::Network)
+}
+
 /// The faults that a user restricts an audit to.
 pub(super) fn faults_named(names: &[String]) -> Result<Vec<Action>, String> {
     let read = |name: &String| match name
         .parse::<Action>()
         .map_err(|why| format!("nemesis: {why}"))?
     {
-        action if weight(action) > 0 => Ok(action),
+        action if weight(action) > 0 || action == FaultKind::LoseTail => Ok(action),
         action => Err(format!(
-            "an audit does not take {action}: it chooses the nodes itself, and uses no fault that destroys data or forges answers; try `perjury run --faults {action}`"
+            "an audit does not take {action}: it chooses the nodes itself, and uses no fault that damages disks or forges answers; try `perjury run --faults {action}`"
         )),
     };
     names.iter().filter(|name| *name != "none").map(read).collect()
@@ -83,7 +89,12 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
         audit.rounds.iter().filter(|round| round.workload == plan.worker.workload).count() as u64
     };
     let usable = || audit.bases.iter().filter(|base| is_usable(audit, base.worker.workload));
-    let base = usable().min_by_key(|base| runs_of(base) * 60 / share(base.worker.workload))?;
+    let base = usable().min_by_key(|base| {
+        let mut own = audit.outcomes().filter(|(round, _)| round.workload == base.worker.workload);
+        // An inconclusive first run is repeated before any other workload has its second.
+        let is_open = runs_of(base) <= 1 && own.all(|(_, one)| one.inconclusive.is_some());
+        (!is_open, runs_of(base) * 60 / share(base.worker.workload))
+    })?;
     let left = audit.time_limit_ms.saturating_sub(audit.spent_ms());
     // The workloads that have not run yet share the time by what their first runs need.
     let need = |base: &RunPlan| Search::new(audit, base).first_run_ms();
@@ -95,7 +106,7 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
     plan.worker.seed = audit.seed.wrapping_add(audit.rounds.len() as u64);
     plan.survey = audit.survey.is_none();
     let mut search = Search::new(audit, &plan);
-    vary_load(audit, &mut plan, runs_of(base));
+    variety::vary(audit, &mut plan, runs_of(base));
     let round = search.fill(&mut plan, runs_of(base) == 0, room);
     let fits = round.planned_ms + overhead_ms(audit, base) <= left;
     (fits || audit.rounds.is_empty()).then_some((round, plan))
@@ -123,38 +134,6 @@ fn overhead_ms(audit: &Audit, base: &RunPlan) -> u64 {
         .unwrap_or((base.expected_ms() - base.worker.time_limit_ms) / 4)
 }
 
-/// Alternates between one busy partition, where every client meets each failover, and several.
-fn vary_load(audit: &Audit, plan: &mut RunPlan, runs_before: u64) {
-    let is_free = |setting: &str| !audit.given.iter().any(|name| name == setting);
-    let worker = &mut plan.worker;
-    if !matches!(worker.workload, Workload::Queue | Workload::ListOffsets) {
-        return;
-    }
-    if runs_before.is_multiple_of(2) && is_free("partitions") {
-        worker.topic.partitions = 1;
-    }
-    // The load on somebody's running cluster is theirs to raise.
-    if !plan.cluster.outlives_runs() && is_free("rate") {
-        worker.rate *= 2.0;
-    }
-}
-
-/// The plain faults that a workload meets first.
-fn opening(workload: Workload) -> Vec<Strike> {
-    use FaultKind::{Kill, Pause};
-    let all: &[_] = match workload {
-        Workload::Queue => &[(Kill, Target::Leader), (Kill, Target::Leader), (Kill, Target::All)],
-        Workload::Group | Workload::ExactlyOnce => {
-            &[(Kill, Target::Coordinator), (Pause, Target::Leader)]
-        }
-        Workload::Txn | Workload::ListOffsets | Workload::Fencing => {
-            &[(Kill, Target::Leader), (Pause, Target::Leader)]
-        }
-        Workload::Compacted | Workload::Admin => &[(Kill, Target::Leader)],
-    };
-    all.iter().map(|(kind, target)| Strike::plain(*kind, *target)).collect()
-}
-
 /// Chooses the strikes of one run.
 struct Search<'a> {
     audit: &'a Audit,
@@ -174,9 +153,9 @@ impl<'a> Search<'a> {
             None if plan.cluster.outlives_runs() || plan.cluster.is_found() => Vec::new(),
             None => {
                 use FaultKind::{
-                    DropRequest, DropResponse, DuplicateRequest, Kill, LateRequest, Pause,
+                    DropRequest, DropResponse, DuplicateRequest, Kill, LateRequest, LoseTail, Pause,
                 };
-                [Kill, Pause, DropRequest, DropResponse, DuplicateRequest, LateRequest]
+                [Kill, Pause, DropRequest, DropResponse, DuplicateRequest, LateRequest, LoseTail]
                     .map(Action::from)
                     .into()
             }
@@ -191,7 +170,10 @@ impl<'a> Search<'a> {
                 Action::Maintenance(_)
                     | Action::Fault(Partition | OneWayIn | OneWayOut | Halves | Ring)
             );
-            weight(*action) > 0
+            let is_tolerated =
+                *action == FaultKind::LoseTail && failovers::tolerates_power_loss(plan);
+            (weight(*action) > 0 || is_tolerated)
+                && !(plan.cluster.separate_controller && is_of_network(*action))
                 && (has_followers || !needs_peers)
                 && audit.faults.as_ref().is_none_or(|only| only.contains(action))
         });
@@ -217,7 +199,9 @@ impl<'a> Search<'a> {
         match self.workload {
             // A group takes some seconds to form, and to lose and gain its first members.
             Workload::Group => (3_000, 9_000),
-            _ => (1_500, 3_000),
+            // So does the first topic to be created, used and deleted.
+            Workload::Admin => (3_000, 7_000),
+            _ => (1_000, 3_000),
         }
     }
 
@@ -235,30 +219,48 @@ impl<'a> Search<'a> {
 
     fn feasible(&self, list: fn(Workload) -> Vec<Strike>) -> Vec<Strike> {
         let is_feasible = |strike: &Strike| {
-            self.possible.contains(&strike.action)
-                && !(self.audit.by_clock && strike.event.is_some())
+            let is_paired = strike.state.cause().is_some();
+            strike.actions().all(|action| self.possible.contains(&action))
+                && (self.has_followers || !is_paired)
+                && !(self.audit.by_clock && (is_paired || strike.event.is_some()))
         };
         list(self.workload).into_iter().filter(is_feasible).collect()
     }
 
     /// How long a first run would like to take.
     fn first_run_ms(&self) -> u64 {
-        let lists = [requests::late, opening, requests::quick];
-        self.lead_and_least().0
-            + lists.into_iter().map(|list| self.cost(&self.feasible(list))).sum::<u64>()
+        let failovers = self.feasible(failovers::of).into_iter().take(CLAIMED);
+        let requests =
+            [requests::late, requests::quick].into_iter().flat_map(|list| self.feasible(list));
+        self.lead_and_least().0 + self.cost(&Vec::from_iter(failovers.chain(requests)))
     }
 
-    /// The strikes that a run is for: at least one, and as many more as fit into `room` milliseconds.
+    fn times_seen(&self, strike: Strike) -> usize {
+        self.seen.iter().filter(|seen| **seen == (self.workload, strike)).count()
+    }
+
+    /// The strikes that a run is for: at least one, in a first run up to a kill, and as many more as fit into `room` milliseconds.
     fn main_strikes(&mut self, is_first: bool, room: u64) -> Vec<Strike> {
-        let (mut all, mut plain) = (self.feasible(requests::late), self.feasible(opening));
+        let (mut all, mut listed) = (self.feasible(requests::late), self.feasible(failovers::of));
         if !is_first {
             all = all.choose(&mut self.rng).copied().into_iter().collect();
-            plain.clear();
         }
-        for at in 0..if plain.is_empty() { STRIKES } else { plain.len() } {
-            let Some(strike) = plain.get(at).copied().or_else(|| self.novel()) else { break };
-            if at > 0 && self.cost(&all) + self.cost(&[strike]) > room {
+        if self.possible.contains(&FaultKind::Kill.into()) && !listed.iter().any(|one| one.kills())
+        {
+            listed.insert(0, Strike::plain(FaultKind::Kill, Target::Leader));
+        }
+        listed.sort_by_key(|one| self.times_seen(*one));
+        let sure = listed.iter().position(|one| one.kills() && is_first).unwrap_or(0);
+        let most = if is_first && !listed.is_empty() { listed.len() } else { STRIKES };
+        let unseen = listed.iter().filter(|one| self.times_seen(**one) == 0).count();
+        listed.truncate(unseen.max(STRIKES.div_ceil(2)));
+        for at in 0..most {
+            let Some(strike) = listed.get(at).copied().or_else(|| self.novel()) else { break };
+            if at > sure && self.cost(&all) + self.cost(&[strike]) > room {
                 break;
+            }
+            if strike.state == State::FollowersOut {
+                self.possible.retain(|action| !is_of_network(*action));
             }
             all.push(strike);
             self.seen.push((self.workload, strike));
@@ -273,6 +275,8 @@ impl<'a> Search<'a> {
         all.sort_by_cached_key(|new| {
             (
                 self.seen.iter().filter(|(_, old)| old.is_like(*new)).count(),
+                // Rebalances are seconds apart.
+                new.event == Some(Trigger::Rebalance) || matches!(new.api, Some(Api::JoinGroup | Api::SyncGroup)),
                 new.action != FaultKind::DropResponse,
             )
         });
@@ -293,7 +297,7 @@ impl<'a> Search<'a> {
         let (quick, last) = (self.quick_strikes(), self.feasible(requests::last));
         let share = self.cost(&quick) / if is_first { 1 } else { 4 };
         let main = self.main_strikes(is_first, room.max(least).saturating_sub(lead + share / 2));
-        let needed = lead + self.cost(&main) + if last.is_empty() { 0 } else { ENDING_MS };
+        let needed = lead + self.cost(&main) + if last.is_empty() { 0 } else { ENDING_MS / 2 };
         let planned_ms = (needed + share).min(room).max(needed + share / 4).max(least);
 
         let (mut schedule, mut strikes) = (Vec::<PlannedFault>::new(), Vec::new());
@@ -319,6 +323,8 @@ impl<'a> Search<'a> {
             );
         }
         schedule.extend(upgrade.map(|_| PlannedFault::upgrade(0, lead, planned_ms)));
+        // Brokers that are controllers too lose their quorum before only one is in sync.
+        plan.cluster.separate_controller |= main.iter().any(|one| one.state == State::FollowersOut);
         plan.worker.time_limit_ms = planned_ms;
         plan.worker.fault_settings.recover_ms.get_or_insert(2 * (self.pace.fault + self.pace.rest));
         plan.follow(

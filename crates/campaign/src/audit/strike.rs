@@ -19,9 +19,13 @@ const SLACK_MS: u64 = 250;
 pub(super) enum State {
     Healthy,
     LeaderDown,
+    /// The leader dies with an acknowledgement on its way, and starts again at once.
+    LeaderRestarting,
     FollowerDown,
     CoordinatorDown,
     FollowersPaused,
+    /// They are paused until only the leader is in sync.
+    FollowersOut,
     Reassigning,
     /// Clients do their last operations.
     Ending,
@@ -35,7 +39,10 @@ impl State {
             State::LeaderDown => (FaultKind::Kill.into(), Target::Leader),
             State::FollowerDown => (FaultKind::Kill.into(), Target::Follower),
             State::CoordinatorDown => (FaultKind::Kill.into(), Target::Coordinator),
-            State::FollowersPaused => (FaultKind::Pause.into(), Target::Followers),
+            State::LeaderRestarting => (FaultKind::Kill.into(), Target::Involved),
+            State::FollowersPaused | State::FollowersOut => {
+                (FaultKind::Pause.into(), Target::Followers)
+            }
             State::Reassigning => (Maintenance::Reassign.into(), Target::Follower),
         })
     }
@@ -50,7 +57,8 @@ impl State {
                 matches!(event, Some(IsrShrink | Recovery | IsrGrow | Ack | LostAck))
             }
             State::CoordinatorDown => matches!(event, None | Some(Recovery | Rebalance)),
-            State::FollowersPaused | State::Ending => event.is_none(),
+            State::LeaderRestarting => event == Some(Election),
+            State::FollowersPaused | State::FollowersOut | State::Ending => event.is_none(),
             State::Reassigning => matches!(event, None | Some(IsrGrow)),
         }
     }
@@ -92,6 +100,15 @@ impl Strike {
         }
     }
 
+    /// What the nemesis does for it.
+    pub(super) fn actions(self) -> impl Iterator<Item = Action> {
+        self.state.cause().map(|(action, _)| action).into_iter().chain([self.action])
+    }
+
+    pub(super) fn kills(self) -> bool {
+        self.actions().any(|action| action == FaultKind::Kill)
+    }
+
     /// Whether state, event and fault are the same, whichever nodes are hit.
     pub(super) fn is_like(self, other: Strike) -> bool {
         self == Strike { target: self.target, ..other }
@@ -101,6 +118,7 @@ impl Strike {
         match self.action {
             Action::Fault(FaultKind::LateRequest) => LATE_MS,
             _ if self.brief => pace.fault / 20,
+            _ if self.target == Target::Followers => pace.fault / 4,
             _ => pace.fault,
         }
     }
@@ -110,6 +128,8 @@ impl Strike {
             State::Healthy | State::Ending => 0,
             // Followers that are paused any longer leave the in-sync replicas, and no acknowledgement depends on them.
             State::FollowersPaused => pace.fault / 4,
+            State::FollowersOut => pace.fault * 3 / 2,
+            State::LeaderRestarting => pace.fault / 20,
             _ => pace.fault,
         }
     }
@@ -122,6 +142,7 @@ impl Strike {
             (_, Some(Trigger::Recovery | Trigger::IsrGrow)) => {
                 (lasts * 9 / 10, lasts + pace.rest / 2)
             }
+            (State::FollowersOut, _) => (lasts * 9 / 10, lasts * 9 / 10),
             (State::Reassigning, _) => (lasts / 50, lasts / 50),
             _ => (lasts * 2 / 3, lasts * 2 / 3),
         }
@@ -129,7 +150,8 @@ impl Strike {
 
     /// About how long it takes until the cluster has recovered.
     pub(super) fn cost(self, pace: Pace) -> u64 {
-        let restarts = self.action == FaultKind::Kill || self.state.cause().is_some();
+        let restarts =
+            self.kills() || self.action == FaultKind::LoseTail || self.state.cause().is_some();
         let rest = match (restarts, self.brief) {
             (true, _) => pace.rest,
             (false, true) => 0,
@@ -157,8 +179,8 @@ impl Strike {
             pick,
             with: BTreeMap::new(),
         };
-        let first =
-            self.state.cause().map(|cause| fault(cause, at_ms, None, self.state_lasts(pace)));
+        let on = (self.state == State::LeaderRestarting).then_some(Trigger::LostAck);
+        let first = self.state.cause().map(|cause| fault(cause, at_ms, on, self.state_lasts(pace)));
         let mut second = fault(
             (self.action, self.target),
             at_ms + self.timing(pace).0,
@@ -168,6 +190,10 @@ impl Strike {
         second.with.extend(self.api.map(|api| ("api".into(), serde_json::json!(api))));
         if self.action == FaultKind::LateRequest {
             second.with.insert("frames".into(), LATE_REQUESTS.into());
+        }
+        // While the others are in sync, a broker may as well lose all that it has.
+        if self.action == FaultKind::LoseTail && self.state == State::Healthy {
+            second.with.insert("tail-percent".into(), 100.into());
         }
         first.into_iter().chain([second]).collect()
     }

@@ -24,6 +24,7 @@ fn survey() -> Survey {
         FaultType::LateRequest,
         FaultType::ForgeResponse,
         FaultType::BitFlip,
+        FaultType::LoseTail,
     ];
     Survey {
         version: "1".into(),
@@ -49,6 +50,7 @@ fn played(
         let mut outcome = Outcome {
             took_ms: round.planned_ms + 3_000,
             operations: 1,
+            removed: 1,
             faults,
             struck: round.strikes.iter().map(|(_, strike)| *strike).collect(),
             ..Outcome::default()
@@ -94,12 +96,9 @@ fn an_audit_spends_its_time_on_all_workloads_and_on_strikes_that_differ() {
         );
         for plan in &plans {
             assert_eq!(plan.validate(), Ok(()), "seed {seed}");
-            assert!(
-                plan.worker
-                    .nemesis
-                    .iter()
-                    .all(|f| *f != FaultType::ForgeResponse && *f != FaultType::BitFlip)
-            );
+            assert!(plan.worker.nemesis.iter().all(|f| *f != FaultType::ForgeResponse
+                && *f != FaultType::BitFlip
+                && *f != FaultType::LoseTail));
         }
         let later: Vec<Strike> = audit.rounds[8..]
             .iter()
@@ -206,6 +205,7 @@ fn what_an_audit_decides_or_avoids_is_refused() {
         ("schedule = ['kill at 1s for 1s']", "schedule"),
         ("time_limit = '1m'", "[audit]"),
         ("nemesis = ['power-loss']", "destroys data"),
+        ("nemesis = ['bit-flip']", "damages disks"),
         ("nodes = 0", "nodes"),
     ] {
         let why = begun(settings, 1).unwrap_err();
@@ -278,4 +278,107 @@ fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
     assert_eq!((known.verdict, known.verdict_without_published), (Invalid, Valid));
     assert_eq!(standing(&known, Promise::ExactlyOnce), Standing::NotTested);
     assert_eq!(card(true).verdict_without_published, Invalid);
+}
+
+fn finding(cause: &str) -> Breach {
+    let breach = serde_json::json!({"run": "a/1", "anomaly": "G1a", "title": "", "cases": 1, "signature": cause, "found_after_ms": 7000});
+    serde_json::from_value(breach).unwrap()
+}
+
+#[test]
+fn only_a_cluster_that_promises_to_survive_it_loses_data_and_then_durability_needs_that() {
+    let with_network = Survey {
+        possible: [survey().possible, vec![FaultType::Partition.into()]].concat(),
+        ..survey()
+    };
+    let loses = |plan: &RunPlan| plan.worker.nemesis.contains(&FaultType::LoseTail.into());
+    let (audit, plans) = played("cluster = 'kafka'", 1, &with_network, |_, _| ());
+    assert!(loses(&plans[0]) && plans[0].cluster.separate_controller);
+    assert!(plans.iter().all(|plan| plan.validate().is_ok()));
+    assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::Kept);
+    let (audit, _) = played("cluster = 'kafka'\nnemesis = ['kill']", 1, &survey(), |_, _| ());
+    assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::NotTested);
+    for weak in ["acks = '1'", "min_insync_replicas = 1", "nodes = 1"] {
+        let (_, plans) = played(&format!("cluster = 'kafka'\n{weak}"), 1, &survey(), |_, _| ());
+        assert!(!plans.iter().any(loses), "{weak}");
+    }
+}
+
+#[test]
+fn compaction_is_not_kept_by_a_log_that_was_never_cleaned() {
+    let card = scorecard(played("", 1, &survey(), |_, outcome| outcome.removed = 0).0);
+    assert_eq!(standing(&card, Promise::Compaction), Standing::NotTested);
+}
+
+#[test]
+fn an_inconclusive_first_run_is_repeated_first_and_once() {
+    let (_, plans) = played("", 1, &survey(), |workload, outcome| {
+        outcome.inconclusive = (workload == Workload::Admin).then(|| "too few deletions".into());
+    });
+    assert_eq!([8, 9].map(|at| plans[at].worker.workload), [Workload::Admin, Workload::Queue]);
+}
+
+#[test]
+fn settings_vary_by_the_seed_unless_the_user_gives_some() {
+    let codecs = |settings| {
+        let plans = (0..10).flat_map(|seed| played(settings, seed * 100, &survey(), |_, _| ()).1);
+        let admitted = plans.inspect(|plan| assert!(plan.accesses().is_empty()));
+        BTreeSet::from_iter(
+            admitted.map(|plan| plan.worker.client.properties.get("compression.codec").cloned()),
+        )
+    };
+    assert_eq!(codecs("").len(), 5);
+    assert_eq!(codecs("properties = { 'compression.type' = 'lz4' }").len(), 1);
+}
+
+#[test]
+fn each_cause_is_listed_once_and_counted_for_its_release() {
+    let causes = ["late-offset-commit", "replica-missed-marker"];
+    let card = scorecard(
+        played("", 1, &survey(), |_, outcome| outcome.findings = causes.map(finding).into()).0,
+    );
+    assert_eq!(card.findings, causes.map(finding));
+    let mut real =
+        real::Real::of(&[causes[0].into(), "largest-timestamp-misplaced".into()]).unwrap();
+    assert_eq!(
+        Vec::from_iter(real.releases().into_iter().map(|(version, until)| (version, until.len()))),
+        [("3.6.0", 2), ("4.4.0", 0)]
+    );
+    real.count("3.6.0", &card);
+    assert_eq!([0, 1].map(|at| real.0[at].affected.found_after_ms.clone()), [vec![7000], vec![]]);
+    assert!(!real.accuses_a_fix() && real.to_string().contains("0 of 1 on 3.6.0"), "{real}");
+    real.count("4.4.0", &card);
+    assert!(real.accuses_a_fix());
+}
+
+#[test]
+fn the_manual_says_what_each_workload_exercises() {
+    const HEAD: &str = "| workload | requests that are hit | settings that vary | promises that only some workloads check |\n|---|---|---|---|\n";
+    let rows = search::ORDER.map(|workload| {
+        let api = |api: &requests::Api| {
+            format!("{api:?}{}", if api.takes(FaultType::LateRequest) { "" } else { "¹" })
+        };
+        let choice = |one: &variety::Choice| {
+            format!("`{}`{}", one.name, if one.is_of_topic { "²" } else { "" })
+        };
+        let own = Promise::ALL
+            .into_iter()
+            .filter(|one| one.is_tried_by(workload) && !one.is_tried_by(Workload::Queue));
+        format!(
+            "| `{}` | {} | {} | {} |\n",
+            workload.as_str(),
+            Vec::from_iter(requests::Api::of(workload).iter().map(api)).join(", "),
+            Vec::from_iter(variety::choices(workload).iter().map(choice)).join(", "),
+            Vec::from_iter(own.map(Promise::name)).join(", ")
+        )
+    });
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/audit.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let (before, rest) = page.split_once(HEAD).unwrap();
+    let renewed =
+        format!("{before}{HEAD}{}\n{}", rows.concat(), rest.split_once("\n\n").unwrap().1);
+    if renewed != page {
+        std::fs::write(path, renewed).unwrap();
+        panic!("the table in audit.md was stale, and is renewed");
+    }
 }

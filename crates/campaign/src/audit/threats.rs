@@ -1,7 +1,10 @@
 //! The faults that could break each promise. It is kept only if it held under all of them.
 
+use super::Audit;
+use super::failovers::tolerates_power_loss;
 use super::outcome::Outcome;
 use super::requests::Api;
+use super::strike::State;
 use perjury_run::Promise;
 use perjury_worker::plan::FaultKind;
 
@@ -12,14 +15,21 @@ pub(super) enum Threat {
     Outage,
     LostAnswer(Api),
     Late(Api),
+    /// The only replica that is still in sync loses what it had not flushed.
+    PowerLoss,
+    /// The log cleaner removes records.
+    Cleaning,
 }
 
 impl Threat {
-    pub(super) fn to(promise: Promise) -> &'static [Threat] {
-        use Threat::{Crash, Late, LostAnswer, Outage};
+    pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
+        use Threat::{Cleaning, Crash, Late, LostAnswer, Outage, PowerLoss};
         match promise {
+            Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
+                &[Crash, PowerLoss]
+            }
+            Promise::Compaction => &[Crash, Cleaning],
             Promise::Durability
-            | Promise::Compaction
             | Promise::Offsets
             | Promise::Deletion
             | Promise::RecoveryTime
@@ -48,6 +58,8 @@ impl Threat {
                 Threat::Crash.came_in(outcome)
                     || long.any(|one| one.action.injection().is_some_and(FaultKind::takes_down))
             }
+            Threat::PowerLoss => outcome.struck.iter().any(|one| one.state == State::FollowersOut),
+            Threat::Cleaning => outcome.removed > 0,
             Threat::LostAnswer(api) => hit(FaultKind::DropResponse, api),
             Threat::Late(api) => hit(FaultKind::LateRequest, api),
         }
@@ -59,6 +71,8 @@ impl std::fmt::Display for Threat {
         match self {
             Threat::Crash => f.write_str("a killed broker"),
             Threat::Outage => f.write_str("a broker outage"),
+            Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),
+            Threat::Cleaning => f.write_str("log cleaning"),
             Threat::LostAnswer(api) => write!(f, "a lost {api:?} response"),
             Threat::Late(api) => write!(f, "a late {api:?}"),
         }

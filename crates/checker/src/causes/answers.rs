@@ -27,6 +27,31 @@ pub(super) fn lookup(ctx: &Context<'_>, example: &Example) -> Option<usize> {
     rows.rfind(|row| ctx.history.op(*row) == Op::OffsetsForTimes)
 }
 
+/// Proves that a leader knew the largest timestamp, and named a later record of the same send for it.
+pub(super) fn of_largest(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    let (name, ts, told) =
+        (example.key.clone()?, details::largest(example)?, details::told(example)?);
+    let (key, row) = (ctx.key_named(&name)?, lookup(ctx, example)?);
+    let table = ctx.index.key(key);
+    let writer = |offset: i64| table.writer(table.slot_at_offset(offset)?);
+    let (sent, mut right) = (writer(told)?, None);
+    ctx.for_each_meta(|id, offset, _, meta| {
+        if id == key && meta.ts == Some(ts) {
+            right = right.or(offset.filter(|at| *at < told && writer(*at) == Some(sent)));
+        }
+    });
+    let (right, node) = (right?, ctx.around.nodes.of(&name)?.term_at(ctx.history.time(row)?)?.node);
+    let why = format!(
+        "The largest timestamp of {name} was at offset {right}. Broker {node} returned it with offset {told}, which is a later record of the same send."
+    );
+    let mut chain = chain::of_case(ctx, example);
+    chain.retain(|link| link.op != Some(row as u64));
+    let done =
+        format!("asked for the record with the largest timestamp, and was told offset {told}");
+    chain.push(did(ctx, Step::Read, row, Some(node), done));
+    Some(Proof::new(cause::LARGEST_TIMESTAMP_MISPLACED, why, name, chain))
+}
+
 /// Proves that a lookup by time skipped the example's record.
 pub(super) fn by_time(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, offset) = (example.key.clone()?, example.offset?);

@@ -1,7 +1,11 @@
-//! Why a compacted topic returned an older value of a key, and not its last one.
+//! Why a compacted topic returned an older value of a key, or an aborted one.
 
 use super::{Proof, chain};
 use crate::facts::Context;
+use crate::facts::removals::is_aborted;
+use crate::cold::Order;
+use std::ops::Range;
+use crate::finding::Link;
 use crate::names::cause;
 use crate::report::Example;
 use crate::{details, words};
@@ -17,33 +21,66 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     })
 }
 
-/// The replica that returned the value was out of sync from before the tombstone until the others were free to remove that.
 fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<Proof> {
-    let time = |op: &u64| ctx.history.time(usize::try_from(*op).ok()?);
-    let mut times = Vec::from_iter(example.ops.iter().filter_map(time));
-    times.sort_unstable();
-    let [_, deleted, read] = times[..] else { return None };
-    let replicas = ctx.around.nodes.of(key).filter(|_| details::is_tombstone(example))?;
+    let [_, deleted, read] = rows(example)[..] else { return None };
+    let (away, chain) = absence(ctx, example, deleted..read).filter(|_| details::is_tombstone(example))?;
+    let why = format!(
+        "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received that, and returned \
+         the deleted value once it led."
+    );
+    Some(Proof::new(cause::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
+}
+
+/// Proves why an aborted record was read, or superseded the committed one that a poll skipped.
+pub(super) fn missed_marker(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    let key = example.key.clone().filter(|key| {
+        ctx.promises.config.compacted == Some(true) && ctx.promises.is_compacted(key)
+    })?;
+    let [written, read] = rows(example)[..] else { return None };
+    let id = ctx.key_named(&key)?;
+    let mut registers = ctx.removals().registers.iter().filter(|((of, _), _)| *of == id);
+    let (_, register) = registers.find(|(_, one)| one.sends.iter().any(|send| send.row == written))?;
+    let aborted = register.sends.iter().find(|send| send.row >= written && is_aborted(ctx, send.row))?;
+    let (away, chain) = absence(ctx, example, aborted.row..read)?;
+    let why = format!(
+        "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received that, so \
+         there the producer's next commit applied to the aborted record too."
+    );
+    Some(Proof::new(cause::REPLICA_MISSED_MARKER, why, key, chain))
+}
+
+fn rows(example: &Example) -> Vec<usize> {
+    let mut all = Vec::from_iter(example.ops.iter().filter_map(|op| usize::try_from(*op).ok()));
+    all.order_by_key(|row| *row);
+    all
+}
+
+/// `rows` reach from a write to a read. Proves that the replica which served the read was away from the write until the others were
+/// free to remove what it wrote, and says so.
+fn absence(ctx: &Context<'_>, example: &Example, rows: Range<usize>) -> Option<(String, Vec<Link>)> {
+    /// How much later than the answer to EndTxn its markers may be replicated, in nanoseconds.
+    const MARKER_NS: i64 = 500_000_000;
+    let (written, read) = (ctx.history.time(rows.start)?, ctx.history.time(rows.end)?);
+    let key = example.key.as_deref()?;
+    let replicas = ctx.around.nodes.of(key)?;
     let term = replicas.term_at(read)?;
-    let node = term.node;
-    let mut settings = ctx
-        .around
-        .described
-        .iter()
-        .rev()
-        .filter(|one| one.topic.as_deref() == key.rsplit_once('-').map(|(topic, _)| topic));
+    let (node, topic) = (term.node, key.rsplit_once('-').map(|(topic, _)| topic));
+    let mut settings =
+        ctx.around.described.iter().rev().filter(|one| one.topic.as_deref() == topic);
     let kept_ms: i64 =
         settings.find_map(|one| one.values.get("delete.retention.ms"))?.value.parse().ok()?;
     let kept = kept_ms.saturating_mul(1_000_000);
-    let removable = deleted.saturating_add(kept);
+    let removable = written.saturating_add(kept);
     let was_in_sync = replicas.was_in_sync(node, replicas.term_at(removable)?.node, removable)?;
-    let fault = chain::fault_of(ctx, node, deleted).filter(|_| !was_in_sync)?;
+    let fault = chain::fault_of(ctx, node, written.saturating_add(MARKER_NS))
+        .filter(|_| !was_in_sync && removable < read)?;
     let mut chain = chain::of_example(ctx, example);
     chain.extend([fault, chain::elected(ctx, term, "")]);
-    let why = format!(
-        "Broker {node} was away for longer than delete.retention.ms ({}). Meanwhile a key of {key} was deleted, and compaction removed its \
-         tombstone. The broker never received that, and returned the deleted value once it led.",
-        words::duration(kept)
-    );
-    Some(Proof::new(cause::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
+    Some((
+        format!(
+            "Broker {node} was away for longer than delete.retention.ms ({}).",
+            words::duration(kept)
+        ),
+        chain,
+    ))
 }

@@ -36,7 +36,7 @@ fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
         Some(cause::OPEN_TRANSACTION_SERVED) => {
             &[names::EARLY_READ, names::PRECOMMITTED_READ, names::G1A]
         }
-        Some(cause::ABORTED_RECORDS_SERVED) => &[names::G1A],
+        Some(cause::ABORTED_RECORDS_SERVED | cause::REPLICA_MISSED_MARKER) => &[names::G1A],
         Some(cause::ABORTED_POSITION_KEPT) => {
             &[names::EXACTLY_ONCE_VIOLATION, names::PHANTOM_COMMIT]
         }
@@ -106,6 +106,7 @@ fn leads_to(cause: Cause, name: &str) -> bool {
         // A log that lost its end is shorter than it was, and its offsets are given out again.
         cause::ACKNOWLEDGED_EARLY
         | cause::LEADER_CUT_ITS_LOG
+        | cause::LAST_REPLICA_LOST_TAIL
         | cause::NOT_ON_DISK
         | cause::UNCLEAN_ELECTION => {
             matches!(

@@ -150,7 +150,6 @@ fn replaced(
 ) -> Option<Why> {
     let (offset, name) = (record.offset, &record.name);
     let (old, new) = (term.node, next.node);
-    let promised = if record.acknowledged { "acknowledged" } else { "shown to consumers" };
     let mut links = chain::faults(ctx, record.time, next.time);
     // The acknowledgement or read may have been in flight when the fault hit, or may have come from a leader that was cut off.
     links.extend(chain::fault_of(ctx, old, next.time));
@@ -175,11 +174,17 @@ fn replaced(
     };
     let (cause, why, remark) = if let Some(how) = forgot {
         links.extend(cut(ctx, name, how));
-        let why = format!(
-            "Offset {offset} of {name} was {promised} before it was safely on disk: broker {} came back without it.",
-            how.node
-        );
-        (cause::NOT_ON_DISK, why, "")
+        match intact_follower(ctx, replicas, record, next).filter(|_| new == old) {
+            Some(other) => {
+                links.extend(chain::out_of_sync(ctx, (name, replicas), other, old, next.time));
+                let why = format!(
+                    "Broker {old} was the last in-sync replica of {name} when it lost data. It led again without offset {offset}, and broker \
+                     {other}, which had that record, truncated it away."
+                );
+                (cause::LAST_REPLICA_LOST_TAIL, why, ", without the record")
+            }
+            None => (cause::NOT_ON_DISK, not_on_disk(record, how.node), ""),
+        }
     } else if let Lack::Cut(how) = lack {
         links.extend(cut(ctx, name, how));
         let why = format!(
@@ -207,6 +212,31 @@ fn replaced(
     links.push(Link { label, ..elected(ctx, next, remark) });
     links.extend(last_copies(ctx, replicas, record));
     Some((cause, why, links))
+}
+
+fn not_on_disk(Record { offset, name, acknowledged, .. }: &Record, node: i32) -> String {
+    let promised = if *acknowledged { "acknowledged" } else { "shown to consumers" };
+    format!(
+        "Offset {offset} of {name} was {promised} before it was safely on disk: broker {node} came back without it."
+    )
+}
+
+/// A replica that had the record and lost no data, but was out of sync by the term `next`, and truncated its log to follow.
+fn intact_follower(
+    ctx: &Context<'_>,
+    replicas: &Replicas,
+    record: &Record,
+    next: &Term,
+) -> Option<i32> {
+    let was_in_sync = |node, time| replicas.was_in_sync(node, next.node, time);
+    let is_such = |one: &&Happened| {
+        one.time > record.time
+            && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= record.offset)
+            && was_in_sync(one.node, record.time) == Some(true)
+            && was_in_sync(one.node, next.time) == Some(false)
+            && !lost_data(ctx, one.node, record.time, one.time)
+    };
+    replicas.steps.iter().find(is_such).map(|one| one.node)
 }
 
 /// Whether the log that was truncated had reached beyond this offset.

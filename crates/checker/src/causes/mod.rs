@@ -218,7 +218,13 @@ fn proofs(ctx: &Context<'_>, report: &Report) -> BTreeMap<String, Vec<Proof>> {
         Some(ctx.history.shard_of(ctx.key_named(example.key.as_deref()?), example.offset))
     };
     let shards = Vec::from_iter(cases.iter().flat_map(|(_, examples)| examples).filter_map(shard));
-    let violations = report.violations().map(|(name, _)| name.to_owned()).collect();
+    // What hangs only in a coordinator's log says nothing about the markers of other partitions.
+    let is_in_partitions = |(name, one): &(&str, &Anomaly)| {
+        *name != names::HANGING_TRANSACTION
+            || one.examples.iter().any(|case| details::group(case).is_none())
+    };
+    let violations =
+        report.violations().filter(is_in_partitions).map(|(name, _)| name.to_owned()).collect();
     for (name, proof) in
         ctx.ask(shards, &PROOFS, (cases, violations, chain::described(ctx))).flatten()
     {
@@ -403,11 +409,13 @@ fn mechanism(
             writes::reordered(ctx, example)
         }
         names::CORRUPT_RECORD => writes::changed(ctx, example),
-        names::WRONG_OFFSET_FOR_TIME => answers::by_time(ctx, example),
+        names::WRONG_OFFSET_FOR_TIME => {
+            answers::of_largest(ctx, example).or_else(|| answers::by_time(ctx, example))
+        }
         names::DELETED_RECORD_READ if broken(name) => answers::not_deleted(ctx, example),
         names::STARVED_PARTITION => answers::nothing(ctx, example),
         names::DUPLICATE => copies::prove(ctx, seen, example),
-        names::OFFSET_REGRESSION | names::STALE_READ => leaders::prove(ctx, example),
+        names::OFFSET_REGRESSION | names::STALE_READ => compaction::missed_marker(ctx, example).or_else(|| leaders::prove(ctx, example)),
         names::HANGING_TRANSACTION if crate::details::group(example).is_some() => {
             transactions::late_offsets(ctx, example)
         }
@@ -419,7 +427,8 @@ fn mechanism(
         | names::ZOMBIE_WRITE
             if broken(name) =>
         {
-            transactions::prove(ctx, violations, name, example)
+            let missed = (name == names::G1A).then(|| compaction::missed_marker(ctx, example));
+            missed.flatten().or_else(|| transactions::prove(ctx, violations, name, example))
         }
         names::EXACTLY_ONCE_VIOLATION => transactions::offsets_kept(ctx, example, example.offset?),
         names::PHANTOM_COMMIT => transactions::offsets_kept(ctx, example, example.offset? - 1)

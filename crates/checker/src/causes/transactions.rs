@@ -13,9 +13,9 @@ use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names;
 use crate::names::cause;
-use crate::observations::{Committed, Fault, Op, asked_offsets, says_transaction_ended};
+use crate::observations::{Committed, Fault, Init, Op, asked_offsets, says_transaction_ended};
 use crate::report::Example;
-use perjury_history::Kind;
+use perjury_history::{Kind, Process};
 
 /// Proves why the example shows more or less of a transaction than was committed.
 pub(super) fn prove(
@@ -87,15 +87,34 @@ pub(super) fn prove(
 
 /// The delivery of a delayed EndTxn while a transaction of the example was open.
 fn late_end(ctx: &Context<'_>, example: &Example) -> Option<Link> {
-    let rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
-    let transactions = rows.filter(|row| ctx.history.op(*row) == Op::Txn);
-    let mut late = ctx.around.faults.iter().filter(|fault| fault.delayed(ctx.history, "EndTxn"));
-    let fault = late.find(|fault| {
-        transactions
-            .clone()
-            .any(|row| fault.released_in < Some(row) && fault.healed_in > ctx.invoked(row))
-    })?;
-    delivery(ctx, fault, "EndTxn")
+    let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    delivery(ctx, rows.find_map(|row| late_end_of(ctx, row))?, "EndTxn")
+}
+
+fn late_end_of<'c>(ctx: &'c Context<'_>, row: usize) -> Option<&'c Fault> {
+    let invoked = ctx.invoked(row).filter(|_| ctx.history.op(row) == Op::Txn)?;
+    let late = ctx.around.faults.iter().filter(|fault| fault.healed_in > Some(invoked) && fault.delayed(ctx.history, "EndTxn"));
+    let first = late.min_by_key(|fault| fault.released_in)?;
+    (first.released_in < Some(open_until(ctx, row))).then_some(first)
+}
+
+/// All who took the transactional id of the operation in this row.
+fn inits<'c>(ctx: &'c Context<'_>, row: usize) -> &'c [Init] {
+    let id = ctx.history.settings(row).transactional_id;
+    id.and_then(|id| ctx.observed().inits.get(id)).map_or(&[], Vec::as_slice)
+}
+
+/// The row until which a transaction may have been open. If its producer gave up on it, that is when the next one took over.
+fn open_until(ctx: &Context<'_>, row: usize) -> usize {
+    let Some(next) =
+        inits(ctx, row).iter().find(|init| init.invoked > row).filter(|_| !ctx.is_ok(row))
+    else {
+        return row;
+    };
+    let goes_on = |later| {
+        ctx.history.op(later) == Op::Txn && ctx.history.process(later) == ctx.history.process(row)
+    };
+    if (row + 1..next.invoked).any(goes_on) { row } else { next.row }
 }
 
 fn delivery(ctx: &Context<'_>, fault: &Fault, api: &str) -> Option<Link> {
@@ -172,7 +191,9 @@ fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
         None => ctx.index.key(key).was_polled(slot),
     };
     let (mut served, mut hidden) = (0u64, 0u64);
-    for row in ctx.index.data_completions().filter(|row| ctx.history.kind(*row) == Kind::Fail) {
+    // A late request may have committed the others.
+    let is_aborted = |row: &usize| ctx.history.kind(*row) == Kind::Fail && late_end_of(ctx, *row).is_none();
+    for row in ctx.index.data_completions().filter(is_aborted) {
         ctx.index.for_each_write(row, |to, slot, offset| {
             if to == key && is_served(slot) {
                 served += 1;
@@ -211,8 +232,19 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
     Some(Proof::new(cause::ABORTED_POSITION_KEPT, why, key, chain))
 }
 
-/// The first operation that was refused since its transaction had ended.
+/// The first operation that was refused since its transaction had ended, although no other producer had its transactional id.
 fn refused(ctx: &Context<'_>) -> Option<usize> {
     let ended = |row: &usize| ctx.history.error(*row).is_some_and(says_transaction_ended);
-    ctx.index.data_completions().find(ended)
+    let is_shared = |row: usize| {
+        let others = inits(ctx, row)
+            .iter()
+            .filter(|init| init.invoked < row)
+            .map(|init| Some(Process::Client(init.process)));
+        let others = Vec::from_iter(others.filter(|other| *other != ctx.history.process(row)));
+        let since = ctx.invoked(row).unwrap_or(row);
+        ctx.index
+            .data_completions()
+            .any(|later| later > since && others.contains(&ctx.history.process(later)))
+    };
+    ctx.index.data_completions().find(ended).filter(|row| !is_shared(*row))
 }

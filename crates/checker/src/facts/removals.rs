@@ -200,7 +200,7 @@ impl Removals {
 }
 
 /// Whether the operation that ends in this row is a transaction that certainly did not commit.
-pub(super) fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
+pub(crate) fn is_aborted(ctx: &Context<'_>, row: usize) -> bool {
     let is_open = |error: &OpError| ctx.promises.leaves_open(error) || error.leaves_commit_open();
     ctx.history.kind(row) == Kind::Fail
         && ctx.promises.atomic(ctx.history.f(row))

@@ -149,6 +149,8 @@ pub(crate) struct TimeLookup<'h> {
     pub(crate) key: &'h str,
     /// The time, in milliseconds.
     pub(crate) asked: i64,
+    /// Whether it asked for the record with the largest timestamp instead (KIP-734). The time is then the one in the answer.
+    pub(crate) is_for_largest: bool,
     /// The offset of the record; nothing if there is none.
     pub(crate) offset: Option<i64>,
     /// Its timestamp, if that was reported.
@@ -161,6 +163,7 @@ pub(crate) struct TimeLookup<'h> {
 
 /// All of them that were answered, in order.
 pub(crate) fn time_lookups<'h>(history: &'h Recording<'_>) -> Vec<TimeLookup<'h>> {
+    const MAX_TIMESTAMP: i64 = -3;
     let mut all = Vec::new();
     let questions = history.rows_of_ops(|op| op == Op::OffsetsForTimes);
     // Figures below 0 are how the protocol asks for the ends of a log, and says that there is no record.
@@ -168,9 +171,19 @@ pub(crate) fn time_lookups<'h>(history: &'h Recording<'_>) -> Vec<TimeLookup<'h>
     for row in questions.filter(|row| history.kind(*row) == Kind::Ok) {
         let Some(invoked) = history.pair(row) else { continue };
         for (key, reply) in history.json(row).and_then(Value::as_object).into_iter().flatten() {
-            let asked = history.json(invoked).and_then(|asked| figure(&asked[key]));
+            let Some(asked) = history.json(invoked).map(|asked| &asked[key]) else { continue };
             let (offset, ts) = (figure(reply).or(figure(&reply["offset"])), figure(&reply["ts"]));
-            all.extend(asked.map(|asked| TimeLookup { key, asked, offset, ts, invoked, row }));
+            let is_for_largest = *asked == MAX_TIMESTAMP;
+            let asked = if is_for_largest { offset.and(ts) } else { figure(asked) };
+            all.extend(asked.map(|asked| TimeLookup {
+                key,
+                asked,
+                is_for_largest,
+                offset,
+                ts,
+                invoked,
+                row,
+            }));
         }
     }
     all

@@ -9,6 +9,8 @@
 //! - the record at the offset is older than the time, or its timestamp differs from the response;
 //! - no record was at the offset: it was deleted before, was sent only afterwards, or the log did not reach that far.
 //!
+//! A query for the largest timestamp is a case if the record at the offset has another one, or a visible record has a larger one.
+//!
 //! An empty response is not a sound case if a former leader may have sent it.
 
 use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
@@ -55,6 +57,7 @@ const TIMESTAMP: usize = 1;
 struct Answer {
     key: KeyId,
     asked: i64,
+    is_for_largest: bool,
     offset: Option<i64>,
     ts: Option<i64>,
     invoked: usize,
@@ -75,8 +78,8 @@ enum Evidence {
 }
 
 fn answers(ctx: &Context<'_>) -> Vec<Answer> {
-    let known = |TimeLookup { key, asked, offset, ts, invoked, row }| {
-        Some(Answer { key: ctx.key_named(key)?, asked, offset, ts, invoked, row })
+    let known = |TimeLookup { key, asked, is_for_largest, offset, ts, invoked, row }| {
+        Some(Answer { key: ctx.key_named(key)?, asked, is_for_largest, offset, ts, invoked, row })
     };
     time_lookups(ctx.history).into_iter().filter_map(known).collect()
 }
@@ -196,9 +199,17 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let records = by_name(known.map(|((key, offset), ts)| (key, [offset, ts], (offset, ts))));
     let mut tally = Tally::new(ctx, RULE);
     for answer in answers {
-        let wrong = passed(ctx, &records, &answer)
-            .or_else(|| Some((other(ctx, &times, &answer)?, None)))
-            .or_else(|| beyond(ctx, &answer));
+        let wrong = if answer.is_for_largest {
+            let none_later =
+                Answer { asked: answer.asked.saturating_add(1), offset: None, ..answer };
+            let named =
+                other(ctx, &times, &answer).filter(|why| matches!(why, Evidence::Record(..)));
+            named.map(|why| (why, None)).or_else(|| passed(ctx, &records, &none_later))
+        } else {
+            passed(ctx, &records, &answer)
+                .or_else(|| Some((other(ctx, &times, &answer)?, None)))
+                .or_else(|| beyond(ctx, &answer))
+        };
         if let Some((evidence, excuse)) = wrong {
             let at = ctx.at(answer.row, answer.key);
             tally.add(
@@ -228,7 +239,10 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
     let mut offset = answer.offset;
     let but = match evidence {
         Evidence::Record(at, ts) => {
-            if let Some(named) = answer.ts.filter(|named| offset == Some(at) && *named != ts) {
+            if let Some(named) = answer
+                .ts
+                .filter(|named| (offset == Some(at) || answer.is_for_largest) && *named != ts)
+            {
                 reply = format!("{reply} with the timestamp {named}");
             }
             offset = Some(at);
@@ -244,10 +258,13 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
         Evidence::End(end, None) => format!("nothing was ever written from offset {end} on"),
     };
     let (around, fault) = ctx.fault_around(answer.row);
+    let wanted = match answer.is_for_largest {
+        true => format!("record of {key} with the largest timestamp"),
+        false => format!("first record of {key} at or after timestamp {}", answer.asked),
+    };
     let text = format!(
-        "{} asked for the first record of {key} at or after timestamp {} and was told {reply}{around}; {but}.",
+        "{} asked for the {wanted} and was told {reply}{around}; {but}.",
         capital(&ctx.op(answer.row)),
-        answer.asked,
     );
     let mut rows: Vec<usize> =
         proof(ctx, answer, evidence).into_iter().chain([answer.row]).collect();
@@ -256,7 +273,10 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
         Some(slot) => ctx.example(answer.key, slot, offset, rows, text),
         None => ctx.note(Some(&key), offset, rows, text),
     };
-    example.more.insert("asked".into(), json!(answer.asked));
+    example.more.insert(
+        if answer.is_for_largest { "largest" } else { "asked" }.into(),
+        json!(answer.asked),
+    );
     example.more.insert("told".into(), json!(answer.offset));
     example.fault = fault;
     example

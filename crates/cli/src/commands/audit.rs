@@ -9,10 +9,10 @@ use clap::Arg;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use perjury_campaign::audit::{AuditPlan, DECIDED_BY_AUDIT, SCORECARD_SCHEMA, Scorecard, markdown};
-use perjury_campaign::{CampaignPlan, CampaignStore, Matrix, Seeds};
+use perjury_campaign::{Campaign, CampaignPlan, CampaignStore, Matrix, Seeds};
 use perjury_run::{Author, Clusters, Settings};
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ fn for_audit(arg: Arg) -> Arg {
         "fail_fast" => "Stop at the first violation",
         "workload" => "Use only this workload [default: all that the cluster supports]",
         "nemesis" => {
-            "Use only these faults, comma-separated [default: all that are possible and destroy no data]"
+            "Use only these faults, comma-separated [default: all that are possible and that the cluster promises to survive]"
         }
         "upgrade_to" => {
             "Upgrade Apache Kafka to this version in every run, one node after the other"
@@ -88,7 +88,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         Some(names) => {
             earlier(&CampaignStore::open(Arc::new(stores::there(&args.store)?))?, names)?
         }
-        None => vec![audit(args, quiet)?],
+        None => vec![
+            Scorecard::of(&execute(args.request(), quiet)?).context("the campaign is no audit")?,
+        ],
     };
     output::write_styled(&match (args.output, &cards[..]) {
         (Form::Text, _) => scorecard::text(&cards, &args.store),
@@ -113,14 +115,34 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     Ok(exit::of(cards.iter().map(verdict).max().unwrap_or_default()))
 }
 
+/// An audit that the user asks for.
+pub(super) struct Request<'a> {
+    pub(super) name: &'a str,
+    pub(super) seed: u64,
+    pub(super) settings: Settings,
+    pub(super) audit: AuditPlan,
+    pub(super) store: &'a Path,
+}
+
+impl Args {
+    fn request(&self) -> Request<'_> {
+        let mut settings = self.settings.clone();
+        let audit = AuditPlan {
+            time_limit: settings.time_limit.take(),
+            fail_fast: settings.fail_fast.take() == Some(true),
+            by_clock: self.by_clock,
+            until: Vec::new(),
+        };
+        let seed = self.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
+        Request { name: &self.name, seed, settings, audit, store: &self.store }
+    }
+}
+
 /// Executes an audit as a campaign.
-fn audit(args: &Args, quiet: bool) -> Result<Scorecard> {
-    let mut settings = args.settings.clone();
-    let (time_limit, fail_fast) =
-        (settings.time_limit.take(), settings.fail_fast.take() == Some(true));
-    let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
+pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<Campaign> {
+    let Request { name, seed, settings, audit, store } = request;
     let plan = CampaignPlan {
-        name: args.name.clone(),
+        name: name.to_owned(),
         summary: None,
         seeds: Seeds::List(vec![seed]),
         repeats: 1,
@@ -128,7 +150,7 @@ fn audit(args: &Args, quiet: bool) -> Result<Scorecard> {
         keep: None,
         run: settings,
         matrix: Matrix::default(),
-        audit: Some(AuditPlan { time_limit, fail_fast, by_clock: args.by_clock }),
+        audit: Some(audit),
         replay: None,
     };
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
@@ -142,7 +164,7 @@ fn audit(args: &Args, quiet: bool) -> Result<Scorecard> {
         .map_err(|e| usage(e.to_string()))?;
     // The user has typed them, so need not be asked.
     let agreed = runs.iter().flat_map(|run| run.plan.accesses()).collect();
-    let campaigns = CampaignStore::open(Arc::new(stores::made(&args.store)?))?;
+    let campaigns = CampaignStore::open(Arc::new(stores::made(store)?))?;
     if campaigns.has_executor() {
         // That process has not heard what the user typed here.
         runs.iter().try_for_each(|run| clusters.admit(&run.plan, &std::collections::BTreeSet::new())).map_err(|why| {
@@ -161,10 +183,10 @@ fn audit(args: &Args, quiet: bool) -> Result<Scorecard> {
         output::to_stderr(&format!(
             "To go on: perjury campaign resume {} --store {}",
             ended.id,
-            stores::typed(&args.store)
+            stores::typed(store)
         ));
     }
-    Scorecard::of(&ended).context("the campaign is no audit")
+    Ok(ended)
 }
 
 /// The plan as a file that would start the same audit, without secrets.

@@ -1,5 +1,6 @@
 //! `perjury calibrate`: how many known bugs the runs find, and how often they report a violation on a correct cluster.
 
+use super::real::Audits;
 use super::run::Stderr;
 use crate::exit::{self, usage};
 use crate::output;
@@ -8,6 +9,7 @@ use crate::stores;
 use anyhow::Result;
 use chrono::Utc;
 use perjury_campaign::audit::blind::Blind;
+use perjury_campaign::audit::real::Real;
 use perjury_campaign::calibrate::{
     Calibration, CalibrationError, CalibrationRunner, Calibrations, Design, summarise, text,
 };
@@ -35,15 +37,20 @@ pub(crate) struct Args {
     #[arg(long)]
     quick: bool,
     /// Give `perjury audit` clusters whose bugs it is not told about: one audit for each bug, and 20 of the correct cluster.
-    #[arg(long, conflicts_with_all = ["quick", "workloads", "resume", "show", "time_scale"])]
+    #[arg(long, group = "audits", conflicts_with_all = ["quick", "workloads", "resume", "show", "time_scale"])]
     blind: bool,
-    /// How long each audit of --blind takes at most [default: 5m].
-    #[arg(long, value_name = "DURATION", requires = "blind")]
+    /// Audit the releases of Apache Kafka that have published bugs, and one with the fixes; print how often and how soon each is found.
+    #[arg(long, group = "audits", conflicts_with_all = ["quick", "workloads", "resume", "show", "time_scale", "clean", "parallel", "keep", "by_clock"])]
+    real: bool,
+    /// How long each audit of --blind or --real takes at most [default: 5m].
+    #[arg(long, value_name = "DURATION", requires = "audits")]
     time_limit: Option<Span>,
     /// Let the audits of --blind inject their faults by the clock, for comparison.
     #[arg(long, requires = "blind")]
     by_clock: bool,
     /// Test only these bugs, comma-separated; none for the correct cluster alone. `perjury testbed bugs` lists them.
+    ///
+    /// With --real, a bug is named by its cause.
     #[arg(long, value_delimiter = ',')]
     bugs: Vec<String>,
     /// Use only these workloads, comma-separated.
@@ -94,6 +101,14 @@ enum Form {
 /// from the recount; and with 2 while runs are missing.
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let store = stores::made(&args.store)?;
+    if args.real {
+        return super::real::run(
+            Real::of(&args.bugs).map_err(usage)?,
+            &real_audits(args)?,
+            args.output == Form::Json,
+            quiet,
+        );
+    }
     if args.blind {
         return super::blind::run(&blind(args, quiet)?, args.output == Form::Json, quiet);
     }
@@ -108,6 +123,17 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         (false, false) => exit::UNKNOWN,
         (false, true) => exit::VALID,
     }))
+}
+
+fn real_audits(args: &Args) -> Result<Audits<'_>> {
+    let (first, count) =
+        (args.seed.unwrap_or_else(|| u64::from(rand::random::<u32>())), args.seeds.unwrap_or(1));
+    if !(1..=AUDITS_MAX as u64).contains(&count) {
+        return Err(usage(format!("--seeds must be between 1 and {AUDITS_MAX}")));
+    }
+    // A plan file has no larger numbers.
+    let seeds = (0..count).map(|n| first.wrapping_add(n) & i64::MAX.unsigned_abs()).collect();
+    Ok(Audits { seeds, time_limit: args.time_limit, store: &args.store })
 }
 
 fn blind(args: &Args, quiet: bool) -> Result<Blind> {

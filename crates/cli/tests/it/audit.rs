@@ -176,6 +176,15 @@ fn a_blind_calibration_names_what_each_audit_found() {
 }
 
 #[test]
+fn a_cluster_that_cannot_be_reached_is_one_error() {
+    let store = tempfile::tempdir().unwrap();
+    let output = audit(store.path(), &["-b", "127.0.0.1:1", "--formation-time-limit", "1s"]);
+    let text = stdout(&output);
+    assert_eq!(output.status.code(), Some(2), "{text}");
+    assert!(text.contains("could not be tested") && !text.contains("Durability"), "{text}");
+}
+
+#[test]
 fn mistakes_are_named_before_anything_starts() {
     let store = tempfile::tempdir().unwrap();
     for (line, named) in [
@@ -183,6 +192,8 @@ fn mistakes_are_named_before_anything_starts() {
         ("audit|--faults|power-loss", "destroys data"),
         ("audit|--schedule|kill at 1s for 1s", "chooses schedule"),
         ("audit|--upgrade-to|4.4.0", "--cluster kafka"),
+        ("calibrate|--real|--bugs|batch-cut", "late-offset-commit"),
+        ("calibrate|--real|--seeds|0", "--seeds"),
         ("audit|--show|nothing", "no audit"),
         ("run|--cluster|kafka|--upgrade-to|4.4.0", "--cluster-version"),
         ("run|--schedule|kill on end-txn for 1s", "--workload txn"),

@@ -2,7 +2,7 @@
 
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{self, Finding};
-use crate::driver::{Driver, DriverError, Outcomes, no_upgrade};
+use crate::driver::{Driver, DriverError, Outcomes, no_upgrade, to_each};
 use crate::drivers::ports;
 use crate::error::about;
 use crate::events::EventBus;
@@ -154,6 +154,16 @@ pub trait NodeSpec: Send + Sync + fmt::Debug {
     /// The numbers of the nodes, ascending.
     fn nodes(&self) -> Vec<NodeId>;
 
+    /// A further process that keeps the metadata and serves no clients. It starts with the preparation, and no fault hits it.
+    fn controller(&self) -> Option<NodeId> {
+        None
+    }
+
+    /// Whether nodes are killed at the end, since stopping all at once would only make them wait for each other.
+    fn ends_by_kill(&self) -> bool {
+        false
+    }
+
     /// Whether another preparation chooses other ports.
     fn can_move_ports(&self) -> bool;
 
@@ -230,7 +240,7 @@ impl LocalDriver {
         context.line_reader = spec.line_reader();
         context.forced_logs = spec.forced_logs();
         context.abilities = spec.abilities();
-        let local = LocalProcesses::new(context, spec.nodes());
+        let local = LocalProcesses::new(context, spec.nodes().into_iter().chain(spec.controller()));
         Self { spec, local, kept: Kept::default(), prepared: Mutex::default() }
     }
 
@@ -238,6 +248,11 @@ impl LocalDriver {
     #[must_use]
     pub fn local(&self) -> &LocalProcesses {
         &self.local
+    }
+
+    /// Kills those of the nodes that run.
+    async fn kill(&self, nodes: &[NodeId]) {
+        to_each(nodes, |node| self.local.control(FaultKind::Kill, node, None)).await;
     }
 
     /// The nodes whose process runs, with the hosts that they listen on.
@@ -267,7 +282,7 @@ impl Driver for LocalDriver {
     }
 
     fn nodes(&self) -> Vec<NodeId> {
-        self.local.nodes()
+        self.spec.nodes()
     }
 
     fn address(&self, node: NodeId) -> Option<String> {
@@ -331,12 +346,18 @@ impl Driver for LocalDriver {
 
     async fn prepare(&self) -> Result<(), DriverError> {
         self.local.arm().await?;
+        let controller = self.spec.controller();
+        // That of an earlier attempt has the old ports.
+        self.kill(controller.as_slice()).await;
         let place = Place { local: &self.local, kept: &self.kept };
         let nodes = self.spec.prepare(place).await?;
-        for node in &nodes {
+        for node in nodes.iter().filter(|one| Some(one.node) != controller) {
             self.local.set_address(node.node, node.address.clone());
         }
         *self.prepared.lock() = nodes.into_iter().map(|node| (node.node, node)).collect();
+        if let Some(controller) = controller {
+            self.control(FaultKind::Start, controller).await?;
+        }
         Ok(())
     }
 
@@ -383,6 +404,9 @@ impl Driver for LocalDriver {
     }
 
     async fn shutdown(&self) {
+        if self.spec.ends_by_kill() {
+            self.kill(&self.local.nodes()).await;
+        }
         self.local.shutdown().await;
         self.kept.locks.lock().clear();
     }

@@ -15,7 +15,7 @@ mod wire;
 
 pub use admin::{AclOperation, Origin, SettingsOf};
 pub(crate) use advice::explain;
-pub use offsets::{EndOffset, GroupCommit, StableOffsets};
+pub use offsets::{EndOffset, GroupCommit, MAX_TIMESTAMP, StableOffsets};
 pub use security::{Login, Password, Security, Tls, TokenSource};
 pub(crate) use security::{Stream, open_stream};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};

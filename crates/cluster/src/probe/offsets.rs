@@ -23,6 +23,9 @@ use tokio::time::Instant;
 /// The timestamp that asks ListOffsets for the end of a log.
 const LATEST: i64 = -1;
 
+/// The one that asks for the record with the largest timestamp (KIP-734).
+pub const MAX_TIMESTAMP: i64 = -3;
+
 /// Where a log ends, as its leader says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndOffset {
@@ -56,6 +59,23 @@ pub struct GroupCommit<'a> {
     pub offsets: &'a BTreeMap<i32, i64>,
 }
 
+/// A consumer's request for these partitions, each with the leader epoch that it knows.
+fn list_offsets(
+    topic: &str,
+    partitions: &BTreeMap<i32, i32>,
+    timestamp: i64,
+) -> ListOffsetsRequest {
+    let asked = partitions.iter().map(|(partition, epoch)| {
+        ListOffsetsPartition::default()
+            .with_partition_index(*partition)
+            .with_current_leader_epoch(*epoch)
+            .with_timestamp(timestamp)
+    });
+    let wanted =
+        ListOffsetsTopic::default().with_name(topic_name(topic)).with_partitions(asked.collect());
+    ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![wanted])
+}
+
 impl Connection {
     /// Queries the end offsets of partitions that this broker leads, each with the leader epoch that the caller knows
     /// (KIP-320), or -1. `committed` asks for the last stable offset instead of the high watermark. Returns the end or
@@ -71,19 +91,8 @@ impl Connection {
         deadline: Instant,
     ) -> Result<BTreeMap<i32, Result<EndOffset, i16>>, ProbeError> {
         let version = self.version::<ListOffsetsRequest>(4, 7)?;
-        let asked = partitions.iter().map(|(partition, epoch)| {
-            ListOffsetsPartition::default()
-                .with_partition_index(*partition)
-                .with_current_leader_epoch(*epoch)
-                .with_timestamp(LATEST)
-        });
-        let wanted = ListOffsetsTopic::default()
-            .with_name(topic_name(topic))
-            .with_partitions(asked.collect());
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_isolation_level(i8::from(committed))
-            .with_topics(vec![wanted]);
+        let request =
+            list_offsets(topic, partitions, LATEST).with_isolation_level(i8::from(committed));
         let answer = self.request(&request, version, deadline).await?;
         let reply = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|p| {
             let epoch = Some(p.leader_epoch).filter(|epoch| *epoch >= 0);
@@ -91,6 +100,26 @@ impl Connection {
             (p.partition_index, if p.error_code == 0 { Ok(end) } else { Err(p.error_code) })
         });
         Ok(reply.collect())
+    }
+
+    /// The offset and the timestamp of the record with the largest timestamp, in a partition that this broker leads in `epoch`.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn largest_timestamp(
+        &mut self,
+        (topic, partition): (&str, i32),
+        epoch: i32,
+        deadline: Instant,
+    ) -> Result<Option<(i64, i64)>, ProbeError> {
+        let version = self.version::<ListOffsetsRequest>(7, 7)?;
+        let request = list_offsets(topic, &[(partition, epoch)].into(), MAX_TIMESTAMP);
+        let answer = self.request(&request, version, deadline).await?;
+        let Some(one) = answer.topics.iter().flat_map(|topic| &topic.partitions).next() else {
+            return Ok(None);
+        };
+        self.check(one.error_code, None)?;
+        Ok((one.offset >= 0).then_some((one.offset, one.timestamp)))
     }
 
     /// The group's coordinator: its node, and its `host:port`.

@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, Error};
 pub type Cause = &'static str;
 
 /// Each cause, as the end of "33 acknowledged records lost: …".
-const BRIEF: [(&str, &str); 41] = [
+const BRIEF: [(&str, &str); 44] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),
@@ -21,6 +21,8 @@ const BRIEF: [(&str, &str); 41] = [
     ("divergent-log-kept", "a replica kept what its leader did not have"),
     ("end-of-log-committed", "the log end was stored instead of the committed offset"),
     ("fetch-begins-too-late", "fetches were answered from a later offset"),
+    ("largest-timestamp-misplaced", "the largest timestamp came with the offset of a later record"),
+    ("last-replica-lost-tail", "the last in-sync replica lost data and led again"),
     ("late-end-of-transaction", "a late request ended the next transaction"),
     ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
     ("leader-cut-its-log", "a new leader truncated its own log"),
@@ -38,6 +40,7 @@ const BRIEF: [(&str, &str); 41] = [
     ("producers-forgotten", "a new leader had forgotten the producers' sequence numbers"),
     ("rebalance-did-not-wait", "a rebalance did not wait for the previous members"),
     ("record-changed-by-leader", "changed by the leader"),
+    ("replica-missed-marker", "a replica was away until an abort marker had been removed"),
     ("replica-missed-tombstone", "a replica was away until its tombstones had been removed"),
     ("retention", "deleted by retention"),
     ("retry-appended-again", "retried batches were appended again"),

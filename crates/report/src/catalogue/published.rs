@@ -8,39 +8,82 @@ pub struct Published {
     /// The cause that a report proves.
     pub cause: Cause,
     /// Whose bug it is.
-    party: &'static str,
-    link: &'static str,
+    owner: &'static str,
+    /// Where it is described.
+    pub link: &'static str,
+    /// The release of Apache Kafka on which `perjury calibrate --real` looks for it.
+    pub affected: Option<&'static str>,
+    /// Whether the newest release has a fix.
+    pub is_fixed: bool,
     /// The version that has the fix, and what else helps.
     remedy: &'static str,
 }
 
+const MISSED_TOMBSTONE: Published = Published {
+    cause: "replica-missed-tombstone",
+    owner: "Apache Kafka's brokers",
+    link: "https://www.redpanda.com/blog/kafka-log-compaction-bug-fix-streaming",
+    affected: Some("4.4.0"),
+    is_fixed: false,
+    remedy: "Keep delete.retention.ms, one day by default, above the longest absence of a broker, or let such a broker return without its logs.",
+};
+
 /// All of them.
-pub const PUBLISHED: [Published; 4] = [
+pub const PUBLISHED: [Published; 7] = [
     Published {
         cause: "late-end-of-transaction",
-        party: "Kafka's transaction protocol",
+        owner: "Kafka's transaction protocol",
         link: "https://issues.apache.org/jira/browse/KAFKA-17754",
+        affected: Some("4.4.0"),
+        is_fixed: false,
         remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890), which librdkafka does not.",
     },
     Published {
         cause: "late-offset-commit",
-        party: "Apache Kafka's brokers",
+        owner: "Apache Kafka's brokers",
         link: "https://issues.apache.org/jira/browse/KAFKA-15449",
+        affected: Some("3.6.0"),
+        is_fixed: true,
         remedy: "Kafka 3.7.0 has the fix.",
     },
     Published {
         cause: "producer-epoch-raised",
-        party: "the client, librdkafka",
+        owner: "the client, librdkafka",
         link: "https://github.com/confluentinc/librdkafka/issues/4953",
+        affected: None,
+        is_fixed: false,
         remedy: "A longer message.timeout.ms makes it rarer; transactions avoid it.",
     },
+    MISSED_TOMBSTONE,
+    Published { cause: "replica-missed-marker", ..MISSED_TOMBSTONE },
     Published {
-        cause: "replica-missed-tombstone",
-        party: "Apache Kafka's brokers",
-        link: "https://www.redpanda.com/blog/kafka-log-compaction-bug-fix-streaming",
-        remedy: "Keep delete.retention.ms, one day by default, above the longest absence of a broker, or let such a broker return without its logs.",
+        cause: "last-replica-lost-tail",
+        owner: "Kafka's replication protocol",
+        link: "https://kafka.apache.org/42/operations/eligible-leader-replicas",
+        affected: Some("4.0.0"),
+        is_fixed: true,
+        remedy: "Eligible leader replicas (KIP-966) fix it. New clusters have them from Kafka 4.1 on; from 4.0 on, set the feature eligible.leader.replicas.version=1.",
+    },
+    Published {
+        cause: "largest-timestamp-misplaced",
+        owner: "Apache Kafka's brokers",
+        link: "https://issues.apache.org/jira/browse/KAFKA-16310",
+        affected: Some("3.6.0"),
+        is_fixed: true,
+        remedy: "Kafka 3.8.0 has the fix. Until then, look up the timestamp that the broker returned.",
     },
 ];
+
+/// Who is at fault for a cause: `broker`, `client`, `protocol` or `configuration`.
+#[must_use]
+pub fn party(cause: &str) -> &'static str {
+    match cause {
+        "producer-epoch-raised" => "client",
+        "late-end-of-transaction" | "last-replica-lost-tail" => "protocol",
+        "retention" | "retry-without-idempotence" => "configuration",
+        _ => "broker",
+    }
+}
 
 impl Published {
     /// The bug that has this cause.
@@ -55,7 +98,7 @@ impl std::fmt::Display for Published {
         write!(
             f,
             "This matches a published bug of {}: see {} for details. {}",
-            self.party, self.link, self.remedy
+            self.owner, self.link, self.remedy
         )
     }
 }

@@ -1,13 +1,15 @@
 //! The workload `admin`: topics are created, extended and deleted, and records deleted, while others send and poll.
 //!
 //! One thread is the admin: it creates a small topic, sends to it, adds partitions, sends to these too, reads all of it
-//! back and deletes it; in between it deletes old records of the topic under test. All other threads do what they do in
-//! the workload `queue`.
+//! back, deletes its records and then the topic; in between it deletes old records of the topic under test. After each deletion it asks
+//! where the log begins. All other threads do what they do in the workload `queue`.
 
+use super::list_offsets::ask_for_bounds;
 use super::{Description, queue, threads};
 use crate::client::{LogContext, StartAt, base_config};
 use crate::generator::OpStream;
 use crate::pacing::Pacer;
+use crate::plan::TopicSettings;
 use crate::session::{Session, SessionError, Shared};
 use perjury_history::{F, Kind, OpError, Payload};
 use rand::{Rng, SeedableRng};
@@ -168,9 +170,19 @@ impl Administrator {
             return Ok(());
         }
         self.deleted.insert(partition, offset);
+        self.delete_below(&topic, partition, Offset::Offset(offset)).await?;
+        ask_for_bounds(&mut self.session, partition).await
+    }
+
+    async fn delete_below(
+        &mut self,
+        topic: &TopicSettings,
+        partition: i32,
+        offset: Offset,
+    ) -> Result<(), SessionError> {
         let key = topic.key(partition);
         let mut list = TopicPartitionList::new();
-        list.add_partition_offset(&topic.topic, partition, Offset::Offset(offset))?;
+        list.add_partition_offset(&topic.topic, partition, offset)?;
         let admin = self.admin.clone();
         let options = options();
         let reply = |list: TopicPartitionList| {
@@ -182,7 +194,7 @@ impl Administrator {
             }
             Ok(Value::Object(low))
         };
-        let asked = json!({ key: offset });
+        let asked = json!({ key: offset.to_raw() });
         let request = admin.delete_records(&list, &options);
         self.operation("delete-records", asked, request, reply).await?;
         Ok(())
@@ -223,6 +235,13 @@ impl Administrator {
         }
         let partitions = if extended { PARTITIONS.1 } else { PARTITIONS.0 };
         read_back(&mut user, &small, partitions).await?;
+        // Beyond the end, which must be refused; up to the end; and below the start, which must not move back.
+        for offset in [Offset::Offset(1_000), Offset::End, Offset::Offset(0)] {
+            self.session.go_on_as(&user);
+            self.delete_below(&small.plan.topic, 0, offset).await?;
+            user.go_on_as(&self.session);
+            ask_for_bounds(&mut user, 0).await?;
+        }
         self.session.go_on_as(&user);
         user.close().await;
         let request = admin.delete_topics(&[&name], &options);

@@ -5,14 +5,18 @@
 //! application that restores a table does.
 //!
 //! A key that is used again hides what happened to it before. So other keys are written once, and deleted at most once.
+//!
+//! Compaction also removes aborted records and their markers. If the plan has transactions, some threads abort and commit in turn, so
+//! that the next marker commits a record whose own is missing.
 
-use super::Description;
+use super::{Description, transactional, txn};
 use crate::client::StartAt;
 use crate::generator::{OpStream, Planned};
 use crate::pacing::Pacer;
 use crate::payload;
 use crate::plan::{TopicSettings, WorkerPlan};
 use crate::session::{Session, SessionError, Shared};
+use crate::transaction_ops::{Consumed, End, Ended, Request, Step};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
@@ -46,6 +50,8 @@ const TOMBSTONE_ONE_IN: u32 = 12;
 const OWN_KEY_ONE_IN: u32 = 3;
 /// One poll in this many restarts its consumer at the beginning of the log.
 const RESTORE_ONE_IN: u32 = 40;
+/// For how many milliseconds a transaction stays open before it is aborted, so that most faults meet one.
+const OPEN_MS: std::ops::Range<u64> = 300..900;
 
 /// The topic: compacted soon and often, as far as the cluster can be told so by the topic's configuration.
 pub(super) fn topic(plan: &WorkerPlan) -> TopicSettings {
@@ -76,7 +82,38 @@ fn next_in_use(stream: &mut OpStream, sent: i64) -> Option<i64> {
     (0..payload::RECORD_KEYS).map(|_| stream.next_value()).find(in_use)
 }
 
+/// Writes and deletes keys of its own in one partition, each in a transaction.
+async fn run_transactions(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
+    let (topic, id) = (&shared.plan.topic, txn::id(&shared.plan, turn.thread));
+    let role = transactional::writer(&shared.plan, topic, &id, &id);
+    let mut session = Session::with(shared.clone(), turn.thread, role)?;
+    let mut stream = OpStream::new(&shared.plan, turn.thread);
+    let (partition, mut written, mut end) = (stream.partition(), Vec::new(), End::Commit);
+    while turn.is_due(&shared, stream.gap()).await {
+        if !session.init_transactions().await? {
+            continue;
+        }
+        let deleted: Option<i64> = written.pop_if(|_| stream.once_in(2 * OWN_KEY_ONE_IN));
+        let value =
+            deleted.map_or_else(|| payload::with_own_key(stream.next_value()), |value| value + 1);
+        let mut steps = vec![Step::Send { partition, value }];
+        steps.extend((end == End::Abort).then_some(Step::Sleep(Duration::from_millis(stream.rng.random_range(OPEN_MS)))));
+        let request =
+            Request { topic: topic.topic.clone(), steps, end, consumed: Consumed::default() };
+        let is_committed = session.transaction(&request).await? == Ended::Committed;
+        written.extend((is_committed && deleted.is_none()).then_some(value));
+        end = if is_committed { End::Abort } else { End::Commit };
+    }
+    // A transaction that an earlier process left open would hold the final reads back.
+    session.init_transactions().await?;
+    session.close().await;
+    Ok(())
+}
+
 pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
+    if shared.plan.transactions && turn.thread % 3 == 2 {
+        return run_transactions(shared, turn).await;
+    }
     let mut stream = OpStream::new(&shared.plan, turn.thread);
     let mut rng = ChaCha8Rng::seed_from_u64(shared.plan.seed ^ 0x636f_6d70_6163);
     rng.set_stream(u64::from(turn.thread) + 1);

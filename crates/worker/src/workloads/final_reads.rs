@@ -92,7 +92,7 @@ pub(super) async fn of_replicas(
             let limit = Instant::now() + Duration::from_millis(shared.plan.final_time_limit_ms);
             reads.reached = read_all(&mut session, &targets, limit, &stop).await?;
             if let Some(cluster) = cluster {
-                read_followers(&mut session, cluster, &targets, &stop).await?;
+                reads.trouble.extend(read_followers(&mut session, cluster, &targets, &stop).await?);
             }
             reads.targets = targets.into_iter().map(|(p, end)| (topic.key(p), end)).collect();
         }
@@ -106,12 +106,13 @@ pub(super) async fn of_replicas(
     Ok(ended)
 }
 
+/// Says which replica could not be read to its end, if one could not.
 async fn read_followers(
     session: &mut Session,
     cluster: &Cluster,
     targets: &BTreeMap<i32, i64>,
     stop: &CancellationToken,
-) -> Result<(), SessionError> {
+) -> Result<Option<String>, SessionError> {
     let plan = &session.shared.clone().plan;
     for _ in 1..plan.topic.replication_factor {
         let Some(moved) = stop.run_until_cancelled(cluster.rotate_leaders(&plan.topic.topic)).await
@@ -124,9 +125,13 @@ async fn read_followers(
         }
         session.crash().await?;
         let limit = Instant::now() + Duration::from_millis(plan.final_time_limit_ms);
-        read_all(session, targets, limit, stop).await?;
+        let reached = read_all(session, targets, limit, stop).await?;
+        let mut ends = targets.iter().map(|(partition, end)| (plan.topic.key(*partition), end));
+        if let Some((key, end)) = ends.find(|(key, end)| reached.get(key) < Some(end)) {
+            return Ok(Some(format!("another replica of {key} could not be read to {end}")));
+        }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Records the result of the final phase.

@@ -3,7 +3,8 @@
 //! Every second thread only queries: some through the protocol, for high watermark, last stable offset and leader
 //! epoch, and some through librdkafka, as applications do. The others send, poll and query occasionally. A thread that
 //! waits for a send cannot query, and a new leader's first responses are the most revealing. Some threads look up
-//! offsets by time. After the faults, one more round of queries follows.
+//! offsets by time, and the record with the largest timestamp; timestamps are not in the order of offsets.
+//! After the faults, one more round of queries follows.
 
 use super::final_reads::{self, FinalPhase};
 use super::{Description, queue};
@@ -11,13 +12,15 @@ use crate::ends::{EndOffsetClient, Ends};
 use crate::generator::OpStream;
 use crate::pacing::Pacer;
 use crate::session::{Session, SessionError, Shared};
+use perjury_cluster::probe::MAX_TIMESTAMP;
 use perjury_history::{F, Kind, OpError, Payload};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use rdkafka::util::current_time_millis;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 pub(super) const DESCRIPTION: Description = Description {
@@ -45,6 +48,8 @@ const ASK_SHARE: f64 = 0.1;
 const TIME_ONE_IN: u32 = 4;
 /// How far back the queried times are, in milliseconds.
 const BACK_MS: i64 = 5_000;
+/// How far ahead the timestamps of records are at most. Earlier ones would let retention remove them sooner.
+pub(super) const AHEAD_MS: u32 = 200;
 /// How long librdkafka may take for one partition.
 const WATERMARKS_LIMIT: Duration = Duration::from_secs(2);
 
@@ -81,12 +86,20 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
             let all = rng.random_bool(0.5);
             // A protocol client queries without a pause, since the responses of a failover last only moments.
             if matches!(asker, Asker::Librdkafka) && rng.random_ratio(1, TIME_ONE_IN) {
-                ask_for_time(&mut session, one, rng.random_range(0..BACK_MS)).await?;
+                let time = match rng.random_range(0..10) {
+                    0 => 0,
+                    1 => current_time_millis() + BACK_MS,
+                    _ => current_time_millis() - rng.random_range(0..BACK_MS),
+                };
+                ask_for_time(&mut session, &mut asker, one, time).await?;
                 continue;
             }
             let partitions =
                 if all { (0..shared.plan.topic.partitions).collect() } else { vec![one] };
             ask(&mut session, &mut asker, &partitions).await?;
+            if matches!(asker, Asker::Protocol(_)) && rng.random_ratio(1, 2 * TIME_ONE_IN) {
+                ask_for_time(&mut session, &mut asker, one, MAX_TIMESTAMP).await?;
+            }
             continue;
         }
         queue::act(&mut session, stream.next_op()).await?;
@@ -108,6 +121,14 @@ pub(super) async fn final_phase(
     }
     session.close().await;
     final_reads::final_phase(shared, stop).await
+}
+
+/// Asks where a log begins and ends, as an application does.
+pub(super) async fn ask_for_bounds(
+    session: &mut Session,
+    partition: i32,
+) -> Result<(), SessionError> {
+    ask(session, &mut Asker::Librdkafka, &[partition]).await
 }
 
 /// Asks for the ends of partitions, as an operation. It is ok if any was answered.
@@ -139,22 +160,31 @@ async fn ask(
     if session.client().is_stuck() { session.crash().await } else { Ok(()) }
 }
 
-/// Queries the first record of a partition at or after this many milliseconds ago, as an operation.
+/// Queries the first record of a partition at or after a time, as an operation. A protocol client asks for the largest timestamp.
 async fn ask_for_time(
     session: &mut Session,
+    asker: &mut Asker,
     partition: i32,
-    ago_ms: i64,
+    time: i64,
 ) -> Result<(), SessionError> {
     let (recorder, key) =
         (session.shared.recorder.clone(), session.shared.plan.topic.key(partition));
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let time = i64::try_from(now.as_millis()).unwrap_or(i64::MAX) - ago_ms;
     let value =
         |answer: Value| Payload::Json(Value::Object(Map::from_iter([(key.clone(), answer)])));
     let asked = session.draft(Kind::Invoke, F::parse("offsets-for-times"), value(json!(time)));
     recorder.record(asked.clone())?;
-    let done = match session.client().offset_for_time(partition, time, WATERMARKS_LIMIT).await {
-        Ok(offset) => asked.ended(Kind::Ok).with_value(value(json!(offset))),
+    let answer = match asker {
+        Asker::Protocol(asker) => match asker.largest_timestamp(partition).await {
+            Ok(found) => Ok(json!(found.map(|(offset, ts)| json!({"offset": offset, "ts": ts})))),
+            Err(message) => Err(OpError { code: "no-answer".into(), message }),
+        },
+        Asker::Librdkafka => {
+            let offset = session.client().offset_for_time(partition, time, WATERMARKS_LIMIT).await;
+            offset.map(Value::from).map_err(OpError::from)
+        }
+    };
+    let done = match answer {
+        Ok(found) => asked.ended(Kind::Ok).with_value(value(found)),
         Err(error) => asked.ended(Kind::Fail).with_value(Payload::None).with_error(error),
     };
     recorder.record(done)?;

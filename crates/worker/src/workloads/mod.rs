@@ -132,6 +132,11 @@ impl Workload {
         }
     }
 
+    /// By up to how many milliseconds its producers put timestamps ahead, if they choose them.
+    pub(crate) fn timestamps_ahead_ms(self) -> Option<u32> {
+        (self == Workload::ListOffsets).then_some(list_offsets::AHEAD_MS)
+    }
+
     /// The consumer group that it is about, if it is about one.
     pub(crate) fn group(self, plan: &WorkerPlan) -> Option<String> {
         match self {

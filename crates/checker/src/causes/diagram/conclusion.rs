@@ -233,6 +233,12 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let cells = vec![kept, plain(below, "where the log should start")];
             (Says::Also(format!(", although the log should start at offset {below}")), cells)
         }
+        names::WRONG_OFFSET_FOR_TIME if details::largest(case.example).is_some() => {
+            let told = details::told(case.example)?;
+            let label =
+                format!("asks for the record with the largest timestamp; is told offset {told}");
+            (Says::Instead(label), vec![damaged(told, told, "not the largest timestamp")])
+        }
         names::WRONG_OFFSET_FOR_TIME => {
             let asked = details::asked(case.example)?;
             let told = details::told(case.example);

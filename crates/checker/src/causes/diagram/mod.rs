@@ -26,12 +26,13 @@ use perjury_history::KeyId;
 use transactions::Transaction;
 
 /// The causes that are told by what the brokers did.
-const OF_REPLICAS: [&str; 9] = [
+const OF_REPLICAS: [&str; 10] = [
     cause::ACKNOWLEDGED_EARLY,
     cause::DEPOSED_LEADER_ANSWERS,
     cause::DIVERGENT_LOG_KEPT,
     cause::LEADER_CUT_ITS_LOG,
     cause::NEW_LEADER_BEHIND,
+    cause::LAST_REPLICA_LOST_TAIL,
     cause::NOT_ON_DISK,
     cause::SERVED_UNCOMMITTED,
     cause::TOPIC_FORGOTTEN,

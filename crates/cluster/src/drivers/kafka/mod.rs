@@ -1,4 +1,4 @@
-//! Apache Kafka in KRaft mode: each node is broker and controller in one JVM.
+//! Apache Kafka in KRaft mode: each node is broker and controller in one JVM, unless the controller is separate.
 //!
 //! A node's files are in `<run>/nodes/<n>/`: `server.properties`, `log4j2.properties`, `format.log`, `data/`,
 //! `stdout.log`, `stderr.log`. The jars are in the cache ([`cache_dir`]).
@@ -51,6 +51,8 @@ pub struct KafkaOptions {
     pub java: PathBuf,
     /// The number of nodes, with ids from 1.
     pub nodes: usize,
+    /// Whether the nodes are only brokers, and one more process is the controller.
+    pub separate_controller: bool,
     /// Further lines of `server.properties`; they override the driver's.
     pub settings: BTreeMap<String, String>,
     /// The JVM's flags.
@@ -78,6 +80,7 @@ impl KafkaOptions {
             libs,
             java,
             nodes: 3,
+            separate_controller: false,
             settings: BTreeMap::new(),
             jvm: jvm.map(str::to_owned).to_vec(),
             upgrade: None,
@@ -111,7 +114,13 @@ impl Kafka {
         archive: Option<&Archive>,
     ) -> Result<PreparedNode, DriverError> {
         let data_dir = place.data_dir(node)?;
-        let settings = properties::of_node(node, cluster, &data_dir, &self.options.settings);
+        let settings = properties::of_node(
+            node,
+            cluster,
+            self.controller(),
+            &data_dir,
+            &self.options.settings,
+        );
         let file = place.write(node, "server.properties", &properties::text(&settings))?;
         let logs = place.write(node, "log4j2.properties", LOG_SETTINGS)?;
         if !data_dir.join("meta.properties").exists() {
@@ -195,6 +204,14 @@ impl NodeSpec for Kafka {
         (1..).map(NodeId).take(self.options.nodes).collect()
     }
 
+    fn controller(&self) -> Option<NodeId> {
+        (1..).map(NodeId).nth(self.options.nodes).filter(|_| self.options.separate_controller)
+    }
+
+    fn ends_by_kill(&self) -> bool {
+        self.options.nodes > 1 || self.options.separate_controller
+    }
+
     fn can_move_ports(&self) -> bool {
         true
     }
@@ -225,10 +242,11 @@ impl NodeSpec for Kafka {
 
     async fn prepare(&self, place: Place<'_>) -> Result<Vec<PreparedNode>, DriverError> {
         properties::check(&self.options.settings)?;
-        let nodes = self.nodes();
+        let mut nodes = self.nodes();
         if nodes.is_empty() {
             return Err(DriverError::Settings("a cluster needs at least one node".to_owned()));
         }
+        nodes.extend(self.controller());
         let cluster: Vec<_> = place
             .addresses(&nodes, &[KAFKA_PORT, CONTROLLER_PORT])?
             .into_iter()

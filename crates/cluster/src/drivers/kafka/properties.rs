@@ -53,18 +53,22 @@ pub(super) fn check(settings: &BTreeMap<String, String>) -> Result<(), DriverErr
 }
 
 /// The settings of `node` among `cluster`, in the order of their names; `settings` win over ours, and `{node}` in their
-/// values stands for the node.
+/// values stands for the node. If `only_controller` names one, the others are only brokers.
 pub(super) fn of_node(
     node: NodeId,
     cluster: &[(NodeId, Addresses)],
+    only_controller: Option<NodeId>,
     data_dir: &Path,
     settings: &BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
     let voters = |(id, at): &(NodeId, Addresses)| format!("{id}@{}", at.controller);
-    let voters = cluster.iter().map(voters).collect::<Vec<_>>().join(",");
+    let votes = |id: NodeId| only_controller.is_none_or(|only| only == id);
+    let voters =
+        cluster.iter().filter(|(id, _)| votes(*id)).map(voters).collect::<Vec<_>>().join(",");
     let own = cluster.iter().find(|(id, _)| *id == node).map(|(_, at)| *at);
-    let replicas = cluster.len().min(3).to_string();
-    let in_sync = cluster.len().min(2).to_string();
+    let brokers = cluster.len() - usize::from(only_controller.is_some());
+    let replicas = brokers.min(3).to_string();
+    let in_sync = brokers.min(2).to_string();
     let mut all: BTreeMap<String, String> =
         TUNED.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     let mut set = |key: &str, value: String| all.insert(key.to_owned(), value);
@@ -73,9 +77,18 @@ pub(super) fn of_node(
     set("broker.rack", format!("r{node}"));
     set("controller.quorum.voters", voters);
     if let Some(own) = own {
-        let (kafka, controller) = (own.kafka, own.controller);
-        set("listeners", format!("PLAINTEXT://{kafka},CONTROLLER://{controller}"));
-        set("advertised.listeners", format!("PLAINTEXT://{kafka}"));
+        let (mut roles, mut listeners) = (Vec::new(), Vec::new());
+        if only_controller != Some(node) {
+            roles.push("broker");
+            listeners.push(format!("PLAINTEXT://{}", own.kafka));
+            set("advertised.listeners", listeners.concat());
+        }
+        if votes(node) {
+            roles.push("controller");
+            listeners.push(format!("CONTROLLER://{}", own.controller));
+        }
+        set("process.roles", roles.join(","));
+        set("listeners", listeners.join(","));
     }
     set("log.dirs", data_dir.display().to_string());
     for key in [
@@ -99,8 +112,7 @@ pub(super) fn of_node(
 }
 
 /// A cluster that starts quickly, notices a dead node within seconds, and keeps little besides the topics under test.
-const TUNED: [(&str, &str); 19] = [
-    ("process.roles", "broker,controller"),
+const TUNED: [(&str, &str); 18] = [
     ("controller.listener.names", "CONTROLLER"),
     ("inter.broker.listener.name", "PLAINTEXT"),
     ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
@@ -147,7 +159,7 @@ mod tests {
     fn a_node_lists_all_voters_and_listens_on_its_own_addresses() {
         let set = [("min.insync.replicas", "1"), ("broker.rack", "rack-{node}")];
         let set = set.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-        let all = of_node(NodeId(2), &cluster(), Path::new("/data"), &set);
+        let all = of_node(NodeId(2), &cluster(), None, Path::new("/data"), &set);
         let voters = "1@127.0.0.1:9101,2@127.0.0.1:9102,3@127.0.0.1:9103";
         assert_eq!(all["controller.quorum.voters"], voters);
         assert_eq!(all["listeners"], "PLAINTEXT://127.0.0.1:9002,CONTROLLER://127.0.0.1:9102");
@@ -155,6 +167,23 @@ mod tests {
         assert_eq!(all["min.insync.replicas"], "1", "what is asked for wins");
         assert_eq!(all["broker.rack"], "rack-2");
         assert!(text(&all).contains("\nnode.id=2\n"));
+    }
+
+    #[test]
+    fn a_separate_controller_is_the_only_voter_and_holds_no_replica() {
+        let [broker, controller] = [1, 3].map(|id| {
+            of_node(NodeId(id), &cluster(), Some(NodeId(3)), Path::new("/data"), &BTreeMap::new())
+        });
+        assert_eq!(broker["controller.quorum.voters"], "3@127.0.0.1:9103");
+        assert_eq!(
+            [&broker["process.roles"], &broker["listeners"]],
+            ["broker", "PLAINTEXT://127.0.0.1:9001"]
+        );
+        assert_eq!(
+            [&controller["process.roles"], &controller["listeners"]],
+            ["controller", "CONTROLLER://127.0.0.1:9103"]
+        );
+        assert_eq!(broker["offsets.topic.replication.factor"], "2");
     }
 
     #[test]
