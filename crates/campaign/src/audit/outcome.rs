@@ -80,16 +80,15 @@ impl Outcome {
         let witnessed =
             || report.availability.faults.iter().filter(|fault| fault.witnessed && was_exposed);
         let seen = |number: u32| witnessed().find(|fault| fault.fault == u64::from(number));
-        let came = |(last, strike): &&(u32, Strike)| match (seen(last.wrapping_sub(1)), seen(*last)) {
+        let came = |(last, strike): &&(u32, Strike)| match (seen(last.wrapping_sub(1)), seen(*last))
+        {
             (_, None) => false,
             _ if strike.state.cause().is_none() => true,
             (None, _) => false,
             // One that does not wait for an event has to come while its state lasts.
             (Some(first), Some(second)) => strike.event.is_some() || second.start < first.end,
         };
-        let struck = Vec::from_iter(
-            round.strikes.iter().filter(came).map(|(_, strike)| *strike),
-        );
+        let struck = Vec::from_iter(round.strikes.iter().filter(came).map(|(_, strike)| *strike));
         let rule_of = |promise: Promise| {
             let rule = report
                 .contract

@@ -403,7 +403,11 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let (standing, remark) = if let Some(breach) = &breach {
         (
             Standing::Broken,
-            Some(format!("{} ({}).", capital(&breach.title), counted(breach.cases, "case", "cases"))),
+            Some(format!(
+                "{} ({}).",
+                capital(&breach.title),
+                counted(breach.cases, "case", "cases")
+            )),
         )
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))

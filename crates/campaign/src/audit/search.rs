@@ -276,7 +276,8 @@ impl<'a> Search<'a> {
             (
                 self.seen.iter().filter(|(_, old)| old.is_like(*new)).count(),
                 // Rebalances are seconds apart.
-                new.event == Some(Trigger::Rebalance) || matches!(new.api, Some(Api::JoinGroup | Api::SyncGroup)),
+                new.event == Some(Trigger::Rebalance)
+                    || matches!(new.api, Some(Api::JoinGroup | Api::SyncGroup)),
                 new.action != FaultKind::DropResponse,
             )
         });

@@ -1,14 +1,14 @@
 //! Why a compacted topic returned an older value of a key, or an aborted one.
 
 use super::{Proof, chain};
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::removals::is_aborted;
-use crate::cold::Order;
-use std::ops::Range;
 use crate::finding::Link;
 use crate::names::cause;
 use crate::report::Example;
 use crate::{details, words};
+use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     details::older_value(example)?;
@@ -23,7 +23,8 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
 
 fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<Proof> {
     let [_, deleted, read] = rows(example)[..] else { return None };
-    let (away, chain) = absence(ctx, example, deleted..read).filter(|_| details::is_tombstone(example))?;
+    let (away, chain) =
+        absence(ctx, example, deleted..read).filter(|_| details::is_tombstone(example))?;
     let why = format!(
         "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received that, and returned \
          the deleted value once it led."
@@ -39,8 +40,10 @@ pub(super) fn missed_marker(ctx: &Context<'_>, example: &Example) -> Option<Proo
     let [written, read] = rows(example)[..] else { return None };
     let id = ctx.key_named(&key)?;
     let mut registers = ctx.removals().registers.iter().filter(|((of, _), _)| *of == id);
-    let (_, register) = registers.find(|(_, one)| one.sends.iter().any(|send| send.row == written))?;
-    let aborted = register.sends.iter().find(|send| send.row >= written && is_aborted(ctx, send.row))?;
+    let (_, register) =
+        registers.find(|(_, one)| one.sends.iter().any(|send| send.row == written))?;
+    let aborted =
+        register.sends.iter().find(|send| send.row >= written && is_aborted(ctx, send.row))?;
     let (away, chain) = absence(ctx, example, aborted.row..read)?;
     let why = format!(
         "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received that, so \
@@ -57,7 +60,11 @@ fn rows(example: &Example) -> Vec<usize> {
 
 /// `rows` reach from a write to a read. Proves that the replica which served the read was away from the write until the others were
 /// free to remove what it wrote, and says so.
-fn absence(ctx: &Context<'_>, example: &Example, rows: Range<usize>) -> Option<(String, Vec<Link>)> {
+fn absence(
+    ctx: &Context<'_>,
+    example: &Example,
+    rows: Range<usize>,
+) -> Option<(String, Vec<Link>)> {
     /// How much later than the answer to EndTxn its markers may be replicated, in nanoseconds.
     const MARKER_NS: i64 = 500_000_000;
     let (written, read) = (ctx.history.time(rows.start)?, ctx.history.time(rows.end)?);

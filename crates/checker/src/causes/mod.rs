@@ -415,7 +415,9 @@ fn mechanism(
         names::DELETED_RECORD_READ if broken(name) => answers::not_deleted(ctx, example),
         names::STARVED_PARTITION => answers::nothing(ctx, example),
         names::DUPLICATE => copies::prove(ctx, seen, example),
-        names::OFFSET_REGRESSION | names::STALE_READ => compaction::missed_marker(ctx, example).or_else(|| leaders::prove(ctx, example)),
+        names::OFFSET_REGRESSION | names::STALE_READ => {
+            compaction::missed_marker(ctx, example).or_else(|| leaders::prove(ctx, example))
+        }
         names::HANGING_TRANSACTION if crate::details::group(example).is_some() => {
             transactions::late_offsets(ctx, example)
         }

@@ -93,7 +93,10 @@ fn late_end(ctx: &Context<'_>, example: &Example) -> Option<Link> {
 
 fn late_end_of<'c>(ctx: &'c Context<'_>, row: usize) -> Option<&'c Fault> {
     let invoked = ctx.invoked(row).filter(|_| ctx.history.op(row) == Op::Txn)?;
-    let late = ctx.around.faults.iter().filter(|fault| fault.healed_in > Some(invoked) && fault.delayed(ctx.history, "EndTxn"));
+    let late =
+        ctx.around.faults.iter().filter(|fault| {
+            fault.healed_in > Some(invoked) && fault.delayed(ctx.history, "EndTxn")
+        });
     let first = late.min_by_key(|fault| fault.released_in)?;
     (first.released_in < Some(open_until(ctx, row))).then_some(first)
 }
@@ -192,7 +195,8 @@ fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
     };
     let (mut served, mut hidden) = (0u64, 0u64);
     // A late request may have committed the others.
-    let is_aborted = |row: &usize| ctx.history.kind(*row) == Kind::Fail && late_end_of(ctx, *row).is_none();
+    let is_aborted =
+        |row: &usize| ctx.history.kind(*row) == Kind::Fail && late_end_of(ctx, *row).is_none();
     for row in ctx.index.data_completions().filter(is_aborted) {
         ctx.index.for_each_write(row, |to, slot, offset| {
             if to == key && is_served(slot) {

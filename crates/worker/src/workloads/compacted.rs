@@ -97,7 +97,10 @@ async fn run_transactions(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), Se
         let value =
             deleted.map_or_else(|| payload::with_own_key(stream.next_value()), |value| value + 1);
         let mut steps = vec![Step::Send { partition, value }];
-        steps.extend((end == End::Abort).then_some(Step::Sleep(Duration::from_millis(stream.rng.random_range(OPEN_MS)))));
+        steps.extend(
+            (end == End::Abort)
+                .then_some(Step::Sleep(Duration::from_millis(stream.rng.random_range(OPEN_MS)))),
+        );
         let request =
             Request { topic: topic.topic.clone(), steps, end, consumed: Consumed::default() };
         let is_committed = session.transaction(&request).await? == Ended::Committed;
