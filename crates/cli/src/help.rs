@@ -8,6 +8,15 @@ use std::fmt::Write;
 const TEMPLATE: &str =
     "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
+const JOBS: [(&str, &[&str]); 6] = [
+    ("Test", &["demo", "audit", "run", "app", "check", "campaign", "doctor"]),
+    ("Read the results", &["open", "serve", "runs", "findings", "explain", "workloads"]),
+    ("Report a bug", &["replay", "shrink", "evidence", "verify", "ticket", "keygen"]),
+    ("Look after a store", &["prune", "reindex", "token"]),
+    ("Develop clients and recorders", &["testbed", "generate", "convert", "schema", "calibrate"]),
+    ("Set up a shell", &["completions", "man"]),
+];
+
 /// The help of one command.
 struct Page {
     /// The words after `perjury`.
@@ -49,6 +58,9 @@ const PAGES: &[Page] = &[
             "time_limit",
             "acks",
             "plan",
+            "schedule",
+            "command_config",
+            "compose",
             "fail_on",
             "explain",
         ],
@@ -106,7 +118,7 @@ const PAGES: &[Page] = &[
             ("doctor -b localhost:9092", "whether a running cluster answers"),
             ("doctor --compare run-a run-b", "two configurations side by side"),
         ],
-        common: &["cluster", "bootstrap_server", "properties", "no_start", "compare", "json"],
+        common: &["cluster", "bootstrap_server", "properties", "no_start", "compare", "output"],
     },
     Page {
         command: &["campaign"],
@@ -123,6 +135,29 @@ const PAGES: &[Page] = &[
             ("open", "the latest run"),
             ("open testbed-queue", "the latest run of this name"),
         ],
+        common: &[],
+    },
+    Page {
+        command: &["explain"],
+        examples: &[("explain lost-write", "an anomaly"), ("explain not-on-disk", "a cause")],
+        common: &[],
+    },
+    Page {
+        command: &["evidence"],
+        examples: &[
+            ("evidence latest", "the latest run, as a zip"),
+            ("evidence NAME --redact values,hosts", "with pseudonyms"),
+        ],
+        common: &[],
+    },
+    Page {
+        command: &["verify"],
+        examples: &[("verify evidence.zip --key team.pub", "require this signature")],
+        common: &[],
+    },
+    Page {
+        command: &["ticket"],
+        examples: &[("ticket latest --tracker jira --url URL --project KEY", "file it")],
         common: &[],
     },
     Page {
@@ -145,7 +180,27 @@ const PAGES: &[Page] = &[
 
 /// The command line of `perjury`.
 pub(crate) fn command() -> Command {
-    with_pages(crate::Args::command().max_term_width(100), &[], for_terminal)
+    by_job(with_pages(crate::Args::command().max_term_width(100), &[], for_terminal))
+}
+
+/// Lists the commands under their jobs, for which clap has no headings.
+fn by_job(command: Command) -> Command {
+    const NAME: usize = 15;
+    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let mut text = String::new();
+    for (job, names) in JOBS {
+        let _ = writeln!(text, "{header}{job}:{header:#}");
+        for one in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            let about = one.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = crate::style::wrapped(&about, crate::style::COLUMNS - NAME)
+                .join(&format!("\n{:NAME$}", ""));
+            let _ = writeln!(text, "  {literal}{:1$}{literal:#}{about}", one.get_name(), NAME - 2);
+        }
+        text.push('\n');
+    }
+    let template =
+        TEMPLATE.replace("{all-args}", &format!("{text}{header}Options:{header:#}\n{{options}}"));
+    command.help_template(template)
 }
 
 /// The same for manual pages, which hide no option and take examples only at their end.
@@ -203,6 +258,13 @@ fn examples(page: &Page, command: &Command) -> StyledStr {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_command_has_a_job() {
+        for one in command().get_subcommands().filter(|one| !one.is_hide_set()) {
+            assert!(JOBS.iter().any(|(_, names)| names.contains(&one.get_name())), "{one}");
+        }
+    }
 
     #[test]
     fn every_example_is_a_command_and_every_common_option_exists() {

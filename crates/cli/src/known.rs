@@ -9,8 +9,8 @@ use crate::exit::usage;
 use anyhow::Result;
 use encoding_rs_io::DecodeReaderBytes;
 use perjury_checker::{Judgement, Report, Verdict};
-use perjury_run::CHECKS;
-use perjury_store::RunSummary;
+use perjury_run::{CHECKS, RunPlan};
+use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
@@ -23,9 +23,9 @@ const NO_CLUSTER: &str = "-";
 /// Far more than anybody lists.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// How a list names a cluster: by the first word of its name, as a store does.
+/// How a list names what was tested.
 pub(crate) fn cluster_word(cluster: &str) -> String {
-    word(cluster.split(' ').next().filter(|driver| !driver.is_empty()).unwrap_or(NO_CLUSTER))
+    word(if cluster.is_empty() { NO_CLUSTER } else { cluster })
 }
 
 /// A name as one word of a list. An imported history can have any name, and must not inject lines or comments.
@@ -35,6 +35,11 @@ pub(crate) fn word(name: &str) -> String {
 
 fn is_separator(c: char) -> bool {
     c.is_whitespace() || matches!(c, ',' | ';' | '"')
+}
+
+/// What a run of this plan tests.
+pub(crate) fn subject_of(plan: &RunPlan) -> Subject {
+    Subject::of(Some(&plan.cluster.driver), &serde_json::json!(plan), None)
 }
 
 /// Which findings are known.
@@ -97,10 +102,10 @@ impl KnownArgs {
 
 impl Known {
     /// The verdict of a report. If all its violations are known, it is the one that it would have without them.
-    pub(crate) fn of_report(&self, report: &Report, cluster: Option<&str>) -> Verdict {
+    pub(crate) fn of_report(&self, report: &Report, subject: &Subject) -> Verdict {
         let broken = report.findings.iter().filter(|f| f.judgement == Judgement::Violation);
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
-        self.judged(report.verdict, cluster, &signatures, &report.reasons)
+        self.judged(report.verdict, subject, &signatures, &report.reasons)
     }
 
     /// The verdict of a stored run, ignoring known findings.
@@ -112,19 +117,25 @@ impl Known {
         };
         let broken = run.findings.iter().filter(|finding| finding.is_violation());
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
-        Some(self.judged(verdict, run.cluster.as_deref(), &signatures, &run.reasons))
+        Some(self.judged(verdict, &run.subject(), &signatures, &run.reasons))
     }
 
     fn judged(
         &self,
         verdict: Verdict,
-        cluster: Option<&str>,
+        subject: &Subject,
         broken: &[&str],
         reasons: &[String],
     ) -> Verdict {
-        let cluster = cluster_word(cluster.unwrap_or_default());
+        let names = [&subject.name, &subject.driver].map(|name| cluster_word(name).to_lowercase());
+        // Files that are checked without a name may be any of those in the list.
+        let is_meant = |listed: &String| {
+            names.contains(listed)
+                || (subject.name.is_empty() && listed.starts_with(Subject::FILES))
+        };
         let is_known = |signature: &&str| {
-            self.0.contains(&(cluster.to_lowercase(), word(signature).to_lowercase()))
+            let wanted = word(signature).to_lowercase();
+            self.0.iter().any(|(listed, known)| *known == wanted && is_meant(listed))
         };
         if self.0.is_empty() || verdict != Verdict::Invalid {
             return verdict;

@@ -27,6 +27,7 @@ mod spark;
 mod stores;
 mod style;
 mod summary;
+mod text_or_json;
 
 use clap::{FromArgMatches, Parser, Subcommand};
 use nix::sys::signal::{Signal, raise};
@@ -73,6 +74,8 @@ enum Command {
     Runs(commands::runs::Args),
     /// Open the report of a run in a browser.
     Open(commands::open::Args),
+    /// Explain an anomaly, a cause, a workload or a bug of the embedded cluster.
+    Explain(commands::explain::Args),
     /// Find out why a cluster would not start, and which faults can be injected; or compare two configurations.
     Doctor(Box<commands::doctor::Args>),
     /// List the workloads: what the clients do, what they need, what they can find.
@@ -141,7 +144,8 @@ fn main() -> ExitCode {
         Command::Audit(audit) => commands::audit::run(&audit, args.quiet),
         Command::App(app) => commands::app::run(&app, args.quiet),
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
-        Command::Check(check) => commands::check::run(&check, args.quiet),
+        Command::Check(check) => commands::check::run(&check.located(), args.quiet),
+        Command::Explain(explain) => commands::explain::run(&explain),
         Command::Runs(runs) => commands::runs::run(&runs, args.quiet),
         Command::Open(open) => commands::open::run(&open, args.quiet),
         Command::Completions(completions) => commands::manuals::completions(&completions),

@@ -3,7 +3,7 @@
 use crate::exit::usage;
 use anyhow::Result;
 use perjury_store::{RunDir, RunId, Store};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The store for something that writes into it; its folder is made if need be.
 ///
@@ -44,4 +44,13 @@ pub(crate) fn typed(path: &Path) -> String {
     let below = path.strip_prefix(here).ok().filter(|rest| !rest.as_os_str().is_empty());
     let text = below.unwrap_or(path).display().to_string();
     perjury_run::quoted(&if text.starts_with('-') { format!("./{text}") } else { text })
+}
+
+/// What the user means by a run: a path, or in the store `latest`, NAME/TIME, or NAME for the latest of that name.
+pub(crate) fn located(run: &Path, store: &Path) -> PathBuf {
+    let stored = [store.join(run).join("latest"), store.join(run)];
+    stored
+        .into_iter()
+        .find(|place| !run.exists() && place.is_dir())
+        .unwrap_or_else(|| run.to_owned())
 }

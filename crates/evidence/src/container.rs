@@ -157,6 +157,36 @@ pub(crate) fn members(file: &[u8]) -> Result<Vec<Member>, Flaw> {
     }
 }
 
+/// The members of a file that another tool has packed, perhaps with the folder around them. The bytes between them are not checked.
+pub(crate) fn members_of_any(file: &[u8]) -> Option<Vec<Member>> {
+    let mut zip =
+        perjury_intake::open_zip(Cursor::new(file)).ok().filter(|zip| zip.len() <= MEMBERS_MAX)?;
+    let is_file = |name: &&str| !name.ends_with('/') && !name.starts_with("__MACOSX/");
+    let highest = zip.file_names().filter(is_file).min_by_key(|name| name.matches('/').count())?;
+    let folder = highest[..highest.rfind('/').map_or(0, |at| at + 1)].to_owned();
+    let mut found: Vec<Member> = Vec::new();
+    for n in 0..zip.len() {
+        let entry = zip.by_index_raw(n).ok()?;
+        if !is_file(&entry.name()) {
+            continue;
+        }
+        let name = checked_name(entry.name().strip_prefix(&folder)?, DIRECTORY).ok()?;
+        let member = Member::at(&entry, name, file.len()).ok()?;
+        let has_its_name = member.packed(file).get(HEADER_BYTES..)?.starts_with(entry.name_raw());
+        let is_apart = found.last().is_none_or(|last| last.end <= member.start);
+        found.push((has_its_name && is_apart).then_some(member)?);
+    }
+    // The directory shows only one of two members with the same name, and other tools may unpack the other.
+    let directory = file.get(usize::try_from(zip.central_directory_start()).ok()?..)?;
+    let entries = directory.windows(4).filter(|bytes| bytes == b"PK\x01\x02").count();
+    let total: u64 = found.iter().map(|one| one.bytes as u64).sum();
+    (entries == zip.len()
+        && total <= TOTAL_BYTES_MAX
+        && !folder.contains("..")
+        && !folder.starts_with('/'))
+    .then_some(found)
+}
+
 /// A name whose parts are plain: it cannot lead out of the folder into which a stranger unpacks the bundle.
 fn checked_name(name: &str, label: &str) -> Result<String, Flaw> {
     let plain = |part: &str| {
@@ -171,6 +201,10 @@ fn checked_name(name: &str, label: &str) -> Result<String, Flaw> {
     flaw(label, format!("{shown:?} is not the name of a member of a bundle"))
 }
 
+fn size(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
 impl Member {
     /// The member of this entry, which has to begin at `start` in a file of this length. Members cannot overlap then, and
     /// all together are no larger than the file.
@@ -180,14 +214,18 @@ impl Member {
         start: usize,
         length: usize,
     ) -> Result<Member, Flaw> {
-        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         if size(entry.header_start()) != start {
             return flaw(&name, "it does not begin where the member before it ends");
         }
-        let data = size(entry.data_start());
-        if data != start + HEADER_BYTES + name.len() {
+        if size(entry.data_start()) != start + HEADER_BYTES + name.len() {
             return flaw(&name, "its own header is longer or shorter than its name requires");
         }
+        Member::at(entry, name, length)
+    }
+
+    /// The member of this entry, wherever it begins.
+    fn at(entry: &ZipFile<'_, impl Read>, name: String, length: usize) -> Result<Member, Flaw> {
+        let (start, data) = (size(entry.header_start()), size(entry.data_start()));
         let end = data.saturating_add(size(entry.compressed_size()));
         if end > length {
             return flaw(&name, "its content goes beyond the end of the file");

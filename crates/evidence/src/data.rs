@@ -216,7 +216,13 @@ fn logs(prepared: &Prepared, size: &Size) -> Value {
         let view = view.filter(|view| !view.is_too_large);
         views.extend(view.map(|view| json!(view)));
     }
-    let lines = &prepared.lines[..size.lines.min(prepared.lines.len())];
+    let telling =
+        crate::prepared::windows(&prepared.history, &prepared.report, prepared.focus.as_ref());
+    let is_whole = prepared.lines.len() <= size.lines || prepared.report.is_of_application();
+    let is_shown = |t: i64| is_whole || telling.iter().any(|(from, to)| (*from..=*to).contains(&t));
+    let lines = Vec::from_iter(
+        prepared.lines.iter().filter(|line| line.t.is_none_or(is_shown)).take(size.lines),
+    );
     views.push(json!({"lines": lines, "more": prepared.lines.len() > lines.len()}));
     Value::Array(views)
 }

@@ -92,7 +92,10 @@ impl Prepared {
         let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
         let lines = match &dir {
             Some(dir) if before.is_of_application() => whole_output(dir, &history)?,
-            Some(dir) => lines(dir, &history, &windows(&history, &before, focus.as_ref()))?,
+            Some(dir) => match whole_output(dir, &history)? {
+                all if all.len() < LINES_MAX => all,
+                _ => lines(dir, &history, &windows(&history, &before, focus.as_ref()))?,
+            },
             None => Vec::new(),
         };
         let configs = dir.as_ref().map(configs).unwrap_or_default();
@@ -154,8 +157,24 @@ fn focus(id: &str, report: &Report, wanted: Option<&str>) -> Result<Option<Focus
     }
 }
 
-/// Time windows around the events of the anomaly, or around the faults where there is none; merged and in order.
-fn windows(history: &History, report: &Report, focus: Option<&Focus>) -> Vec<(i64, i64)> {
+/// The time from the fault to the last event of the cause of this anomaly, and a little more.
+fn span_of_cause(report: &Report, focus: Option<&Focus>) -> Option<(i64, i64)> {
+    let anomaly = &focus?.anomaly;
+    let chain = &report.findings.iter().find(|finding| finding.is_about(anomaly))?.chain;
+    // What a client read much later is no part of the cause.
+    let times = || chain.iter().filter(|link| link.process.is_none()).filter_map(|link| link.time);
+    Some((times().min()?.saturating_sub(AROUND_NS), times().max()?.saturating_add(AROUND_NS)))
+}
+
+/// The span of the cause. Without one, windows around the events of the anomaly or else around the faults; merged and in order.
+pub(crate) fn windows(
+    history: &History,
+    report: &Report,
+    focus: Option<&Focus>,
+) -> Vec<(i64, i64)> {
+    if let Some(span) = span_of_cause(report, focus) {
+        return vec![span];
+    }
     let examples = focus.and_then(|f| report.anomalies.get(&f.anomaly)).map(|a| &a.examples);
     let mut times: Vec<i64> = match (examples, focus) {
         (Some(examples), Some(focus)) => {
@@ -179,7 +198,7 @@ fn windows(history: &History, report: &Report, focus: Option<&Focus>) -> Vec<(i6
     windows
 }
 
-/// What an application printed. Its trials overlap, so no window of time belongs to one of them.
+/// All that was printed. An application's trials overlap, so no window of time belongs to one of them.
 pub(crate) fn whole_output(dir: &RunDir, history: &History) -> Result<Vec<Line>, EvidenceError> {
     let last = (0..history.len()).rev().find_map(|row| history.time(row)).unwrap_or_default();
     lines(dir, history, &[(0, last.saturating_add(AROUND_NS))])

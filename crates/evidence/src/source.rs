@@ -5,7 +5,7 @@ use crate::container::MEMBER_BYTES_MAX;
 use crate::error::EvidenceError;
 use perjury_effects::private;
 use perjury_history::{History, formats, jsonl};
-use perjury_store::{RunDir, RunId, Store, StoreError};
+use perjury_store::{RunDir, RunId, Store, StoreError, Subject};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::Read;
@@ -113,10 +113,14 @@ impl Source {
         Ok(self)
     }
 
-    /// The driver of its cluster, under which a store knows its findings; empty if the history does not say.
-    pub fn driver(&self) -> &str {
-        let driver = self.history.header.cluster["driver"].as_str().unwrap_or_default();
-        driver.split(' ').next().unwrap_or_default()
+    /// What a store knows its findings by.
+    pub fn subject(&self) -> Subject {
+        let header = &self.history.header;
+        Subject::of(
+            header.cluster["driver"].as_str(),
+            &header.plan,
+            self.dir.as_ref().map(|dir| dir.id().name()),
+        )
     }
 
     /// Its name in messages: `<name>/<time>`, or the name of the file.

@@ -11,7 +11,7 @@
 
 use crate::bundle::Bundle;
 use crate::hash::sha256;
-use perjury_checker::Report;
+use perjury_checker::{Judgement, Report, Verdict};
 use perjury_render::{self as render, Origin};
 use serde_json::{Value, json};
 use std::fmt;
@@ -204,6 +204,13 @@ impl Ticket {
     }
 }
 
+/// Whether the ticket for this bundle tells damage that its settings allow.
+pub fn is_allowed(bundle: &Bundle) -> bool {
+    let report = focused(bundle);
+    report.verdict != Verdict::Invalid
+        || report.findings.first().is_some_and(|one| one.judgement != Judgement::Violation)
+}
+
 /// The signature of the finding that the ticket for this bundle tells; `None` if the run has nothing to report.
 pub fn signature(bundle: &Bundle) -> Option<String> {
     render::signature(&focused(bundle)).map(str::to_owned)
@@ -269,6 +276,16 @@ impl Target {
     /// The tracker.
     pub fn tracker(&self) -> Tracker {
         self.tracker
+    }
+
+    /// The tracker's address.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// The project.
+    pub fn project(&self) -> &str {
+        &self.project
     }
 
     /// The request that creates the issue.

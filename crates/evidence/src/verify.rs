@@ -5,7 +5,7 @@
 //! its parts can show a change, and what the new check finds is reported beside what it claims.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest, PAGE, REPORT, SCHEMA, SHRUNK, SIGNATURE};
-use crate::container::{Member, members};
+use crate::container::{Member, members, members_of_any};
 use crate::error::EvidenceError;
 use crate::hash::sha256;
 use crate::page::looks_like_one;
@@ -56,6 +56,10 @@ pub struct Verification {
     pub claimed: Option<Outcome>,
     /// The result of checking the contained history.
     pub found: Option<Outcome>,
+    /// What it found, in the words and figures of a ticket.
+    pub headline: Option<String>,
+    /// Whether another tool has packed the files again. Then only they were checked, and not the zip around them.
+    pub repacked: bool,
     /// How much of the history was checked.
     pub rechecked: Rechecked,
     /// The public key of a valid signature.
@@ -139,6 +143,7 @@ impl Verification {
             self.contradicted(member, what);
         }
         self.found = Some(outcome);
+        self.headline = Some(report.headline.clone());
         self.rechecked = Rechecked::Whole;
         Some((history, report))
     }
@@ -203,9 +208,20 @@ pub fn verify(
 /// The contents of a bundle, by name; damaged members are breaches.
 type Contents = BTreeMap<String, Vec<u8>>;
 
+/// The members, if most are packed otherwise than the manifest says. Damage hits few; another tool writes all anew.
+fn repacked(file: &[u8]) -> Option<Vec<Member>> {
+    let found = members_of_any(file)?;
+    let text = found.iter().find(|one| one.name == MANIFEST)?.content(file).ok()?;
+    let manifest: Manifest = serde_json::from_slice(&text).ok()?;
+    let listed = BTreeSet::from_iter(manifest.members.iter().map(|one| &one.packed_sha256));
+    let same = found.iter().filter(|one| listed.contains(&sha256(&[one.packed(file)]))).count();
+    (2 * same < listed.len()).then_some(found)
+}
+
 fn verify_bundle(file: &[u8], pin: Option<PublicKey>) -> Verification {
-    let mut v = Verification::default();
-    let found = match members(file) {
+    let repacked = repacked(file);
+    let mut v = Verification { repacked: repacked.is_some(), ..Verification::default() };
+    let found = match repacked.map_or_else(|| members(file), Ok) {
         Ok(found) => found,
         Err(flaw) => {
             v.breach(flaw.member, flaw.what);
@@ -286,7 +302,7 @@ fn hashes(
         let Some(content) = contents.get(&listed.path) else { continue };
         if content.len() as u64 != listed.bytes || sha256(&[content]) != listed.sha256 {
             v.breach(&listed.path, "its content does not match the manifest's SHA-256");
-        } else if sha256(&[member.packed(file)]) != listed.packed_sha256 {
+        } else if !v.repacked && sha256(&[member.packed(file)]) != listed.packed_sha256 {
             v.breach(&listed.path, "its packed form does not match the manifest's SHA-256");
         }
     }

@@ -25,9 +25,41 @@ pub fn junit(report: &Report) -> String {
 
 /// The JUnit report with details of the run: suite, seed, versions, evidence.
 pub fn junit_from(report: &Report, origin: &Origin) -> String {
+    document(|out| suite(out, report, origin))
+}
+
+/// One suite for each run. A run without a report is an error.
+pub fn junit_of_all(runs: impl Iterator<Item = (Option<Report>, Origin)>) -> String {
+    let suites = |out: &mut Writer| {
+        for (report, origin) in runs {
+            match report {
+                Some(report) => suite(out, &report, &origin)?,
+                None => unreported(out, &origin)?,
+            }
+        }
+        Ok(())
+    };
+    document(|out| element(out, "testsuites", &[]).write_inner_content(suites).map(drop))
+}
+
+fn unreported(out: &mut Writer, origin: &Origin) -> io::Result<()> {
+    let error = |out: &mut Writer| {
+        element(out, "error", &[("message", "the run has no report")]).write_empty().map(drop)
+    };
+    let case = |out: &mut Writer| {
+        element(out, "testcase", &[("name", "coverage")]).write_inner_content(error).map(drop)
+    };
+    let attributes =
+        [("name", origin.suite.as_deref().unwrap_or("perjury")), ("tests", "1"), ("errors", "1")];
+    element(out, "testsuite", &attributes).write_inner_content(case).map(drop)
+}
+
+fn document(root: impl FnOnce(&mut Writer) -> io::Result<()>) -> String {
     let mut out = Writer::new_with_indent(Vec::new(), ' ', 2);
     // Writing to memory does not fail.
-    let _ = suite(&mut out, report, origin);
+    let _ = out
+        .write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))
+        .and_then(|()| root(&mut out));
     format!("{}\n", String::from_utf8_lossy(&out.into_inner()))
 }
 
@@ -45,7 +77,6 @@ fn suite(out: &mut Writer, report: &Report, origin: &Origin) -> io::Result<()> {
     let unknown = report.analyses.values().filter(|v| **v == Verdict::Unknown).count();
     let errors = usize::from(harness_failed(report));
     let skipped = unknown + usize::from(!report.reasons.is_empty()) - errors;
-    out.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let attributes = [
         ("name", origin.suite.as_deref().unwrap_or("perjury")),
         ("tests", &(report.analyses.len() + 1).to_string()),

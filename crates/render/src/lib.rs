@@ -25,7 +25,7 @@ pub use explain::explain;
 pub use github::annotations;
 pub use inert::inert;
 pub use jira::jira;
-pub use junit::{junit, junit_from};
+pub use junit::{junit, junit_from, junit_of_all};
 pub use kcat::kcat;
 pub use markdown::{markdown, markdown_from};
 pub use origin::Origin;

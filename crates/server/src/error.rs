@@ -84,6 +84,15 @@ impl ApiError {
         }
     }
 
+    /// With other advice, unless the request itself was wrong.
+    pub(crate) fn advising(self, hint: &str) -> ApiError {
+        if self.status == StatusCode::BAD_REQUEST {
+            self
+        } else {
+            ApiError::unprocessable(self.message, hint)
+        }
+    }
+
     /// The requested resource does not exist.
     pub(crate) fn not_found(message: impl Into<String>, hint: impl Into<String>) -> ApiError {
         ApiError::new(StatusCode::NOT_FOUND, "not-found", message, hint)

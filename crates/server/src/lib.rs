@@ -33,6 +33,7 @@ use fair_semaphore::{FairSemaphore, Permit};
 use histories::Histories;
 use judge::{Judge, Scratch};
 use perjury_campaign::{CampaignStore, CampaignStoreError, Executor, Queue, Until};
+use perjury_evidence::ticket::Target;
 use perjury_run::{CheckConfig, LONG_HISTORY_BYTES, MachineClusters};
 use perjury_store::{Index, IndexError, Retention, Store, StoreError};
 use routes::metrics::Metrics;
@@ -86,6 +87,8 @@ pub struct AppState {
     looking: Arc<tokio::sync::Mutex<()>>,
     /// The webhook that is notified of violations.
     webhook: Option<Arc<str>>,
+    /// Where tickets are filed.
+    tracker: Option<Arc<Target>>,
     /// For pages that watch.
     streams: Arc<FairSemaphore>,
     /// For requests that are answered at the same time.
@@ -125,6 +128,7 @@ impl AppState {
             )),
             looking: Arc::default(),
             webhook: None,
+            tracker: None,
             streams: Arc::new(FairSemaphore::new(STREAMS_MAX)),
             stop: CancellationToken::new(),
             places: Arc::new(FairSemaphore::new(CONCURRENCY_MAX)),
@@ -285,6 +289,13 @@ impl Server {
         self
     }
 
+    /// Tickets are filed there, with the token in this process's environment.
+    #[must_use]
+    pub fn with_tracker(mut self, tracker: Option<Target>) -> Server {
+        self.state.tracker = tracker.map(Arc::new);
+        self
+    }
+
     /// The address that it listens on.
     pub fn local_addr(&self) -> SocketAddr {
         self.local
@@ -417,12 +428,13 @@ fn api() -> OpenApiRouter<AppState> {
         .routes(routes!(routes::findings::of_run))
         .routes(routes!(routes::evidence::evidence))
         .routes(routes!(routes::evidence::report))
-        .routes(routes!(routes::evidence::ticket))
+        .routes(routes!(routes::evidence::ticket, routes::evidence::file_ticket))
         .routes(routes!(routes::evidence::markdown))
         .routes(routes!(routes::findings::list, routes::findings::decide))
         .routes(routes!(routes::campaigns::replay))
         .routes(routes!(routes::campaigns::list, routes::campaigns::create))
         .routes(routes!(routes::campaigns::show))
+        .routes(routes!(routes::campaigns::scorecard))
         .routes(routes!(routes::campaigns::pause))
         .routes(routes!(routes::campaigns::resume))
         .routes(routes!(routes::campaigns::cancel))

@@ -10,7 +10,7 @@ use crate::routes::campaigns::{
     CampaignDetail, CampaignList, CampaignSummary, Created, ReplayStarted,
 };
 use crate::routes::docs::Description;
-use crate::routes::evidence::Ticket;
+use crate::routes::evidence::{FiledTicket, Ticket};
 use crate::routes::findings::{FindingList, RunFindings};
 use crate::routes::glossary::Glossary;
 use crate::routes::health::Health;
@@ -94,6 +94,7 @@ answers![
     SharedLink,
     StateChange,
     Ticket,
+    FiledTicket,
     TimelineAnswer,
     TrendAnswer,
     crate::webhook::Message,

@@ -30,8 +30,10 @@ mod retention;
 mod run_dir;
 mod status;
 mod store;
+mod subject;
 mod summary;
 mod triage;
+mod verification;
 
 pub use atomic::{write as write_whole, write_json};
 pub use error::StoreError;
@@ -46,5 +48,7 @@ pub use retention::{Policy, Retention, may_be_deleted};
 pub use run_dir::{FileEntry, RunDir};
 pub use status::{StatusFile, WriterState};
 pub use store::{Run, Store};
+pub use subject::Subject;
 pub use summary::{AnomalyView, ReportView, RunFinding, RunStatus, RunSummary};
 pub use triage::{Status as FindingStatus, Triage, Triages};
+pub use verification::{EvidenceState, RunEvidence};

@@ -3,6 +3,7 @@
 use crate::error::StoreError;
 use crate::id::{RunId, component};
 use crate::status::{StatusFile, WriterState};
+use crate::verification::RunEvidence;
 use crate::{atomic, id};
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
@@ -20,8 +21,14 @@ const HEADER_BYTES_MAX: u64 = 4 << 20;
 const FILES_MAX: usize = 1000;
 
 /// The files at the top of a run directory that may be downloaded.
-const TOP_FILES: [&str; 5] =
-    ["history.jsonl", "report.json", "plan.json", "status.json", "first-screen.json"];
+const TOP_FILES: [&str; 6] = [
+    "history.jsonl",
+    "report.json",
+    "plan.json",
+    "status.json",
+    "first-screen.json",
+    "verification.json",
+];
 
 /// The folder that holds the earlier parts of a long history.
 const SEGMENTS: &str = "segments";
@@ -80,6 +87,15 @@ impl RunDir {
     /// The path of the index for reading windows of a long history.
     pub fn windows_path(&self) -> PathBuf {
         self.path.join("windows.idx")
+    }
+
+    /// Where a run that was made from a bundle keeps its [`RunEvidence`].
+    pub fn evidence_path(&self) -> PathBuf {
+        self.path.join("verification.json")
+    }
+
+    pub(crate) fn evidence(&self) -> Result<Option<RunEvidence>, StoreError> {
+        self.read_json("verification.json")
     }
 
     fn status_path(&self) -> PathBuf {

@@ -4,6 +4,8 @@ use crate::id::RunId;
 use crate::ledger::{RunAnswer, RunLedger};
 use crate::run_dir::RunDir;
 use crate::status::WriterState;
+use crate::subject::Subject;
+use crate::verification::RunEvidence;
 use chrono::{DateTime, SecondsFormat, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -192,6 +194,12 @@ pub struct RunSummary {
     pub cluster_name: Option<String>,
     /// The bootstrap address of a cluster that was already running.
     pub cluster_address: Option<String>,
+    /// What it tested, if its driver does not say that: a cluster's name or address, `app:NAME` or `files:NAME`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tested: Option<String>,
+    /// The verification of the bundle that it was made from, if it was.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<RunEvidence>,
     /// The bugs that were switched on.
     pub bugs: Vec<String>,
     /// Wall-clock start, RFC 3339.
@@ -203,10 +211,10 @@ pub struct RunSummary {
 }
 
 impl RunSummary {
-    /// The cluster's driver, by which findings are told apart; empty if the run does not say.
+    /// What its findings belong to.
     #[must_use]
-    pub fn driver(&self) -> &str {
-        cluster_parts(self.cluster.as_deref().unwrap_or_default()).0
+    pub fn subject(&self) -> Subject {
+        subject_of(self.tested.clone(), self.cluster.as_deref().unwrap_or_default())
     }
 
     /// The tone of its answer, if it has one.
@@ -214,6 +222,12 @@ impl RunSummary {
     pub fn tone(&self) -> Option<&str> {
         self.answer.as_ref().map(|answer| answer.tone.as_str())
     }
+}
+
+/// The subject of a summary with these fields.
+pub(crate) fn subject_of(tested: Option<String>, cluster: &str) -> Subject {
+    let driver = cluster_parts(cluster).0.to_owned();
+    Subject { name: tested.unwrap_or_else(|| driver.clone()), driver }
 }
 
 /// Driver and version of a cluster as a summary names it.
@@ -228,6 +242,7 @@ pub(crate) struct Look {
     header: Option<Value>,
     state: Option<crate::status::StatusFile>,
     has_history: bool,
+    evidence: Option<RunEvidence>,
     problem: Option<String>,
 }
 
@@ -256,6 +271,10 @@ impl Look {
         match run.header() {
             Ok(header) => look.header = header,
             Err(e) => look.note(format!("{e}. Check the permissions of the file.")),
+        }
+        match run.evidence() {
+            Ok(evidence) => look.evidence = evidence,
+            Err(e) => look.note(format!("{e}. Check the bundle again.")),
         }
         match run.status() {
             Ok(state) => look.state = state,
@@ -313,7 +332,10 @@ impl Look {
         let planned = &header["plan"]["cluster"];
         // A cluster that was already running does not tell its version; its description may.
         let version = text(&cluster["version"]).or_else(|| text(&planned["version"]));
+        let subject = Subject::of(cluster["driver"].as_str(), &header["plan"], Some(id.name()));
         RunSummary {
+            tested: (subject.name != subject.driver).then_some(subject.name),
+            evidence: self.evidence.clone(),
             id: id.to_string(),
             name: id.name().to_owned(),
             time: id.time().to_owned(),

@@ -3,6 +3,7 @@
 use crate::atomic;
 use crate::error::StoreError;
 use crate::store::Store;
+use crate::subject::Subject;
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,8 +31,11 @@ pub enum Status {
 /// The triage decision on one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Triage {
-    /// The cluster's driver.
+    /// The name of what was tested, or a driver.
     pub cluster: String,
+    /// Whether it is about that subject alone. Otherwise it also holds for all with this driver that have no decision of their own.
+    #[serde(default)]
+    pub exact: bool,
     /// The finding's signature.
     pub signature: String,
     /// What was decided: open, reported or fixed.
@@ -43,9 +47,17 @@ pub struct Triage {
 }
 
 impl Triage {
-    /// Whether it is about this finding.
-    #[must_use]
-    pub fn is_of(&self, cluster: &str, signature: &str) -> bool {
+    /// The one among `all` that holds for a finding.
+    pub(crate) fn on<'a>(
+        all: &'a [Triage],
+        subject: &Subject,
+        signature: &str,
+    ) -> Option<&'a Triage> {
+        let own = all.iter().find(|one| one.exact && one.is_of(&subject.name, signature));
+        own.or_else(|| all.iter().find(|one| !one.exact && one.is_of(&subject.driver, signature)))
+    }
+
+    fn is_of(&self, cluster: &str, signature: &str) -> bool {
         self.cluster == cluster && self.signature == signature
     }
 
@@ -86,28 +98,28 @@ impl Triages {
         }
     }
 
-    /// The address of the ticket of a finding on this cluster ([`RunSummary::driver`](crate::RunSummary::driver)). There is none
-    /// once somebody has set the finding back to open.
+    /// The address of the ticket of a finding. There is none once somebody has set the finding back to open.
     ///
     /// # Errors
     /// As [`Triages::all`].
-    pub fn ticket(&self, cluster: &str, signature: &str) -> Result<Option<String>, StoreError> {
-        let triage = self.all()?.into_iter().find(|triage| triage.is_of(cluster, signature));
+    pub fn ticket(&self, subject: &Subject, signature: &str) -> Result<Option<String>, StoreError> {
+        let triage = Triage::on(&self.all()?, subject, signature).cloned();
         Ok(triage.filter(|triage| triage.status != Status::Open).and_then(|triage| triage.ticket))
     }
 
-    /// Marks a finding on this cluster as reported in the ticket at this address.
+    /// Marks a finding as reported in the ticket at this address.
     ///
     /// # Errors
     /// As [`Triages::decide`].
     pub fn mark_reported(
         &self,
-        cluster: &str,
+        subject: &Subject,
         signature: &str,
         ticket: &str,
     ) -> Result<(), StoreError> {
         self.decide(Triage {
-            cluster: cluster.to_owned(),
+            cluster: subject.name.clone(),
+            exact: true,
             signature: signature.to_owned(),
             status: Status::Reported,
             ticket: Some(ticket.to_owned()),
@@ -131,7 +143,9 @@ impl Triages {
         let held = File::create(&lock).and_then(|file| file.lock().map(|()| file));
         let _held = held.map_err(StoreError::io("lock", &lock))?;
         let mut all = self.all()?;
-        all.retain(|other| !other.is_of(&triage.cluster, &triage.signature));
+        all.retain(|other| {
+            other.exact != triage.exact || !other.is_of(&triage.cluster, &triage.signature)
+        });
         all.push(triage);
         let json = |source| StoreError::Json { path: self.path.clone(), source };
         let text = serde_json::to_vec_pretty(&all).map_err(json)?;

@@ -32,7 +32,14 @@ pub(crate) fn walk(serve: &mut Command, chromium: &Path, files: &[&str]) -> Resu
         words.find(|word| word.starts_with("http://")).map(ToOwned::to_owned)
     });
     let url = url.context("perjury ended without printing its address")?;
-    step(npm(&["run", "e2e", "--"]).args(files).env("PERJURY_URL", url).env("CHROMIUM", chromium))
+    let mut tests = npm(&["run", "e2e", "--"]);
+    step(
+        tests
+            .args(files)
+            .env("PERJURY_PROGRAM", serve.get_program())
+            .env("PERJURY_URL", url)
+            .env("CHROMIUM", chromium),
+    )
 }
 
 /// Makes a store with one valid and one invalid run on real processes, serves it and walks its pages.

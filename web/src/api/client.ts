@@ -239,6 +239,7 @@ export const service = {
   /** The evidence of a run: a zip, or the report as one file. */
   evidence: (id: string, what: "evidence" | "report.html", params: Params, signal: AbortSignal) =>
     file(`GET /api/v1/runs/{name}/{time}/${what}`, { of: at(id), params, signal }),
+  fileTicket: (id: string, params: Params) => ask("POST /api/v1/runs/{name}/{time}/ticket", { of: at(id), params }),
   replay: (id: string) => ask("POST /api/v1/runs/{name}/{time}/replay", { of: at(id) }),
   share: (id: string, hours: number, include_application: boolean) =>
     ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_application } }),

@@ -16,10 +16,19 @@ export function AuditResult({ card }: { card: Scorecard }) {
   const other = useFetch(beside, (s) => service.campaign(beside ?? "", s));
   const others = (all.data?.items ?? []).filter((c) => c.audit && c.id !== card.id);
   const second = other.data?.id === beside ? other.data?.scorecard : undefined;
+  const file = `/api/v1/campaigns/${encodeURIComponent(card.id)}/scorecard`;
   const choose = (id: string) => go(id === "" ? path.value : `${path.value}?beside=${encodeURIComponent(id)}`);
   return (
     <div class="audit">
       <Scorecards cards={second ? [card, second] : [card]} linked />
+      <p class="take-tools">
+        <a class="button" href={file} download>
+          Download the scorecard
+        </a>
+        <a class="button" href={`${file}?markdown=true`} download>
+          As Markdown
+        </a>
+      </p>
       {other.error && <Problem error={other.error} />}
       {others.length > 0 && (
         <label>

@@ -7,6 +7,7 @@ import { integer, plural } from "../lib/format";
 import { may, session } from "../lib/session";
 import { useAction, useFetch } from "../lib/use-fetch";
 import { Link, Problem, When } from "./basics";
+import { filings } from "./file-ticket";
 
 const STATUSES: Record<KnownFinding["status"], { word: string; note: string }> = {
   open: { word: "open", note: "Nobody has looked at it yet" },
@@ -35,7 +36,7 @@ export const pageOf = ({ signature, cluster }: KnownFinding): string =>
 /** A run's violations, with what other runs show of them. */
 export function KnownFindings({ run }: { run: RunSummary }) {
   const asks = !alone && session.value !== null && !session.value.only;
-  const { data, reload } = useFetch(asks ? `findings ${run.id}` : null, (s) => service.findings(run.id, s));
+  const { data, reload } = useFetch(asks ? `findings ${run.id} ${filings.value}` : null, (s) => service.findings(run.id, s));
   if (!data || data.findings.length === 0) return null;
   return (
     <ul class="known-findings" aria-label="These findings in other runs">

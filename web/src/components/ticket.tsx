@@ -7,12 +7,14 @@ import { session } from "../lib/session";
 import { formUrl, type TrackerName, TRACKERS } from "../lib/tracker";
 import { useFetch } from "../lib/use-fetch";
 import { CopyButton, Problem } from "./basics";
+import { FileTicket } from "./file-ticket";
 import { useRun } from "./run-context";
 
 /** One press copies the whole ticket; another opens a form with it. */
 export function TicketActions() {
   const { id, detail, report } = useRun();
   const isDamaged = (report?.ledger?.lost ?? 0) + (report?.ledger?.duplicated ?? 0) > 0;
+  const isWorthATicket = !alone && (detail.summary.violations > 0 || isDamaged);
   const [open, setOpen] = useState(false);
   return (
     <>
@@ -20,9 +22,10 @@ export function TicketActions() {
         Copy for GitHub
       </CopyButton>
       <CopyButton text={() => api.ticket(id, "jira", privacyParams(id)).then((t) => t.text)}>Copy for Jira</CopyButton>
-      {!alone && (detail.summary.violations > 0 || isDamaged) && (
+      {isWorthATicket && <FileTicket key={id} run={id} />}
+      {isWorthATicket && (
         <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
-          Create an issue
+          {session.value?.tracker ? "File elsewhere" : "Create an issue"}
         </button>
       )}
       {open && <Form key={JSON.stringify(privacyParams(id))} />}

@@ -15,6 +15,13 @@ import { useRun } from "./run-context";
 import { SpaceTime } from "./space-time";
 import { Actions } from "./take-away";
 
+const BUNDLES = {
+  verified: { tone: "good", text: "Verified: this bundle is intact and signed." },
+  unsigned: { tone: "unknown", text: "Unsigned: this bundle is intact, but nothing proves who made it." },
+  unconfirmed: { tone: "warning", text: "This bundle is intact, but this version reaches another verdict." },
+  changed: { tone: "bad", text: "Changed: this is not the bundle that was made. Do not rely on this report." },
+};
+
 export function Verdict({ drawn }: { drawn: boolean }) {
   const { detail, report } = useRun();
   const { summary } = detail;
@@ -31,6 +38,12 @@ export function Verdict({ drawn }: { drawn: boolean }) {
         <Settings summary={summary} />
         <Actions />
       </div>
+      {summary.evidence && (
+        <details class={`answer tone-${BUNDLES[summary.evidence.state].tone}`} data-testid="verification" open={summary.evidence.state === "changed"}>
+          <summary>{BUNDLES[summary.evidence.state].text}</summary>
+          <pre class="source" tabIndex={0}>{summary.evidence.text}</pre>
+        </details>
+      )}
       {summary.problem !== null && (
         <p class="hero-problem">
           <Prose text={summary.problem} />

@@ -5,6 +5,7 @@ import { api, listRuns, runPath, service } from "../api/client";
 import type { KnownFinding, Report } from "../api/types";
 import { Link, Loading, Missing, Problem, Prose, Section, When } from "../components/basics";
 import { Explained } from "../components/facts";
+import { FileTicket, filings } from "../components/file-ticket";
 import { Decide, FindingStatus, runsOf, Ticket } from "../components/findings";
 import { Frame } from "../components/frame";
 import { Runs } from "../components/run-table";
@@ -57,6 +58,7 @@ function Whole({ known, reload }: { known: KnownFinding; reload: () => void }) {
   const runs = useFetch(JSON.stringify([params, known.runs]), (s) => listRuns(params, s));
   const entry = useFetch("glossary", (s) => api.glossary(s)).data?.anomalies.find((a) => a.name === known.anomaly);
   const report = latest.data?.report;
+  useEffect(() => void (filings.value > 0 && reload()), [filings.value]);
   return (
     <div class="report">
       <header class="hero">
@@ -65,7 +67,8 @@ function Whole({ known, reload }: { known: KnownFinding; reload: () => void }) {
         </h1>
         <div class="hero-meta">
           <b class="mono">{signature}</b> <FindingStatus status={known.status} /> <Ticket url={known.ticket} />{" "}
-          {may("run") && <Decide known={known} done={reload} />}
+          {may("run") && <Decide known={known} done={reload} />}{" "}
+          {known.status === "open" && <FileTicket key={last.run} run={last.run} anomaly={known.anomaly} />}
         </div>
         <Occurrences known={known} />
       </header>

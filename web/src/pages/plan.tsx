@@ -63,6 +63,13 @@ export function PlanPage() {
     setToml(plan.toml);
     setName(plan.name);
   };
+  const takeForCluster = async (plan: ExamplePlan) => {
+    const { wantedOf, withCluster } = await import("../lib/plan/wanted");
+    const cluster = plans.some((p) => p.toml === toml) ? undefined : wantedOf(toml)?.cluster;
+    const next = wantedOf(plan.toml);
+    const keeps = cluster && cluster !== "testbed" && next?.cluster === "testbed" && !next.elsewhere.has("cluster");
+    take(keeps ? { ...plan, toml: withCluster(plan.toml, cluster) } : plan);
+  };
   const insert = (line: string) => {
     const at = field.current?.selectionStart ?? toml.length;
     const begin = toml.lastIndexOf("\n", at - 1) + 1;
@@ -73,6 +80,8 @@ export function PlanPage() {
     const { id } = await service.start(toml, name.trim());
     go(`/campaigns/${encodeURIComponent(id)}`);
   });
+  // Leaving a field starts a check, and the click that left it must count. The server checks the plan again anyway.
+  const mayStart = checked.ready || (checked.busy && checked.problems.length === 0);
   const crumbs = (
     <>
       <Link href="/campaigns">Campaigns</Link>
@@ -90,7 +99,7 @@ export function PlanPage() {
         </p>
         {named.error && <Problem error={named.error} retry={named.reload} />}
         {named.loading && <Loading what="the plans" />}
-        {plans.length > 0 && !mine && <Named plans={plans} take={take} current={toml} />}
+        {plans.length > 0 && !mine && <Named plans={plans} take={(plan) => void takeForCluster(plan)} current={toml} />}
         <div class="plan">
           {may("run") && Form !== null && (
             <Form toml={toml} change={setToml} ready={checked.ready} {...{ mine, setMine, hinder }} />
@@ -110,7 +119,7 @@ export function PlanPage() {
                   <button
                     type="button"
                     class="button primary big"
-                    disabled={!checked.ready || obstacle !== null || start.busy || name.trim() === ""}
+                    disabled={!mayStart || obstacle !== null || start.busy || name.trim() === ""}
                     onClick={start.run}
                   >
                     {start.busy ? "Starting …" : "Start the campaign"}

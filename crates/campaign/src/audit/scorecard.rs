@@ -370,6 +370,13 @@ fn longest_gap(audit: &Audit) -> Option<String> {
     Some(format!("Writes stopped for up to {}.{} s.", ms / 1000, ms % 1000 / 100))
 }
 
+/// The reason that the first of its workloads has, if all of them have one.
+fn excluded(promise: Promise, reasons: &BTreeMap<String, String>) -> Option<String> {
+    let workloads = Workload::ALL.into_iter().filter(|one| promise.is_tried_by(*one));
+    let all: Option<Vec<_>> = workloads.map(|one| reasons.get(one.as_str())).collect();
+    all?.into_iter().next().cloned()
+}
+
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let tried = || {
         audit
@@ -391,15 +398,6 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         _ => (0, ""),
     };
     let gap = longest_gap(audit).filter(|_| promise == Promise::RecoveryTime);
-    // The reason that the first of its workloads has, if all of them have one.
-    let excluded = |reasons: &BTreeMap<String, String>| {
-        let workloads = Workload::ALL.into_iter().filter(|one| promise.is_tried_by(*one));
-        workloads
-            .map(|one| reasons.get(one.as_str()).cloned())
-            .collect::<Option<Vec<_>>>()?
-            .into_iter()
-            .next()
-    };
     let (standing, remark) = if let Some(breach) = &breach {
         (
             Standing::Broken,
@@ -427,10 +425,11 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     } else if let Some(rule) = rule.filter(|_| promised.is_empty()) {
         let measured = gap.map(|gap| format!("{gap} Set a limit with --budget gap_ms=MS."));
         (Standing::NotPromised, measured.or(Some(rule.clone())))
-    } else if let Some(why) = audit.survey.as_ref().and_then(|survey| excluded(&survey.unsupported))
+    } else if let Some(why) =
+        audit.survey.as_ref().and_then(|survey| excluded(promise, &survey.unsupported))
     {
         (Standing::NotSupported, Some(why))
-    } else if let Some(why) = excluded(&audit.ruled_out) {
+    } else if let Some(why) = excluded(promise, &audit.ruled_out) {
         (Standing::NotPromised, Some(format!("The settings rule it out: {why}.")))
     } else {
         (Standing::NotTested, untested(audit, promise, is_over))

@@ -7,7 +7,7 @@ use crate::facts::removals::is_aborted;
 use crate::finding::Link;
 use crate::names::cause;
 use crate::report::Example;
-use crate::{details, words};
+use crate::{details, names, words};
 use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
@@ -33,18 +33,23 @@ fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<P
 }
 
 /// Proves why an aborted record was read, or superseded the committed one that a poll skipped.
-pub(super) fn missed_marker(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+pub(super) fn missed_marker(ctx: &Context<'_>, name: &str, example: &Example) -> Option<Proof> {
+    if ![names::G1A, names::STALE_READ, names::TRUNCATED_LOG, names::RESURRECTED_WRITE]
+        .contains(&name)
+    {
+        return None;
+    }
     let key = example.key.clone().filter(|key| {
         ctx.promises.config.compacted == Some(true) && ctx.promises.is_compacted(key)
     })?;
-    let [written, read] = rows(example)[..] else { return None };
-    let id = ctx.key_named(&key)?;
-    let mut registers = ctx.removals().registers.iter().filter(|((of, _), _)| *of == id);
-    let (_, register) =
-        registers.find(|(_, one)| one.sends.iter().any(|send| send.row == written))?;
-    let aborted =
-        register.sends.iter().find(|send| send.row >= written && is_aborted(ctx, send.row))?;
-    let (away, chain) = absence(ctx, example, aborted.row..read)?;
+    let table = ctx.index.key(ctx.key_named(&key)?);
+    let written = table.writer(table.slot_at_offset(example.offset?)?)?;
+    let record_key = ctx.history.record_key(written)?;
+    let has_key =
+        |row: &usize| *row >= written && ctx.history.record_key(*row).as_ref() == Some(&record_key);
+    let aborted = ctx.index.data_completions().filter(has_key).find(|row| is_aborted(ctx, *row))?;
+    let (away, chain) =
+        rows(example).into_iter().find_map(|read| absence(ctx, example, aborted..read))?;
     let why = format!(
         "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received that, so \
          there the producer's next commit applied to the aborted record too."

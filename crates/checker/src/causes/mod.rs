@@ -374,7 +374,8 @@ fn prove(
     if discarded.is_some() || !ctx.around.nodes.spoke() {
         return discarded;
     }
-    let proof = mechanism(ctx, violations, seen, name, example)?;
+    let missed = violated(violations, name).then(|| compaction::missed_marker(ctx, name, example));
+    let proof = missed.flatten().or_else(|| mechanism(ctx, violations, seen, name, example))?;
     if OF_SEQUENCES.contains(&proof.cause) && violated(violations, names::ZOMBIE_WRITE) {
         return transactions::prove(ctx, violations, name, example);
     }
@@ -415,9 +416,7 @@ fn mechanism(
         names::DELETED_RECORD_READ if broken(name) => answers::not_deleted(ctx, example),
         names::STARVED_PARTITION => answers::nothing(ctx, example),
         names::DUPLICATE => copies::prove(ctx, seen, example),
-        names::OFFSET_REGRESSION | names::STALE_READ => {
-            compaction::missed_marker(ctx, example).or_else(|| leaders::prove(ctx, example))
-        }
+        names::OFFSET_REGRESSION | names::STALE_READ => leaders::prove(ctx, example),
         names::HANGING_TRANSACTION if crate::details::group(example).is_some() => {
             transactions::late_offsets(ctx, example)
         }
@@ -429,8 +428,7 @@ fn mechanism(
         | names::ZOMBIE_WRITE
             if broken(name) =>
         {
-            let missed = (name == names::G1A).then(|| compaction::missed_marker(ctx, example));
-            missed.flatten().or_else(|| transactions::prove(ctx, violations, name, example))
+            transactions::prove(ctx, violations, name, example)
         }
         names::EXACTLY_ONCE_VIOLATION => transactions::offsets_kept(ctx, example, example.offset?),
         names::PHANTOM_COMMIT => transactions::offsets_kept(ctx, example, example.offset? - 1)

@@ -124,7 +124,7 @@ pub(super) fn level(said: &Value) -> Option<IsolationLevel> {
 }
 
 /// The record key with which an operation sent.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum RecordKey {
     /// A string or a number, as polls show it.
     Plain(String),

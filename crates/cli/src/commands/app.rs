@@ -66,6 +66,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.dry_run {
         return show(&plan);
     }
+    let subject = crate::known::subject_of(&plan);
     let job = Job {
         plan,
         store: &args.store,
@@ -76,5 +77,5 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         until_stdin_closes: false,
     };
     let report = job.make(quiet)?;
-    Ok(args.fail_on.code(known.of_report(&report, Some(&args.cluster)), &report))
+    Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
 }

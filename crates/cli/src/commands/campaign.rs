@@ -21,6 +21,7 @@ use perjury_campaign::{
 };
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Fates;
+use perjury_render::{Origin, junit_of_all};
 use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -60,6 +61,9 @@ enum Command {
         /// Queue the campaign and exit. A `perjury serve` on the same store executes it.
         #[arg(long, conflicts_with = "fail_on")]
         detach: bool,
+        /// Print the result in this format, instead of the campaign's identifier.
+        #[arg(short, long, conflicts_with_all = ["detach", "dry_run"])]
+        output: Option<Form>,
         /// Do not ask before using the programs, files, variables and addresses that the plan names.
         #[arg(short, long)]
         yes: bool,
@@ -72,7 +76,7 @@ enum Command {
     List,
     /// Show one campaign with its runs.
     Show {
-        /// Identifier of the campaign.
+        /// Identifier of the campaign, or a name for its newest.
         id: String,
         /// Format [default: text on a terminal, else json].
         #[arg(short, long)]
@@ -122,6 +126,7 @@ struct ResumeArgs {
 enum Form {
     Text,
     Json,
+    Junit,
 }
 
 pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
@@ -137,7 +142,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
         Command::Pause { id } => steer(&campaigns()?, &id, RequestedState::Pause)?,
         Command::Resume(args) => return resume(&campaigns()?, &args, quiet),
         Command::Cancel { id } => steer(&campaigns()?, &id, RequestedState::Cancel)?,
-        Command::Run { plan, name, dry_run, detach, yes, known, fail_on } => {
+        Command::Run { plan, name, dry_run, detach, output, yes, known, fail_on } => {
             let known = known.read()?;
             let campaigns = open(stores::made(&args.store))?;
             let toml = text(&plan)?;
@@ -174,10 +179,20 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
             let campaign = campaigns
                 .create(&plan.name, &toml, plan.rerun_interrupted, &runs, Utc::now())
                 .map_err(|e| usage(e.to_string()))?;
-            output::write(&campaign.id)?;
+            if output.is_none() {
+                output::write(&campaign.id)?;
+            }
             if !detach {
                 wait(&campaigns, &campaign.id, (clusters, agreed), quiet)?;
-                return conclude(&campaigns, &campaign.id, (&known, &fail_on), quiet);
+                if output.is_some() {
+                    show(&campaigns, &campaign.id, output)?;
+                }
+                return conclude(
+                    &campaigns,
+                    &campaign.id,
+                    (&known, &fail_on),
+                    quiet || output == Some(Form::Text),
+                );
             }
         }
     }
@@ -220,7 +235,11 @@ fn print(value: &Value) -> Result<()> {
 }
 
 fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
-    let campaign = campaigns.as_it_stands(campaigns.load(id).map_err(unknown)?);
+    let newest = |error| campaigns.list().into_iter().find(|one| one.name == id).ok_or(error);
+    let campaign = campaigns.as_it_stands(campaigns.load(id).or_else(newest).map_err(unknown)?);
+    if form == Some(Form::Junit) {
+        return output::write(&junit(campaigns.store(), &campaign));
+    }
     if form.map_or(!std::io::stdout().is_terminal(), |form| form == Form::Json) {
         let mut value = json!(campaign);
         value["counts"] = json!(campaign.counts());
@@ -230,6 +249,21 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
         }
         return print(&value);
     }
+    output::write_styled(&text_of(campaigns, &campaign)?)
+}
+
+fn junit(store: &Store, campaign: &Campaign) -> String {
+    junit_of_all(campaign.runs.iter().map(|run| {
+        let report = stored(store, run).and_then(|run| serde_json::from_value(run.report?).ok());
+        (
+            report,
+            Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() },
+        )
+    }))
+}
+
+/// Its runs as a table, its conclusion, and the command that opens its first violation.
+fn text_of(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
     let row = |run: &CampaignRun| {
         let [verdict, records, finding] = match stored(campaigns.store(), run) {
             Some(stored) => runs::outcome(&stored.summary),
@@ -242,7 +276,10 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
         ["RUN", "VERDICT", "RECORDS", "FINDING"],
         campaign.runs.iter().map(row).collect(),
     );
-    output::write_styled(&format!("{table}\n\n{}", conclusion(campaigns, &campaign)?))
+    let mut runs = campaign.runs.iter().filter_map(|run| stored(campaigns.store(), run));
+    let first = runs.find(|run| run.summary.violations > 0);
+    let open = first.map(|run| format!("\nperjury open {}", stores::typed(run.dir.path())));
+    Ok(format!("{table}\n\n{}{}", conclusion(campaigns, campaign)?, open.unwrap_or_default()))
 }
 
 /// The state of a campaign and what its runs add up to.
@@ -458,7 +495,7 @@ fn conclude(
         ));
     } else if !quiet {
         // The exit code does not depend on the index.
-        match conclusion(campaigns, &campaign) {
+        match text_of(campaigns, &campaign) {
             Ok(text) => output::to_stderr_styled(&text),
             Err(error) => tracing::warn!(%error, "cannot sum up the campaign"),
         }

@@ -19,7 +19,7 @@ use perjury_intake::Pieces;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
-use perjury_store::RunDir;
+use perjury_store::{RunDir, Subject};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroU32;
@@ -215,6 +215,16 @@ pub(crate) fn note_options(header: &Header) {
     }
 }
 
+impl Args {
+    /// With the directory of a run in place of its name.
+    pub(crate) fn located(mut self) -> Args {
+        if let [path] = &mut self.paths[..] {
+            *path = stores::located(path, &self.store);
+        }
+        self
+    }
+}
+
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
     let budgets = args.budget.iter().map(|pair| format!("--budget={pair}"));
@@ -272,8 +282,16 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         timings,
     )?;
     let known = known.map_or_else(|| args.known.read(), Ok)?;
-    let verdict = known.of_report(&report, header.cluster["driver"].as_str());
-    Ok(args.fail_on.code(verdict, &report))
+    Ok(args.fail_on.code(known.of_report(&report, &subject(&header, &given)), &report))
+}
+
+fn subject(header: &Header, path: &Path) -> Subject {
+    let run = stores::run_at(path);
+    Subject::of(
+        header.cluster["driver"].as_str(),
+        &header.plan,
+        run.as_ref().map(|(_, run)| run.id().name()),
+    )
 }
 
 /// A history that has been checked.
@@ -436,6 +454,8 @@ fn keep(args: &Args, name: &str, reading: &Reading, options: &[String]) -> Resul
     let mut history = completed(history, args, reading)?;
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;
+    let evidence =
+        if let [path] = &args.paths[..] { super::verify::of_bundle(path)? } else { None };
     let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
     let mut file = BufWriter::new(File::create_new(run.history_path())?);
     match same {
@@ -446,6 +466,10 @@ fn keep(args: &Args, name: &str, reading: &Reading, options: &[String]) -> Resul
         None => jsonl::write(&history, &mut file)?,
     }
     file.flush()?;
+    if let Some(evidence) = evidence {
+        output::to_stderr(evidence.text.trim_end());
+        perjury_store::write_json(&run.evidence_path(), &evidence)?;
+    }
     run.mark_complete(Utc::now())?;
     Ok(run.path().to_owned())
 }

@@ -4,6 +4,7 @@ use super::run::Stderr;
 use crate::exit::{self, usage};
 use crate::output;
 use crate::signals::stop_on_signal;
+use crate::text_or_json::TextOrJson;
 use anyhow::Result;
 use perjury_cluster::doctor::{self, Finding, Severity};
 use perjury_cluster::privileges::{external_faults, possible_faults};
@@ -39,9 +40,8 @@ pub(crate) struct Args {
     /// Directory that holds the runs. Whatever killed runs left on this machine is cleaned up.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
-    /// Print JSON.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    form: TextOrJson,
 }
 
 /// What was found.
@@ -112,7 +112,7 @@ impl Diagnosis {
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if let Some([left, right]) = args.compare.as_deref() {
-        return compare_two(left, right, args.json);
+        return compare_two(left, right, args.form.is_json());
     }
     let mut plan = planned(args)?;
     let this = std::env::current_exe()?;
@@ -157,7 +157,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     drop(folder);
     let mut diagnosis = diagnosis?;
     diagnosis.findings.splice(0..0, left_behind);
-    if args.json {
+    if args.form.is_json() {
         output::write(&serde_json::to_string_pretty(&diagnosis.json())?)?;
     } else {
         output::write(&diagnosis.text())?;

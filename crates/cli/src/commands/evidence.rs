@@ -27,7 +27,7 @@ pub(crate) struct Args {
 /// The source of the evidence and its options.
 #[derive(clap::Args)]
 pub(crate) struct EvidenceArgs {
-    /// The run: a directory such as store/latest, NAME/TIME in the store, or a history file.
+    /// The run: latest, a name, NAME/TIME, a directory, or a history file.
     run: String,
     /// Directory that holds the runs, for a run given by name.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
@@ -90,28 +90,25 @@ fn key(path: &Path) -> Result<SecretKey> {
 
 /// The store and the run that a directory or a name means.
 fn find(run: &str, store: &Path) -> Result<(PathBuf, RunId)> {
-    let path = Path::new(run);
-    Ok(if path.is_dir() {
-        let real = fs::canonicalize(path).with_context(|| format!("cannot resolve {run}"))?;
-        let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
-        let (time, name) = (part(Some(&real)), part(real.parent()));
-        let not_a_run = || usage(format!("{run} is not a run directory: give store/<name>/<time>"));
-        let (name, time) = name.zip(time).ok_or_else(not_a_run)?;
-        let root = real.parent().and_then(Path::parent).ok_or_else(not_a_run)?.to_owned();
-        (root, RunId::new(&name, &time).map_err(|e| usage(e.to_string()))?)
-    } else {
-        let nothing = || {
-            usage(format!(
-                "there is no {run}: give a run directory, NAME/TIME of a run in {}, or a history file; `perjury run` makes a run",
-                store.display()
-            ))
-        };
-        let id: RunId = run.parse().map_err(|_| nothing())?;
-        if !store.join(run).is_dir() {
-            return Err(nothing());
-        }
-        (store.to_owned(), id)
-    })
+    let path = stores::located(Path::new(run), store);
+    if !path.is_dir() {
+        return Err(usage(format!(
+            "there is no {run}: give a run directory, NAME/TIME of a run in {}, or a history file; `perjury run` makes a run",
+            store.display()
+        )));
+    }
+    if let Some(id) =
+        run.parse::<RunId>().ok().filter(|id| path == store.join(run) && id.time() != "latest")
+    {
+        return Ok((store.to_owned(), id));
+    }
+    let real = fs::canonicalize(path).with_context(|| format!("cannot resolve {run}"))?;
+    let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
+    let (time, name) = (part(Some(&real)), part(real.parent()));
+    let not_a_run = || usage(format!("{run} is not a run directory: give store/<name>/<time>"));
+    let (name, time) = name.zip(time).ok_or_else(not_a_run)?;
+    let root = real.parent().and_then(Path::parent).ok_or_else(not_a_run)?.to_owned();
+    Ok((root, RunId::new(&name, &time).map_err(|e| usage(e.to_string()))?))
 }
 
 /// Errors that the user can fix exit with 254, internal ones with 255.

@@ -3,6 +3,7 @@
 use crate::known::{cluster_word, word};
 use crate::output;
 use crate::stores;
+use crate::text_or_json::TextOrJson;
 use anyhow::Result;
 use perjury_store::{FindingStatus, Index, KnownFinding};
 use std::path::PathBuf;
@@ -15,16 +16,15 @@ pub(crate) struct Args {
     /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
-    /// Print JSON.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    form: TextOrJson,
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     let index = Index::open(Arc::new(stores::there(&args.store)?))?;
     index.refresh()?;
     let findings = index.findings()?;
-    let text = if args.json {
+    let text = if args.form.is_json() {
         serde_json::to_string_pretty(&findings)?
     } else {
         let lines: Vec<String> = findings.iter().map(line).collect();

@@ -87,7 +87,7 @@ impl Console for Stderr {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (mut plan, mut check_config) = (planned(args)?, args.check_config.check_config([])?);
     plan.check_options.append(&mut check_config.arguments);
-    let (known, driver) = (args.known.read()?, plan.cluster.driver.clone());
+    let (known, subject) = (args.known.read()?, crate::known::subject_of(&plan));
     if args.dry_run {
         return show(&plan);
     }
@@ -106,7 +106,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         until_stdin_closes: args.until_stdin_closes,
     };
     let report = job.make(quiet)?;
-    Ok(args.fail_on.code(known.of_report(&report, Some(&driver)), &report))
+    Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
 }
 
 /// Prints a resolved plan, and on stderr what it will not show. Then fails if a file that it names would stop the run.

@@ -1,6 +1,7 @@
 //! `perjury runs`: the runs of a store.
 
 use crate::style::{self, AMBER, CYAN, GREEN, PLAIN, RED, counted};
+use crate::text_or_json::TextOrJson;
 use crate::{output, stores};
 use anstyle::Style;
 use anyhow::Result;
@@ -18,23 +19,22 @@ const LISTED: usize = 20;
 pub(crate) struct Args {
     /// List only runs with all of these words in their name, cluster, verdict or findings.
     words: Vec<String>,
-    /// List at most this many runs [default: 20; all with --json].
+    /// List at most this many runs [default: 20; all with --output json].
     #[arg(short = 'n', long)]
     limit: Option<usize>,
     /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
-    /// Print JSON.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    form: TextOrJson,
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let index = Index::open(Arc::new(stores::there(&args.store)?))?;
     index.refresh_all()?;
-    let limit = args.limit.unwrap_or(if args.json { usize::MAX } else { LISTED });
+    let limit = args.limit.unwrap_or(if args.form.is_json() { usize::MAX } else { LISTED });
     let page = index.list(&RunQuery { q: args.words.clone(), limit, ..RunQuery::default() })?;
-    if args.json {
+    if args.form.is_json() {
         output::write(&serde_json::to_string_pretty(&page.runs)?)?;
         return Ok(ExitCode::SUCCESS);
     }

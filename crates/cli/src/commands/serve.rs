@@ -6,6 +6,7 @@ use crate::exit::usage;
 use crate::signals::Signals;
 use crate::stores;
 use anyhow::Result;
+use perjury_evidence::ticket::{Target, Tracker};
 use perjury_run::{Clusters, MachineClusters};
 use perjury_server::{Server, UPLOAD_MIB};
 use perjury_store::Retention;
@@ -43,6 +44,37 @@ pub(crate) struct Args {
     /// Start nothing: exit with 0 if a server is ready at the port of --bind on this machine, otherwise with 1.
     #[arg(long)]
     pub(super) health: bool,
+    #[command(flatten)]
+    pub(super) tickets: Tickets,
+}
+
+/// Where the pages file tickets.
+#[derive(clap::Args, Default)]
+pub(super) struct Tickets {
+    /// Let the pages file tickets in this kind of tracker: github, gitea, jira. Its token is in the environment, as for `perjury ticket`.
+    #[arg(long, env = "PERJURY_TRACKER", requires_all = ["tracker_url", "tracker_project"])]
+    tracker: Option<Tracker>,
+    /// Address of the tracker; for GitHub, of its API.
+    #[arg(long, env = "PERJURY_TRACKER_URL", value_name = "URL", requires = "tracker")]
+    tracker_url: Option<String>,
+    /// Project for the tickets: owner/repository, or a Jira project key.
+    #[arg(long, env = "PERJURY_TRACKER_PROJECT", value_name = "PROJECT", requires = "tracker")]
+    tracker_project: Option<String>,
+}
+
+impl Tickets {
+    fn target(&self) -> Result<Option<Target>> {
+        let Tickets {
+            tracker: Some(tracker),
+            tracker_url: Some(url),
+            tracker_project: Some(project),
+        } = self
+        else {
+            return Ok(None);
+        };
+        super::ticket::token(*tracker)?;
+        Target::new(*tracker, url, project).map(Some).map_err(|e| usage(e.to_string()))
+    }
 }
 
 /// Asks the server at this address whether it is ready, as a container's health check does.
@@ -81,6 +113,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     if args.health {
         return Ok(health(args.bind));
     }
+    let tracker = args.tickets.target()?;
     stores::made(&args.store)?;
     leftovers::undo(&args.store, &Stderr { quiet: false });
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
@@ -94,6 +127,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
             .map_err(|e| usage(e.to_string()))?
             .with_clusters(clusters)
             .with_webhook(args.webhook.clone())
+            .with_tracker(tracker)
             .with_checker(std::env::current_exe()?, args.upload_memory)
             .with_retention(Retention { days: args.keep_days, newest: args.keep_newest });
         let server = if args.no_token {

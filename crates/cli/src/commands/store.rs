@@ -46,7 +46,7 @@ pub(crate) struct Prune {
 /// Arguments of `perjury replay`.
 #[derive(clap::Args)]
 pub(crate) struct Replay {
-    /// The run: a directory such as store/latest, NAME/TIME in the store, or an evidence bundle.
+    /// The run: latest, a name, NAME/TIME, a directory, or an evidence bundle.
     run: String,
     /// Directory that holds the runs.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
@@ -131,7 +131,7 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
 
 /// The plan of a run directory, of a run of the store, or of a bundle.
 fn plan_of(run: &str, store: &Path) -> Result<Vec<u8>> {
-    let places = [PathBuf::from(run), store.join(run)];
+    let places = [stores::located(Path::new(run), store), store.join(run)];
     if let Some(dir) = places.iter().find(|p| p.is_dir()) {
         let path = dir.join("plan.json");
         return std::fs::read(&path).map_err(|e| {

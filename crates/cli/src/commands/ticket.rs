@@ -4,7 +4,7 @@ use crate::commands::evidence::{EvidenceArgs, mended, write};
 use crate::exit::{self, usage};
 use crate::output;
 use anyhow::{Context, Result, bail};
-use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker, signature};
+use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker, is_allowed, signature};
 use perjury_evidence::{Bundle, bundle, https};
 use perjury_store::Triages;
 use serde_json::Value;
@@ -36,6 +36,9 @@ pub(crate) struct Args {
     /// Project for the issue: owner/repository, or a Jira project key.
     #[arg(long)]
     project: String,
+    /// Address of the run's page, to which the ticket links.
+    #[arg(long, value_name = "URL", value_parser = link)]
+    link: Option<String>,
     /// Print the requests without the token, and send nothing.
     #[arg(long)]
     dry_run: bool,
@@ -47,17 +50,35 @@ pub(crate) struct Args {
     out: Option<PathBuf>,
 }
 
+/// An address that is no markup in any tracker.
+fn link(text: &str) -> Result<String, String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || ":/.-_%".contains(c);
+    let is_web = ["https://", "http://"].iter().any(|scheme| text.starts_with(scheme));
+    let why = "give an address such as https://host/path, without a user, a query or a fragment";
+    (is_web && text.chars().all(is_plain)).then(|| text.to_owned()).ok_or_else(|| why.to_owned())
+}
+
+/// The token for a tracker, from the environment.
+pub(super) fn token(tracker: Tracker) -> Result<String> {
+    let variable = tracker.token_variable();
+    let token = std::env::var(variable).ok().filter(|t| !t.trim().is_empty());
+    token.ok_or_else(|| {
+        usage(format!("set the environment variable {variable} to a token that may create issues"))
+    })
+}
+
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let target = Target::new(args.tracker, &args.url, &args.project);
     let target = target.map_err(|e| usage(e.to_string()))?;
     let (source, wanted, key) = args.what.read()?;
-    let driver = source.driver().to_owned();
+    let subject = source.subject();
     let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
+    let subject = if is_allowed(&made) { subject.allowing() } else { subject };
     let triages = args.what.store()?.map(|store| Triages::of(&store));
     let signature = signature(&made);
     let finding = triages.as_ref().zip(signature.as_deref());
     if let Some((triages, signature)) = finding.filter(|_| !args.again)
-        && let Some(url) = triages.ticket(&driver, signature)?
+        && let Some(url) = triages.ticket(&subject, signature)?
     {
         output::write(&url)?;
         if !quiet {
@@ -67,7 +88,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         return Ok(ExitCode::from(exit::VALID));
     }
-    let create = target.create(&Ticket::new(args.tracker, &made));
+    let mut ticket = Ticket::new(args.tracker, &made);
+    ticket.body.extend(args.link.iter().map(|link| format!("\nThe whole report: {link}\n")));
+    let create = target.create(&ticket);
     if args.dry_run {
         output::write(&shown(&create, args.tracker))?;
         let example = perjury_evidence::ticket::Created { id: "ISSUE".into(), url: String::new() };
@@ -85,7 +108,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let created = target.created(&sender.send(create)?)?;
     output::write(&created.url)?;
     // Before the upload, so that a second call files no duplicate even if that fails.
-    let marked = finding.map(|(triages, name)| triages.mark_reported(&driver, name, &created.url));
+    let marked = finding.map(|(triages, name)| triages.mark_reported(&subject, name, &created.url));
     match target.attach(&created, &made).map(|attach| sender.send(attach)) {
         Some(Ok(_)) => {}
         Some(Err(error)) => return Err(error.context(unattached(&created.url, &file, &made))),
@@ -148,13 +171,7 @@ struct Sender {
 
 impl Sender {
     fn new(tracker: Tracker) -> Result<Sender> {
-        let variable = tracker.token_variable();
-        let token = std::env::var(variable).ok().filter(|t| !t.trim().is_empty());
-        let token = token.ok_or_else(|| {
-            usage(format!(
-                "set the environment variable {variable} to a token that may create issues"
-            ))
-        })?;
+        let token = token(tracker)?;
         let user = tracker.user_variable().and_then(|name| std::env::var(name).ok());
         let config = Agent::config_builder()
             .timeout_global(Some(ANSWER_TIME_MAX))
@@ -200,6 +217,9 @@ impl Sender {
                 .with_context(|| format!("the answer of {} is not JSON", request.url));
         }
         let plain = |c: char| if c.is_control() { ' ' } else { c };
+        // Some servers quote the credentials that they refuse.
+        let text =
+            text.replace(value.rsplit(' ').next().unwrap_or(value), perjury_secrets::REMOVED);
         let begin: String = text.chars().map(plain).take(300).collect();
         let hint = match status.as_u16() {
             301..=308 => "; redirects are not followed, so give the final address",

@@ -4,6 +4,7 @@ use crate::commands::evidence::mended;
 use crate::exit::{self, usage};
 use anyhow::Result;
 use perjury_evidence::{BUNDLE_BYTES_MAX, PublicKey, Rechecked, Verification, verify};
+use perjury_store::{EvidenceState, RunEvidence, RunId};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -56,6 +57,32 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     Ok(ExitCode::from(conclusion(&found).1))
 }
 
+/// Verifies a file if it is a bundle.
+pub(super) fn of_bundle(path: &Path) -> Result<Option<RunEvidence>> {
+    let is_small =
+        path.metadata().is_ok_and(|meta| meta.is_file() && meta.len() <= BUNDLE_BYTES_MAX);
+    let file = is_small.then(|| fs::File::open(path)).transpose()?;
+    let Some(zip) = file.and_then(|file| perjury_intake::open_zip(file).ok()) else {
+        return Ok(None);
+    };
+    let has = |wanted| zip.file_names().any(|name| name.rsplit('/').next() == Some(wanted));
+    if !has("history.jsonl") || !(has("manifest.json") || has("reproduce.txt")) {
+        return Ok(None);
+    }
+    let found = verify(&fs::read(path)?, "bundle.zip", None).map_err(mended)?;
+    let state = match (found.is_intact(), found.is_verified(), &found.signed_by) {
+        (false, ..) => EvidenceState::Changed,
+        (_, false, _) => EvidenceState::Unconfirmed,
+        (.., None) => EvidenceState::Unsigned,
+        (.., Some(_)) => EvidenceState::Verified,
+    };
+    Ok(Some(RunEvidence {
+        state,
+        text: text(&found),
+        run: found.run.parse::<RunId>().ok().map(|id| id.to_string()),
+    }))
+}
+
 /// The result in capitals, and its exit code.
 fn conclusion(found: &Verification) -> (&'static str, u8) {
     if found.is_verified() {
@@ -87,13 +114,18 @@ fn text(found: &Verification) -> String {
         }
         (Rechecked::Nothing, _) | (_, None) => "The history could not be checked again.".to_owned(),
         (Rechecked::Whole, Some(outcome)) => {
-            format!("The whole history was checked again: {}.", printable(&outcome.to_string()))
+            let headline = printable(found.headline.as_deref().unwrap_or_default());
+            format!("The whole history was checked again: {}.\n{headline}", outcome.verdict)
         }
         (Rechecked::Shrunk, Some(outcome)) => {
             format!("The shrunk history was checked again: {}.", printable(&outcome.to_string()))
         }
     };
     lines.push(again);
+    if found.repacked {
+        lines
+            .push("Another tool has packed it again, so only the files in it were checked.".into());
+    }
     if !found.same_checker && !found.tool.is_empty() {
         let tool = printable(&found.tool);
         let more =

@@ -52,6 +52,22 @@ fn anomalies() {
 }
 
 #[test]
+fn causes() {
+    use perjury_report::catalogue::{brief, published::Published};
+    let lead = "A finding is named after its cause, if its history proves one. `--known` and `perjury explain` take these names. Causes in \
+                clusters come first, then those in [applications](applications.md).";
+    let link = |name| {
+        Published::of(name).map(|bug| format!("[published]({})", bug.link)).unwrap_or_default()
+    };
+    let rows = brief::all().map(|(name, text)| [format!("`{name}`"), prose(text), link(name)]);
+    expect_current(
+        "causes.md",
+        "Causes",
+        &format!("{lead}\n\n{}", table(["cause", "what happened", "known bug"], rows)),
+    );
+}
+
+#[test]
 fn plan_files() {
     let lead = "A plan file is TOML, and describes the runs of [a campaign](run-a-campaign.md). `perjury campaign schema` prints \
                 this page as a JSON Schema, for editors.";

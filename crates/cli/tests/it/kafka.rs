@@ -142,18 +142,17 @@ fn it_keeps_its_promises_through_a_rolling_upgrade() {
     assert_eq!(why.matches("runs 4.4.0").count(), 3, "{why}");
 }
 
-/// Audits recorded these on Apache Kafka: the late offset commit on 3.6.0, the others on 4.4.0.
+/// Audits recorded these on Apache Kafka: those that are fixed on 3.6.0, the others on 4.4.0.
 #[test]
 fn published_bugs_are_named_by_their_causes() {
     for (cause, link) in [
         ("late-end-of-transaction", "KAFKA-17754"),
         ("late-offset-commit", "KAFKA-15449"),
+        ("last-replica-lost-tail", "eligible-leader-replicas"),
+        ("largest-timestamp-misplaced", "KAFKA-16310"),
         ("replica-missed-tombstone", "log-compaction-bug"),
     ] {
-        let file = format!("{}/tests/recordings/{cause}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
-        let report: Value =
-            serde_json::from_slice(&ended(binary().args(["check", &file, "-o", "json"])).stdout)
-                .unwrap();
+        let report = recorded(cause);
         let findings = report["findings"].as_array().unwrap().iter();
         assert_eq!(Vec::from_iter(findings.map(|one| &one["cause"])), [cause]);
         assert!(
@@ -162,4 +161,31 @@ fn published_bugs_are_named_by_their_causes() {
             report["answer"]
         );
     }
+}
+
+/// Each was recorded on Apache Kafka, and one cause in it once hid the other or was taken for a third.
+#[test]
+fn bugs_in_one_run_keep_their_own_causes() {
+    for (name, causes) in [
+        ("late-end-after-a-crash", &["late-end-of-transaction", "late-offset-commit"][..]),
+        ("late-end-of-most-aborts", &["late-end-of-transaction"]),
+        ("aborted-record-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
+        ("aborted-tombstone-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
+    ] {
+        let report = recorded(name);
+        let mut found = Vec::from_iter(
+            report["findings"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|one| one["signature"].as_str().unwrap()),
+        );
+        found.sort_unstable();
+        assert_eq!(found, causes, "{name}");
+    }
+}
+
+fn recorded(name: &str) -> Value {
+    let file = format!("{}/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+    serde_json::from_slice(&ended(binary().args(["check", &file, "-o", "json"])).stdout).unwrap()
 }

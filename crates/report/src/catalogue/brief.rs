@@ -72,9 +72,14 @@ const OF_APPLICATIONS: [(&str, &str); 15] = [
     ("work-before-commit", "work before the commit"),
 ];
 
+/// Every cause with what a headline says of it: those in clusters, then those in applications.
+pub fn all() -> impl Iterator<Item = (Cause, &'static str)> {
+    BRIEF.into_iter().chain(OF_APPLICATIONS)
+}
+
 /// What a headline says of this cause.
 pub fn brief(cause: &str) -> Option<&'static str> {
-    BRIEF.iter().chain(&OF_APPLICATIONS).find(|(name, _)| *name == cause).map(|(_, brief)| *brief)
+    all().find(|(name, _)| *name == cause).map(|(_, brief)| brief)
 }
 
 /// Reads the name of a cause that another shard proved.

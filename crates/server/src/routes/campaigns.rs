@@ -1,5 +1,6 @@
 //! Submits, lists and controls campaigns.
 
+use super::evidence::saved;
 use crate::AppState;
 use crate::error::ApiError;
 use crate::routes::params::{At, Body, InRun, QueryParams};
@@ -7,8 +8,9 @@ use crate::routes::plans::{PlanText, refused, resolve};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::response::Response;
 use chrono::Utc;
-use perjury_campaign::audit::Scorecard;
+use perjury_campaign::audit::{SCORECARD_SCHEMA, Scorecard, markdown};
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState,
 };
@@ -180,6 +182,43 @@ pub(crate) async fn show(
             scorecard: Scorecard::of(&campaign),
             runs: campaign.runs,
         }))
+    })
+    .await
+}
+
+/// The form of a scorecard.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ScorecardQuery {
+    /// Whether it is Markdown, and not a page that needs no server.
+    markdown: Option<bool>,
+}
+
+/// The scorecard of an audit, as a file to be saved.
+#[utoipa::path(get, path = "/campaigns/{id}/scorecard", tag = "campaigns", params(("id", description = "the campaign"), ScorecardQuery),
+    responses((status = 200, description = "the file", content(("text/html"), ("text/markdown"))), (status = 404, description = "there is no such audit")))]
+pub(crate) async fn scorecard(
+    State(state): State<AppState>,
+    At(id): At<String>,
+    QueryParams(query): QueryParams<ScorecardQuery>,
+) -> Result<Response, ApiError> {
+    on_campaigns(&state, move |campaigns| {
+        let no_audit =
+            || ApiError::not_found(format!("{id} is no audit"), "Only audits have scorecards.");
+        let cards = [Scorecard::of(&campaigns.load(&id)?).ok_or_else(no_audit)?];
+        if query.markdown == Some(true) {
+            return Ok(saved(
+                markdown(&cards).into(),
+                "text/markdown; charset=utf-8",
+                &format!("{id}.md"),
+            ));
+        }
+        let page = perjury_evidence::page_with(
+            &serde_json::json!({"schema": SCORECARD_SCHEMA, "scorecards": cards}),
+        );
+        let page =
+            page.ok_or_else(|| ApiError::internal("the one-file page has no place for data"))?;
+        Ok(saved(page.into(), "text/html; charset=utf-8", &format!("{id}.html")))
     })
     .await
 }

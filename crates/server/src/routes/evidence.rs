@@ -4,9 +4,9 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
 use crate::judge::{Scratch, Task};
-use crate::routes::params::{InSharedRun, QueryParams, given};
+use crate::routes::params::{InRun, InSharedRun, QueryParams, given};
 use axum::extract::State;
-use axum::http::{HeaderValue, header};
+use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use perjury_checker::Report;
@@ -49,18 +49,32 @@ async fn made(
     query: EvidenceQuery,
     out: Option<&str>,
 ) -> Result<(String, Vec<u8>), ApiError> {
+    let command =
+        ["evidence".to_owned()].into_iter().chain(out.map(|name| format!("--out={name}")));
+    let (name, scratch) = exported(state, caller, run, query, command.collect()).await?;
+    let bytes = tokio::fs::read(scratch.path.join(&name)).await.map_err(broken)?;
+    Ok((name, bytes))
+}
+
+/// Runs a command that exports a run. Returns what it printed, and the folder in which it worked.
+async fn exported(
+    state: &AppState,
+    caller: &Caller,
+    run: &RunDir,
+    query: EvidenceQuery,
+    command: Vec<String>,
+) -> Result<(String, Scratch), ApiError> {
     let redact = given(query.redact).unwrap_or_default();
     redact
         .parse::<Redaction>()
         .map_err(|e| ApiError::bad_request(e.to_string(), "Omit redact to redact only secrets."))?;
     let (id, anomaly) = (run.id().to_string(), given(query.anomaly));
     let anomaly = anomaly.map(|name| format!("--anomaly={name}"));
-    let (redact, out) = (format!("--redact={redact}"), out.map(|name| format!("--out={name}")));
+    let redact = format!("--redact={redact}");
     let scratch = Scratch::new(state.store.root())?;
     let root = state.store.root().canonicalize().map_err(broken)?;
-    let mut args = vec![OsStr::new("evidence"), OsStr::new(&redact), OsStr::new("--store")];
-    args.push(root.as_os_str());
-    args.extend(anomaly.iter().chain(&out).map(OsStr::new));
+    let mut args = Vec::from_iter(command.iter().chain([&redact]).chain(&anomaly).map(OsStr::new));
+    args.extend([OsStr::new("--store"), root.as_os_str()]);
     if includes(caller, query.include_application)? {
         args.extend(["--include-application", "--yes"].map(OsStr::new));
     }
@@ -70,9 +84,7 @@ async fn made(
     let task =
         Task { caller, name: &id, scratch: &scratch.path, args: &args, memory_mib: None, hint };
     let said = state.judge.perform(task).await?.stdout;
-    let name = String::from_utf8_lossy(&said).trim().to_owned();
-    let bytes = tokio::fs::read(scratch.path.join(&name)).await.map_err(broken)?;
-    Ok((name, bytes))
+    Ok((String::from_utf8_lossy(&said).trim().to_owned(), scratch))
 }
 
 fn broken(error: std::io::Error) -> ApiError {
@@ -106,7 +118,7 @@ pub(crate) async fn report(
 }
 
 /// Everything is saved and not opened: nothing that a broker wrote becomes a page of this server.
-fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response {
+pub(super) fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response {
     let mut response = ([(header::CONTENT_TYPE, mime)], bytes).into_response();
     let plain: String = name
         .chars()
@@ -151,6 +163,51 @@ pub(crate) async fn ticket(
     QueryParams(query): QueryParams<TicketQuery>,
 ) -> Result<Json<Ticket>, ApiError> {
     drawn(&state, &caller, &run, query).await.map(Json)
+}
+
+/// A ticket in the server's tracker.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct FiledTicket {
+    /// Its address.
+    url: String,
+}
+
+/// Files the run in the server's tracker with its evidence, and marks its finding as reported. A finding that has a ticket gets no second.
+#[utoipa::path(post, path = "/runs/{name}/{time}/ticket", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), EvidenceQuery),
+    responses((status = 200, description = "the new ticket, or the earlier one", body = FiledTicket), (status = 409, description = "the server has no tracker"), (status = 422, description = "the evidence cannot be made, or the tracker did not take it")))]
+pub(crate) async fn file_ticket(
+    State(state): State<AppState>,
+    Extension(caller): Extension<Caller>,
+    InRun(run): InRun,
+    headers: HeaderMap,
+    QueryParams(query): QueryParams<EvidenceQuery>,
+) -> Result<Json<FiledTicket>, ApiError> {
+    let hint = "The server takes its tracker from --tracker, --tracker-url and --tracker-project.";
+    let target = state
+        .tracker
+        .as_ref()
+        .ok_or_else(|| ApiError::conflict("this server has no tracker", hint))?;
+    let mut command = vec![
+        "ticket".to_owned(),
+        format!("--tracker={}", target.tracker()),
+        format!("--url={}", target.url()),
+        format!("--project={}", target.project()),
+    ];
+    // Only the browser knows under which address this server is reached.
+    let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
+    let origin = origin.filter(|origin| origin.starts_with("http") && !origin.contains('['));
+    let hides_hosts = query
+        .redact
+        .as_deref()
+        .and_then(|all| all.parse::<Redaction>().ok())
+        .is_some_and(|all| all.hosts);
+    command.extend(
+        origin.filter(|_| !hides_hosts).map(|origin| format!("--link={origin}/runs/{}", run.id())),
+    );
+    // A browser that leaves must not stop it between the ticket and its attachment.
+    let filing = tokio::spawn(async move { exported(&state, &caller, &run, query, command).await });
+    let (url, _) = filing.await?.map_err(|error| error.advising(hint))?;
+    Ok(Json(FiledTicket { url }))
 }
 
 /// Deprecated: the `text` of `…/ticket`.

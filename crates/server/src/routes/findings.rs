@@ -70,7 +70,7 @@ pub(crate) async fn of_run(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Decision {
-    /// The cluster's driver, as the list names it.
+    /// What was tested, as the list names it. A driver stands for all its clusters, unless the list names it too.
     cluster: String,
     /// The finding's signature.
     signature: String,
@@ -98,18 +98,26 @@ pub(crate) async fn decide(
         }
     };
     let Decision { cluster, signature, ticket, .. } = decision;
-    let triage = Triage { cluster, signature, status, ticket: given(ticket), decided: Utc::now() };
     let (store, index) = (Arc::clone(&state.store), Arc::clone(&state.index));
     let decided = tokio::task::spawn_blocking(move || -> Result<_, ApiError> {
         index.refresh()?;
-        let same = |known: &KnownFinding| triage.is_of(&known.cluster, &known.finding.signature);
-        if !index.findings()?.iter().any(same) {
+        let mut known = index.findings()?;
+        known.retain(|one| one.finding.signature == signature);
+        let exact = known.iter().any(|one| one.cluster == cluster);
+        if !exact && !known.iter().any(|one| one.driver == cluster) {
             return Err(ApiError::not_found(
-                format!("no run shows {} on {}", triage.signature, triage.cluster),
+                format!("no run shows {signature} on {cluster}"),
                 "The findings are at /api/v1/findings.",
             ));
         }
-        Triages::of(&store).decide(triage)?;
+        Triages::of(&store).decide(Triage {
+            cluster,
+            exact,
+            signature,
+            status,
+            ticket: given(ticket),
+            decided: Utc::now(),
+        })?;
         Ok(index.findings()?)
     });
     Ok(Json(FindingList { findings: decided.await?? }))

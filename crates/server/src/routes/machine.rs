@@ -149,7 +149,15 @@ async fn looked(program: &Path, store: PathBuf, plan: &RunPlan) -> Result<Doctor
     let failed = |why: String| ApiError::internal(format!("cannot examine the cluster: {why}"));
     let plan = serde_json::to_vec(plan).map_err(|e| failed(e.to_string()))?;
     let mut child = crate::judge::child(program)
-        .args(["--quiet", "doctor", "--json", "--no-start", "--plan", "/dev/stdin", "--store"])
+        .args([
+            "--quiet",
+            "doctor",
+            "--output=json",
+            "--no-start",
+            "--plan",
+            "/dev/stdin",
+            "--store",
+        ])
         .arg(store)
         .spawn()
         .map_err(|e| failed(e.to_string()))?;

@@ -32,6 +32,25 @@ pub(crate) struct Session {
     csrf: Option<String>,
     /// The only run that a share link gives access to.
     only: Option<String>,
+    /// The project in which the caller can file tickets, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tracker: Option<TrackerProject>,
+}
+
+/// Where the server files tickets.
+#[derive(Debug, Serialize, JsonSchema)]
+struct TrackerProject {
+    project: String,
+    /// Whether the evidence can be attached.
+    takes_files: bool,
+}
+
+fn tracker(state: &AppState, role: Option<Role>) -> Option<TrackerProject> {
+    let target = state.tracker.as_ref().filter(|_| role >= Some(Role::Run))?;
+    Some(TrackerProject {
+        project: target.project().to_owned(),
+        takes_files: target.tracker().takes_files(),
+    })
 }
 
 /// The current session.
@@ -46,6 +65,7 @@ pub(crate) async fn session(
         role: caller.role,
         open: caller.role.is_some() && caller.token.is_none(),
         csrf: caller.role.map(|_| state.sessions.csrf(&caller.session)),
+        tracker: tracker(&state, caller.role),
         only: caller.only,
     })
 }
@@ -74,6 +94,7 @@ pub(crate) async fn login(
         open: false,
         csrf: Some(state.sessions.csrf(&session)),
         only: token.run.clone(),
+        tracker: tracker(&state, Some(token.role)),
     };
     Ok(with_cookie(&state, Json(answer).into_response(), &session, seconds(&token)))
 }

@@ -1,9 +1,10 @@
-//! Findings across runs: one for each cluster and signature, with its triage status.
+//! Findings across runs: one for each subject and signature, with its triage status.
 
 use crate::id::RunId;
 use crate::index::query::summaries;
 use crate::index::{Index, IndexError};
-use crate::summary::{RunFinding, RunSummary, cluster_parts, rfc3339};
+use crate::subject::Subject;
+use crate::summary::{RunFinding, RunSummary, cluster_parts, rfc3339, subject_of};
 use crate::triage::{Status, Triage, Triages};
 use chrono::DateTime;
 use rusqlite::Connection;
@@ -15,8 +16,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A violation that one or more runs show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct KnownFinding {
-    /// The cluster's driver, such as `kafka`; empty where the runs do not say.
+    /// What was tested: a cluster's name, address or driver, `app:NAME` or `files:NAME`.
     pub cluster: String,
+    /// The cluster's driver, such as `kafka`; empty where the runs do not say.
+    pub driver: String,
     /// What went wrong, as the newest of these runs shows it.
     #[serde(flatten)]
     pub finding: RunFinding,
@@ -59,6 +62,7 @@ pub struct VersionSeen {
 /// One run that shows a finding.
 struct Row {
     signature: String,
+    subject: Subject,
     cluster: String,
     name: String,
     run: String,
@@ -76,15 +80,14 @@ impl Index {
         let judged = judged(&db)?;
         let mut groups: BTreeMap<(String, String), Vec<Row>> = BTreeMap::new();
         for row in rows(&db)? {
-            let (driver, _) = cluster_parts(&row.cluster);
-            groups.entry((driver.to_owned(), row.signature.clone())).or_default().push(row);
+            groups.entry((row.subject.name.clone(), row.signature.clone())).or_default().push(row);
         }
         let mut known = Vec::new();
         for ((cluster, signature), rows) in groups {
             let (Some(first), Some(last)) = (rows.first(), rows.last()) else { continue };
             let finding = newest(&db, &last.run, &signature)?;
             let versions = versions(&cluster, &rows, &judged);
-            let triage = triages.iter().find(|t| t.is_of(&cluster, &signature));
+            let triage = Triage::on(&triages, &last.subject, &signature);
             let seen = KnownFinding {
                 finding,
                 first: seen(first),
@@ -95,6 +98,7 @@ impl Index {
                 status: Triage::status(triage, last.started_ms),
                 ticket: triage.and_then(|triage| triage.ticket.clone()),
                 cluster,
+                driver: last.subject.driver.clone(),
             };
             known.push((last.started_ms, seen));
         }
@@ -109,10 +113,10 @@ impl Index {
     pub fn findings_of(&self, run: &RunId) -> Result<Vec<KnownFinding>, IndexError> {
         let Some(run) = summary(&self.db.lock(), &run.to_string())? else { return Ok(Vec::new()) };
         let all = self.findings()?;
-        let driver = run.driver();
+        let tested = run.subject().name;
         let known = |finding: &RunFinding| {
             let same =
-                |k: &&KnownFinding| k.cluster == driver && k.finding.signature == finding.signature;
+                |k: &&KnownFinding| k.cluster == tested && k.finding.signature == finding.signature;
             all.iter().find(same).cloned()
         };
         Ok(run.findings.iter().filter(|f| f.is_violation()).filter_map(known).collect())
@@ -124,15 +128,17 @@ fn seen(row: &Row) -> SeenRun {
     SeenRun { run: row.run.clone(), started: started.map(rfc3339) }
 }
 
-/// The runs that break a promise, oldest first, a row for each finding.
+/// The runs that break a promise, oldest first, a row for each finding. Of the copies of a run, the first stands for all.
 fn rows(db: &Connection) -> Result<Vec<Row>, IndexError> {
     let mut statement = db.prepare_cached(
-        "SELECT signature, coalesce(cluster, ''), name, id, started_ms
-         FROM findings JOIN runs ON id = run ORDER BY started_ms, id",
+        "SELECT signature, coalesce(cluster, ''), name, id, min(started_ms), summary ->> 'tested'
+         FROM findings JOIN runs ON id = run
+         GROUP BY 1, 2, 6, coalesce(summary ->> '$.evidence.run', id) ORDER BY 5, id",
     )?;
     let rows = statement.query_map([], |row| {
         Ok(Row {
             signature: row.get(0)?,
+            subject: subject_of(row.get(5)?, &row.get::<_, String>(1)?),
             cluster: row.get(1)?,
             name: row.get(2)?,
             run: row.get(3)?,
@@ -142,29 +148,33 @@ fn rows(db: &Connection) -> Result<Vec<Row>, IndexError> {
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-/// How many runs of each cluster and name have a verdict that says something.
-fn judged(db: &Connection) -> Result<BTreeMap<(String, String), u64>, IndexError> {
+/// How many runs of one subject, cluster and name have a verdict that says something.
+struct Judged {
+    subject: Subject,
+    cluster: String,
+    name: String,
+    of: u64,
+}
+
+fn judged(db: &Connection) -> Result<Vec<Judged>, IndexError> {
     let mut statement = db.prepare_cached(
-        "SELECT coalesce(cluster, ''), name, count(*) FROM runs
-         WHERE verdict IN ('valid', 'invalid') GROUP BY 1, 2",
+        "SELECT coalesce(cluster, ''), name, count(DISTINCT coalesce(summary ->> '$.evidence.run', id)), summary ->> 'tested'
+         FROM runs WHERE verdict IN ('valid', 'invalid') GROUP BY 1, 2, 4",
     )?;
     let rows = statement.query_map([], |row| {
-        let count = u64::try_from(row.get::<_, i64>(2)?).unwrap_or(0);
-        Ok(((row.get(0)?, row.get(1)?), count))
+        let of = u64::try_from(row.get::<_, i64>(2)?).unwrap_or(0);
+        let cluster: String = row.get(0)?;
+        Ok(Judged { subject: subject_of(row.get(3)?, &cluster), cluster, name: row.get(1)?, of })
     })?;
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-fn versions(
-    driver: &str,
-    rows: &[Row],
-    judged: &BTreeMap<(String, String), u64>,
-) -> Vec<VersionSeen> {
+fn versions(tested: &str, rows: &[Row], judged: &[Judged]) -> Vec<VersionSeen> {
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
     let mut versions: BTreeMap<&str, VersionSeen> = BTreeMap::new();
-    for ((cluster, name), of) in judged {
-        let (its, version) = cluster_parts(cluster);
-        if its == driver && names.contains(name.as_str()) {
+    for Judged { subject, cluster, name, of } in judged {
+        let (_, version) = cluster_parts(cluster);
+        if subject.name == tested && names.contains(name.as_str()) {
             let runs = rows.iter().filter(|r| r.cluster == *cluster && r.name == *name).count();
             let seen = versions.entry(version).or_insert_with(|| VersionSeen {
                 version: version.to_owned(),

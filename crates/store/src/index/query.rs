@@ -63,7 +63,7 @@ pub struct RunQuery {
     pub name: Option<String>,
     /// The workload's name.
     pub workload: Option<String>,
-    /// A part of the cluster driver and version.
+    /// A part of the cluster driver and version, or the whole name of what was tested.
     pub cluster: Option<String>,
     /// A requested fault.
     pub nemesis: Option<String>,
@@ -179,7 +179,8 @@ fn conditions(query: &RunQuery) -> Where {
         }
     }
     if let Some(cluster) = &query.cluster {
-        wheres.and("lower(cluster) LIKE ? ESCAPE '\\'", [containing(cluster)]);
+        let sql = "(lower(cluster) LIKE ? ESCAPE '\\' OR summary ->> 'tested' = ?)";
+        wheres.and(sql, [containing(cluster), Value::Text(cluster.clone())]);
     }
     for (table, column, wanted) in [
         ("nemeses", "nemesis", &query.nemesis),

@@ -293,7 +293,7 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
     let decide = |status, ticket: Option<&str>| {
         let (cluster, signature) = ("testbed".to_owned(), "cut-by-leader".to_owned());
         let ticket = ticket.map(str::to_owned);
-        triages.decide(Triage { cluster, signature, status, ticket, decided: at(10) })
+        triages.decide(Triage { cluster, exact: false, signature, status, ticket, decided: at(10) })
     };
     let refused = decide(FindingStatus::Reported, Some("file:///etc/passwd"));
     assert!(matches!(refused, Err(StoreError::BadTicket { .. })));
@@ -395,12 +395,17 @@ fn a_reported_finding_keeps_its_ticket_until_it_is_opened_again() {
     finished(&store, "a", 1, "invalid", "1");
     agree(&store, &index);
     let (triages, url) = (Triages::of(&store), "https://bugs.example/7");
-    let ticket = |cluster| triages.ticket(cluster, "cut-by-leader").unwrap();
+    let of = |name: &str| perjury_store::Subject { name: name.into(), driver: "testbed".into() };
+    let ticket = |name| triages.ticket(&of(name), "cut-by-leader").unwrap();
     assert_eq!(ticket("testbed"), None);
-    triages.mark_reported("testbed", "cut-by-leader", url).unwrap();
-    assert_eq!((ticket("testbed").as_deref(), ticket("kafka")), (Some(url), None));
+    triages.mark_reported(&of("testbed"), "cut-by-leader", url).unwrap();
+    assert_eq!((ticket("testbed").as_deref(), ticket("app:billing")), (Some(url), None));
+    assert_eq!(triages.ticket(&of("testbed").allowing(), "cut-by-leader").unwrap(), None);
     assert_eq!(index.findings().unwrap()[0].status, FindingStatus::Reported);
     let reported = triages.all().unwrap().remove(0);
-    triages.decide(Triage { status: FindingStatus::Open, ..reported }).unwrap();
+    triages.decide(Triage { status: FindingStatus::Open, ..reported.clone() }).unwrap();
     assert_eq!(ticket("testbed"), None);
+    // As release 0.3.0 wrote it.
+    triages.decide(Triage { exact: false, ..reported }).unwrap();
+    assert_eq!((ticket("app:billing").as_deref(), ticket("testbed")), (Some(url), None));
 }

@@ -1,6 +1,6 @@
 //! The workload `list-offsets`: several clients ask for the ends of logs while these grow.
 //!
-//! Every second thread only queries: some through the protocol, for high watermark, last stable offset and leader
+//! Half of the threads only query: some through the protocol, for high watermark, last stable offset and leader
 //! epoch, and some through librdkafka, as applications do. The others send, poll and query occasionally. A thread that
 //! waits for a send cannot query, and a new leader's first responses are the most revealing. Some threads look up
 //! offsets by time, and the record with the largest timestamp; timestamps are not in the order of offsets.
@@ -79,7 +79,8 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
     rng.set_stream(u64::from(turn.thread) + 1);
     let mut session = Session::new(shared.clone(), turn.thread)?;
     let mut asker = Asker::of(&shared, turn.thread);
-    let only_asks = turn.thread % 2 == 1;
+    // Odd threads are those that send batches, so some of them must send.
+    let only_asks = matches!(turn.thread % 4, 1 | 2);
     while turn.is_due(&shared, stream.gap()).await {
         if only_asks || rng.random_bool(ASK_SHARE) {
             let one = rng.random_range(0..shared.plan.topic.partitions);

@@ -1,0 +1,106 @@
+// From an empty store to a filed ticket whose attachment verifies, in the browser alone. It has a server of its own.
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, type Page, test } from "@playwright/test";
+import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
+import { complaints, expectNoOverflow, shoot } from "./support/page";
+import { type Issue, ISSUES, PROJECT, startTracker, type Tracker } from "./support/tracker";
+
+const PLAN = `name = "journey"
+seeds = [1]
+
+[run]
+bugs = ["batch-cut"]
+time_limit = "1m"
+nemesis = ["none"]
+rate = 60
+concurrency = 4
+`;
+
+let tracker: Tracker;
+let server: ChildProcess;
+let store: string;
+let entrance: URL;
+
+test.beforeAll(async () => {
+  [tracker, store] = await Promise.all([startTracker(), mkdtemp(join(tmpdir(), "journey-"))]);
+  const tickets = ["--tracker", "gitea", "--tracker-url", tracker.url, "--tracker-project", PROJECT];
+  const child = spawn(process.env["PERJURY_PROGRAM"] ?? "perjury", ["serve", "--store", store, "--bind", "127.0.0.1:0", ...tickets], {
+    env: { ...process.env, PERJURY_GITEA_TOKEN: tracker.token },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  server = child;
+  entrance = new URL(/http:\S+/.exec(String(await once(child.stdout, "data")))?.[0] ?? "");
+});
+
+test.afterAll(async () => {
+  if (server.kill()) await once(server, "exit");
+  tracker.close();
+  await rm(store, { recursive: true });
+});
+
+async function upload(page: Page, zip: Uint8Array): Promise<void> {
+  await page.goto(entrance.origin);
+  await page.locator("summary, button").filter({ hasText: "Check a history" }).click();
+  await page.locator("input[type=file]").setInputFiles({ name: "attached.zip", mimeType: "application/zip", buffer: Buffer.from(zip) });
+  await page.getByRole("button", { name: "Check it" }).click();
+}
+
+test("a campaign's finding is filed with one click, and its attachment verifies", async ({ page, request }) => {
+  const errors = complaints(page);
+  const answers: Promise<string>[] = [];
+  page.on("requestfinished", (sent) => answers.push(sent.response().then((r) => r?.text() ?? "").catch(() => "")));
+  await page.goto(entrance.href);
+  await page.getByRole("link", { name: "New campaign" }).first().click();
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await page.getByRole("textbox", { name: "Plan, as TOML" }).fill(PLAN);
+  const start = page.getByRole("button", { name: "Start the campaign" });
+  await expect(page.getByTestId("plan-ok")).toContainText("1 run");
+  await expect(start).toBeEnabled();
+  // The click that leaves the field also starts the campaign.
+  await page.getByLabel(/^Duration/).fill("3s");
+  await start.click();
+  await expect(page.getByTestId("campaign")).toContainText("done", { timeout: 180_000 });
+
+  await page.getByRole("link", { name: "Findings" }).click();
+  await page.getByTestId("finding").first().getByRole("link").first().click();
+  await expect(page.getByTestId("finding-title")).toBeVisible();
+  const finding = page.url();
+  await shoot(page, "journey-finding");
+  await page.getByRole("button", { name: `File in ${PROJECT}` }).click();
+  await expect(page.getByRole("link", { name: "ticket 1" })).toBeVisible();
+
+  const fromTracker = (url: string) => request.get(url, { headers: { authorization: `token ${tracker.token}` } });
+  const issues = async () => (await (await fromTracker(tracker.url + ISSUES)).json()) as Issue[];
+  const [issue] = await issues();
+  await page.goto(/The whole report: (\S+)/.exec(issue?.body ?? "")?.[1] ?? "");
+  await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
+  await page.getByRole("button", { name: `File in ${PROJECT}` }).click();
+  await expect(page.getByRole("link", { name: "Open the ticket" })).toHaveAttribute("href", issue?.html_url ?? "");
+  expect(await issues()).toHaveLength(1);
+  await shoot(page, "journey-filed");
+
+  const attached = await (await fromTracker(issue?.assets[0]?.browser_download_url ?? "")).body();
+  const files = unzipSync(attached);
+  expect(Object.keys(files)).toContain("logs/node-1.log");
+  const verification = page.getByTestId("verification");
+  await upload(page, attached);
+  await expect(verification).toContainText(/^Unsigned.*made it\.VERIFIED/);
+  await upload(page, zipSync(files));
+  await expect(verification).toContainText(/^Unsigned.*packed it again/s);
+  const forged = strFromU8(files["history.jsonl"] ?? new Uint8Array()).replace('"acks":"all"', '"acks":"1"');
+  await upload(page, zipSync({ ...files, "history.jsonl": strToU8(forged) }));
+  await expect(verification).toContainText(/^Changed.*history\.jsonl: its content/s);
+  await page.setViewportSize({ width: 390, height: 900 });
+  await expectNoOverflow(page);
+  await shoot(page, "journey-changed");
+
+  await page.goto(finding);
+  await expect(page.getByRole("main")).toContainText("1 of 1 run");
+  expect((await Promise.all(answers)).filter((text) => text.includes(tracker.token))).toEqual([]);
+  expect(errors).toEqual([]);
+});
