@@ -82,6 +82,7 @@ pub(crate) mod cause {
     pub(crate) const END_OF_LOG_COMMITTED: &str = "end-of-log-committed";
     pub(crate) const FETCH_BEGINS_TOO_LATE: &str = "fetch-begins-too-late";
     pub(crate) const LATE_END_OF_TRANSACTION: &str = "late-end-of-transaction";
+    pub(crate) const LATE_OFFSETS_OVERWROTE: &str = "late-offsets-overwrote";
     pub(crate) const LEADER_CUT_ITS_LOG: &str = "leader-cut-its-log";
     pub(crate) const LATE_OFFSET_COMMIT: &str = "late-offset-commit";
     pub(crate) const REPLICA_MISSED_TOMBSTONE: &str = "replica-missed-tombstone";
@@ -91,6 +92,7 @@ pub(crate) mod cause {
     pub(crate) const MARKER_MISSING: &str = "marker-missing";
     pub(crate) const MARKERS_DIFFER: &str = "markers-differ";
     pub(crate) const MISSING_BATCH_ACCEPTED: &str = "missing-batch-accepted";
+    pub(crate) const NEW_COORDINATOR_BEHIND: &str = "new-coordinator-behind";
     pub(crate) const NEW_LEADER_BEHIND: &str = "new-leader-behind";
     pub(crate) const NEW_RECORDS_WITHHELD: &str = "new-records-withheld";
     pub(crate) const NOT_ON_DISK: &str = "not-on-disk";

@@ -37,7 +37,7 @@ fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
             &[names::EARLY_READ, names::PRECOMMITTED_READ, names::G1A]
         }
         Some(cause::ABORTED_RECORDS_SERVED | cause::REPLICA_MISSED_MARKER) => &[names::G1A],
-        Some(cause::ABORTED_POSITION_KEPT) => {
+        Some(cause::ABORTED_POSITION_KEPT | cause::LATE_OFFSETS_OVERWROTE) => {
             &[names::EXACTLY_ONCE_VIOLATION, names::PHANTOM_COMMIT]
         }
         Some(cause::COMPACTION_KEPT_OLDER | cause::REPLICA_MISSED_TOMBSTONE) => {
@@ -56,9 +56,11 @@ fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
         Some(cause::COMMIT_TAKEN_FOR_LAST | cause::END_OF_LOG_COMMITTED) => {
             &[names::SKIPPED_PAST_COMMIT]
         }
-        Some(cause::OLDER_COMMIT_ANSWERED | cause::COMMITS_LOST_WITH_COORDINATOR) => {
-            &[names::COMMIT_REGRESSION]
-        }
+        Some(
+            cause::OLDER_COMMIT_ANSWERED
+            | cause::COMMITS_LOST_WITH_COORDINATOR
+            | cause::NEW_COORDINATOR_BEHIND,
+        ) => &[names::COMMIT_REGRESSION],
         Some(cause::REBALANCE_DID_NOT_WAIT) => &[names::DOUBLE_OWNERSHIP, names::ZOMBIE_COMMIT],
         Some(cause::OLD_GENERATION_ACCEPTED) => &[names::ZOMBIE_COMMIT],
         Some(
@@ -100,7 +102,9 @@ fn leads_to(cause: Cause, name: &str) -> bool {
         cause::FETCH_BEGINS_TOO_LATE | cause::WAITING_FETCH_SKIPS => {
             matches!(name, names::SKIPPED_PAST_COMMIT | names::LOST_TAIL)
         }
-        cause::OLDER_COMMIT_ANSWERED | cause::COMMITS_LOST_WITH_COORDINATOR => {
+        cause::OLDER_COMMIT_ANSWERED
+        | cause::COMMITS_LOST_WITH_COORDINATOR
+        | cause::NEW_COORDINATOR_BEHIND => {
             matches!(name, names::REDELIVERY_OUTSIDE_WINDOW | names::COMMIT_REGRESSION)
         }
         // A log that lost its end is shorter than it was, and its offsets are given out again.

@@ -42,6 +42,15 @@ pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
                 text,
                 ..elected(ctx, term, "")
             });
+            if let Some((known, end)) = term.watermark.zip(term.start).filter(|(at, end)| at < end)
+            {
+                let why = format!(
+                    "Broker {} took over as coordinator with a high watermark of {known} in {key}, whose log ended at {end}. It \
+                     answered without the newest commits, which were above that watermark.",
+                    term.node
+                );
+                return Some(Proof::new(cause::NEW_COORDINATOR_BEHIND, why, key.clone(), links));
+            }
             let why = format!(
                 "Broker {} took over as coordinator and did not know what groups had committed to its predecessor.",
                 term.node

@@ -430,10 +430,12 @@ fn mechanism(
         {
             transactions::prove(ctx, violations, name, example)
         }
-        names::EXACTLY_ONCE_VIOLATION => transactions::offsets_kept(ctx, example, example.offset?),
+        names::EXACTLY_ONCE_VIOLATION => transactions::offsets_overwritten(ctx, example)
+            .or_else(|| transactions::offsets_kept(ctx, example, example.offset?)),
         names::PHANTOM_COMMIT => transactions::offsets_kept(ctx, example, example.offset? - 1)
             .or_else(|| groups::answered(ctx, example)),
-        names::COMMIT_REGRESSION => groups::gone_back(ctx, example),
+        names::COMMIT_REGRESSION => transactions::offsets_overwritten(ctx, example)
+            .or_else(|| groups::gone_back(ctx, example)),
         names::ZOMBIE_COMMIT | names::DOUBLE_OWNERSHIP => groups::replaced(ctx, example),
         names::SKIPPED_PAST_COMMIT => groups::skipped(ctx, example),
         names::LOST_LAST_VALUE => compaction::prove(ctx, example),

@@ -17,6 +17,9 @@ use crate::observations::{Committed, Fault, Init, Op, asked_offsets, says_transa
 use crate::report::Example;
 use perjury_history::{Kind, Process};
 
+const LATE_END: &str = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
+                        applied to the next.";
+
 /// Proves why the example shows more or less of a transaction than was committed.
 pub(super) fn prove(
     ctx: &Context<'_>,
@@ -64,9 +67,7 @@ pub(super) fn prove(
         chain.extend(
             delivered.or_else(|| Some(did(ctx, Step::Acknowledged, refused(ctx)?, None, done))),
         );
-        let why = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
-                   applied to the next.";
-        (cause::LATE_END_OF_TRANSACTION, why.to_owned())
+        (cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned())
     } else if violated(names::EARLY_READ) || violated(names::PRECOMMITTED_READ) {
         let why = format!(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
@@ -209,6 +210,31 @@ fn are_served(ctx: &Context<'_>, name: &str) -> Option<bool> {
     Some(served > hidden)
 }
 
+/// Proves that the delayed offsets of an earlier transaction joined the example's first one, and replaced its own.
+pub(super) fn offsets_overwritten(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    const API: &str = "TxnOffsetCommit";
+    let key = example.key.clone()?;
+    let row = usize::try_from(*example.ops.first()?).ok().filter(|row| ctx.is_ok(*row))?;
+    let position = |row: usize| asked_offsets(ctx.history, row)?.of(&key);
+    let (own, invoked) = (position(row)?, ctx.invoked(row)?);
+    let mut late = ctx.around.faults.iter().filter(|fault| fault.delayed(ctx.history, API));
+    let fault =
+        late.find(|fault| Some(invoked) < fault.healed_in && fault.released_in < Some(row))?;
+    let answer = ctx.observed().committed.iter().find(|one| one.at.1 == key && one.row > row)?;
+    let older = answer.offset.filter(|offset| *offset < own)?;
+    (fault.row..invoked).find(|earlier| position(*earlier) == Some(older))?;
+    let mut chain = Vec::from_iter(delivery(ctx, fault, API));
+    let done = format!("committed a transaction with offset {own} of {key}");
+    chain.push(did(ctx, Step::Acknowledged, row, None, done));
+    let done = format!("was told by the coordinator that offset {older} of {key} was committed");
+    chain.push(did(ctx, Step::Read, answer.row, None, done));
+    let why = format!(
+        "A late {API} request joined its producer's next transaction, and replaced offset {own} of {key} with {older}: the next \
+         consumer processed the records in between again."
+    );
+    Some(Proof::new(cause::LATE_OFFSETS_OVERWROTE, why, key, chain))
+}
+
 /// Proves that the position of an aborted transaction stayed committed, and skipped the record at this offset.
 pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) -> Option<Proof> {
     let key = example.key.clone()?;
@@ -219,8 +245,10 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
     let (answer, aborted) =
         ctx.observed().committed.iter().filter(is_relevant).find_map(|answer| {
             let rows = ctx.index.data_completions().take_while(|row| *row < answer.row);
-            let mut failed = rows.filter(|row| ctx.history.kind(*row) == Kind::Fail);
-            Some((answer, failed.find(|row| position(*row) == answer.offset)?))
+            let asking = Vec::from_iter(rows.filter(|row| position(*row) == answer.offset));
+            // An application that aborts tries the same position again.
+            let all_failed = asking.iter().all(|row| ctx.history.kind(*row) == Kind::Fail);
+            Some((answer, *asking.first().filter(|_| all_failed)?))
         })?;
     let to = answer.offset?;
     let mut chain = chain::of_case(ctx, example);
@@ -229,6 +257,10 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, example: &Example, offset: i64) ->
     chain.push(did(ctx, Step::Acknowledged, aborted, None, done));
     let done = format!("was told by the coordinator that offset {to} of {key} was committed");
     chain.push(did(ctx, Step::Read, answer.row, None, done));
+    if let Some(fault) = late_end_of(ctx, aborted) {
+        chain.extend(delivery(ctx, fault, "EndTxn"));
+        return Some(Proof::new(cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), key, chain));
+    }
     let why = format!(
         "The coordinator kept offset {to} of {key} as committed although its transaction was aborted: the next consumer resumed after \
          records that nobody had processed."

@@ -223,7 +223,9 @@ impl Nodes {
         changes
             .filter(|(_, pair)| pair[0].node != pair[1].node)
             .map(|(key, pair)| (key, &pair[1]))
-            .find(|(_, term)| term.time > from && term.time <= to)
+            .filter(|(_, term)| term.time > from && term.time <= to)
+            // Nobody depended on a partition that was empty.
+            .min_by_key(|(_, term)| term.start == Some(0))
     }
 
     /// Whether any node reported from which offset it began to lead.

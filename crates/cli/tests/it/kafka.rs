@@ -169,6 +169,9 @@ fn bugs_in_one_run_keep_their_own_causes() {
     for (name, causes) in [
         ("late-end-after-a-crash", &["late-end-of-transaction", "late-offset-commit"][..]),
         ("late-end-of-most-aborts", &["late-end-of-transaction"]),
+        ("late-end-with-purged-sends", &["late-end-of-transaction"]),
+        ("late-end-with-offsets", &["late-end-of-transaction", "late-offsets-overwrote"]),
+        ("coordinator-behind", &["new-coordinator-behind"]),
         ("aborted-record-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
         ("aborted-tombstone-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
     ] {

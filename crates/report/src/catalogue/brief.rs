@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, Error};
 pub type Cause = &'static str;
 
 /// Each cause, as the end of "33 acknowledged records lost: …".
-const BRIEF: [(&str, &str); 44] = [
+const BRIEF: [(&str, &str); 46] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),
@@ -25,10 +25,12 @@ const BRIEF: [(&str, &str); 44] = [
     ("last-replica-lost-tail", "the last in-sync replica lost data and led again"),
     ("late-end-of-transaction", "a late request ended the next transaction"),
     ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
+    ("late-offsets-overwrote", "a late request replaced the offsets of the next transaction"),
     ("leader-cut-its-log", "a new leader truncated its own log"),
     ("marker-missing", "a partition was not told that its transaction had ended"),
     ("markers-differ", "committed on some partitions, aborted on others"),
     ("missing-batch-accepted", "batches were accepted after a missing one"),
+    ("new-coordinator-behind", "a new coordinator answered from below a lagging high watermark"),
     ("new-leader-behind", "a new leader answered before it had caught up"),
     ("new-records-withheld", "consumers were told that there was nothing new"),
     ("not-on-disk", "acknowledged before reaching the disk"),

@@ -62,7 +62,7 @@ pub const PUBLISHED: [Published; 7] = [
         link: "https://kafka.apache.org/42/operations/eligible-leader-replicas",
         affected: Some("4.0.0"),
         is_fixed: true,
-        remedy: "Eligible leader replicas (KIP-966) fix it. New clusters have them from Kafka 4.1 on; from 4.0 on, set the feature eligible.leader.replicas.version=1.",
+        remedy: "KIP-966 fixes it, by default in new clusters from Kafka 4.1 on.",
     },
     Published {
         cause: "largest-timestamp-misplaced",
@@ -79,7 +79,9 @@ pub const PUBLISHED: [Published; 7] = [
 pub fn party(cause: &str) -> &'static str {
     match cause {
         "producer-epoch-raised" => "client",
-        "late-end-of-transaction" | "last-replica-lost-tail" => "protocol",
+        "late-end-of-transaction" | "late-offsets-overwrote" | "last-replica-lost-tail" => {
+            "protocol"
+        }
         "retention" | "retry-without-idempotence" => "configuration",
         _ => "broker",
     }

@@ -58,7 +58,10 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
         sketch.period(member, from..=until, State::Active, format!("owns {key}"));
     }
     if case.chain.iter().any(is_of_broker) {
-        let is_coordinator = case.cause == Some(cause::COMMITS_LOST_WITH_COORDINATOR);
+        let is_coordinator = matches!(
+            case.cause,
+            Some(cause::COMMITS_LOST_WITH_COORDINATOR | cause::NEW_COORDINATOR_BEHIND)
+        );
         let lane = sketch.part(if is_coordinator { "coordinator" } else { key });
         sketch.brokers(case.chain, Some(lane));
     }

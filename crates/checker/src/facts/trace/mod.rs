@@ -182,13 +182,15 @@ fn note_older_records(ctx: &Context<'_>, partition: &mut Partition) {
 pub(crate) fn outcome(ctx: &Context<'_>, row: usize) -> Outcome {
     let (history, promises) = (ctx.history, ctx.promises);
     // A recorder whose failures are definite says when a commit was invoked.
-    let may_commit = || {
-        promises.atomic(history.f(row))
-            && (!history.claims.has(Claim::DefiniteFailures)
-                || history.says_at(row, Field::CommitAt))
+    let may_commit =
+        || !history.claims.has(Claim::DefiniteFailures) || history.says_at(row, Field::CommitAt);
+    let leaves_open = |error| {
+        if promises.atomic(history.f(row)) {
+            may_commit() && (promises.leaves_open(error) || error.leaves_commit_open())
+        } else {
+            promises.leaves_open(error)
+        }
     };
-    let leaves_open =
-        |error| promises.leaves_open(error) || (may_commit() && error.leaves_commit_open());
     match history.kind(row) {
         Kind::Ok => Outcome::Ok,
         Kind::Fail if !history.error(row).is_some_and(leaves_open) => Outcome::Fail,
