@@ -30,6 +30,10 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   await expectAccessibleInBoth(page);
   await page.setViewportSize({ width: 390, height: 900 });
   await expectNoOverflow(page);
+  await shoot(page, "scorecard-390");
+  const scorecard = `/api/v1${new URL(page.url()).pathname}/scorecard`;
+  expect(await (await page.request.get(`${scorecard}?markdown=true`)).text()).toMatch(/durability.*broken/i);
+  expect(await (await page.request.get(scorecard)).text()).toContain("Broken: durability");
   await durability.getByRole("link").click();
   await expect(page).toHaveURL(/\/runs\/audit-queue\//);
   expect(errors).toEqual([]);

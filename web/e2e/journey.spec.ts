@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, type Page, test } from "@playwright/test";
@@ -29,10 +29,14 @@ let entrance: URL;
 test.beforeAll(async () => {
   [tracker, store] = await Promise.all([startTracker(), mkdtemp(join(tmpdir(), "journey-"))]);
   const tickets = ["--tracker", "gitea", "--tracker-url", tracker.url, "--tracker-project", PROJECT];
-  const child = spawn(process.env["PERJURY_PROGRAM"] ?? "perjury", ["serve", "--store", store, "--bind", "127.0.0.1:0", ...tickets], {
-    env: { ...process.env, PERJURY_GITEA_TOKEN: tracker.token },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
+  const child = spawn(
+    process.env["PERJURY_PROGRAM"] ?? "perjury",
+    ["serve", "--store", store, "--bind", "127.0.0.1:0", ...tickets],
+    {
+      env: { ...process.env, PERJURY_GITEA_TOKEN: tracker.token },
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  );
   server = child;
   entrance = new URL(/http:\S+/.exec(String(await once(child.stdout, "data")))?.[0] ?? "");
 });
@@ -46,14 +50,23 @@ test.afterAll(async () => {
 async function upload(page: Page, zip: Uint8Array): Promise<void> {
   await page.goto(entrance.origin);
   await page.locator("summary, button").filter({ hasText: "Check a history" }).click();
-  await page.locator("input[type=file]").setInputFiles({ name: "attached.zip", mimeType: "application/zip", buffer: Buffer.from(zip) });
+  await page
+    .locator("input[type=file]")
+    .setInputFiles({ name: "attached.zip", mimeType: "application/zip", buffer: Buffer.from(zip) });
   await page.getByRole("button", { name: "Check it" }).click();
 }
 
 test("a campaign's finding is filed with one click, and its attachment verifies", async ({ page, request }) => {
   const errors = complaints(page);
   const answers: Promise<string>[] = [];
-  page.on("requestfinished", (sent) => answers.push(sent.response().then((r) => r?.text() ?? "").catch(() => "")));
+  page.on("requestfinished", (sent) =>
+    answers.push(
+      sent
+        .response()
+        .then((r) => r?.text() ?? "")
+        .catch(() => ""),
+    ),
+  );
   await page.goto(entrance.href);
   await page.getByRole("link", { name: "New campaign" }).first().click();
   await expect(page.getByTestId("plan-ok")).toBeVisible();
@@ -103,4 +116,24 @@ test("a campaign's finding is filed with one click, and its attachment verifies"
   await expect(page.getByRole("main")).toContainText("1 of 1 run");
   expect((await Promise.all(answers)).filter((text) => text.includes(tracker.token))).toEqual([]);
   expect(errors).toEqual([]);
+});
+
+test("several files are checked together, and again with the answer to their question", async ({ page }) => {
+  const joined = await readFile("../histories/unknown/gap-in-the-log-of-an-application.log", "utf8");
+  const files = joined
+    .split("==> ")
+    .slice(1)
+    .map((part) => part.split(" <==\n"))
+    .map(([name = "", text = ""]) => ({ name, mimeType: "text/plain", buffer: Buffer.from(text) }));
+  await page.setViewportSize({ width: 390, height: 900 });
+  await page.goto(entrance.href);
+  await page.locator("summary, button").filter({ hasText: "Check a history" }).click();
+  await page.locator("input[type=file]").setInputFiles(files);
+  await page.getByRole("button", { name: "Check it" }).click();
+  await expect(page.locator(".upload").getByRole("status")).toContainText("unless its log is incomplete");
+  await page.getByLabel("Role of app.log").selectOption("alone");
+  await expectNoOverflow(page);
+  await shoot(page, "journey-question");
+  await page.getByRole("button", { name: "Check again" }).click();
+  await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
 });

@@ -29,12 +29,19 @@ export async function startTracker(): Promise<Tracker> {
   const issues: Issue[] = [];
   let attached = Buffer.alloc(0);
   const answer = async (request: IncomingMessage): Promise<Buffer | string> => {
-    const sent = new Response(await buffer(request), { headers: { "content-type": request.headers["content-type"] ?? "" } });
+    const sent = new Response(await buffer(request), {
+      headers: { "content-type": request.headers["content-type"] ?? "" },
+    });
     if (request.headers.authorization !== `token ${token}`) throw new Error("wrong token");
     switch (`${request.method} ${request.url}`) {
       case `POST ${ISSUES}`: {
         const number = issues.length + 1;
-        issues.push({ ...((await sent.json()) as Issue), number, html_url: `${url}/${PROJECT}/issues/${number}`, assets: [] });
+        issues.push({
+          ...((await sent.json()) as Issue),
+          number,
+          html_url: `${url}/${PROJECT}/issues/${number}`,
+          assets: [],
+        });
         return JSON.stringify(issues.at(-1));
       }
       case `POST ${ISSUES}/1/assets`:

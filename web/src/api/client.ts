@@ -246,11 +246,14 @@ export const service = {
   links: (id: string, signal?: AbortSignal) => ask("GET /api/v1/runs/{name}/{time}/share", { of: at(id), signal }),
   unshare: (id: string, link: string) =>
     ask("DELETE /api/v1/runs/{name}/{time}/share/{link}", { of: [...at(id), link] }),
-  upload: (name: string, level: string, assume: string, file: Blob) =>
-    ask("POST /api/v1/histories", { params: { name, consistency_model: level, assume }, body: file }),
+  upload: (name: string, facts: UploadFacts, file: Blob) =>
+    ask("POST /api/v1/histories", { params: { name, ...facts }, body: file }),
   session: (signal?: AbortSignal) => ask("GET /api/v1/session", { signal }),
   login: (token: string) => ask("POST /api/v1/session", { body: { token } }),
   logout: () => ask("DELETE /api/v1/session"),
 };
+
+/** What uploaded files do not say themselves. */
+export type UploadFacts = Partial<Record<"consistency_model" | "config" | "assume" | "role" | "pattern", string>>;
 
 export const eventsUrl = (id: string | null) => (id === null ? "/api/v1/events" : `/api/v1/runs/${runPath(id)}/events`);

@@ -36,7 +36,9 @@ export const pageOf = ({ signature, cluster }: KnownFinding): string =>
 /** A run's violations, with what other runs show of them. */
 export function KnownFindings({ run }: { run: RunSummary }) {
   const asks = !alone && session.value !== null && !session.value.only;
-  const { data, reload } = useFetch(asks ? `findings ${run.id} ${filings.value}` : null, (s) => service.findings(run.id, s));
+  const { data, reload } = useFetch(asks ? `findings ${run.id} ${filings.value}` : null, (s) =>
+    service.findings(run.id, s),
+  );
   if (!data || data.findings.length === 0) return null;
   return (
     <ul class="known-findings" aria-label="These findings in other runs">

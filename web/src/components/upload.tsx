@@ -1,7 +1,8 @@
-// Uploads a history or a bundle to the server, which checks it.
+// Uploads a history, a bundle or several logs to the server, which checks them.
 
+import { zipSync } from "fflate";
 import { useState } from "preact/hooks";
-import { runPath, service } from "../api/client";
+import { api, runPath, service, type UploadFacts } from "../api/client";
 import { bytes } from "../lib/format";
 import { go } from "../lib/state";
 import { useAction } from "../lib/use-fetch";
@@ -20,17 +21,63 @@ const LEVELS = [
   "read-uncommitted",
 ];
 
-export function Upload() {
-  const [file, setFile] = useState<File | null>(null);
-  const [level, setLevel] = useState("");
-  const [assume, setAssume] = useState("");
-  const send = useAction(async () => {
-    if (file === null) return;
-    const name = file.name.replace(/\.(jsonl|json|edn|txt|zip|log)$/i, "").replace(/[^\w.-]+/g, "-") || "history";
-    const { id } = await service.upload(name, level, assume, file);
-    go(`/runs/${runPath(id)}`);
+const ROLES = {
+  "": "recognise it",
+  producer: "a producer's acknowledged sends",
+  alone: "all that one consumer received",
+  group: "all that a member of a group received",
+  partial: "some of what was received",
+  topic: "all that the topic holds",
+  unused: "leave it out",
+};
+
+const FIELDS = [
+  ["config", "Kafka settings", "acks=1,retention.ms=4000"],
+  ["pattern", "Layout of lines", "%t %p %o %s"],
+  ["assume", "Claims to assume", "all-producers,no-one-clock"],
+] as const;
+
+interface Chosen {
+  readonly file: File;
+  /** Unique, and without the separators of a list of roles. */
+  readonly name: string;
+  readonly role: string;
+}
+
+function choose(files: readonly File[]): Chosen[] {
+  const names = files.map((file) => file.name.replace(/[,=]/g, "-"));
+  return files.map((file, at) => {
+    const name = names[at] ?? "";
+    return { file, name: names.indexOf(name) === at ? name : `${at}/${name}`, role: "" };
   });
-  const tooBig = file !== null && file.size > MAX;
+}
+
+/** Several files travel as one archive. */
+async function pack(all: readonly Chosen[]): Promise<{ body: Blob; role: string }> {
+  const [first] = all;
+  if (first !== undefined && all.length === 1) return { body: first.file, role: first.role };
+  const members = await Promise.all(
+    all.map(async ({ name, file }) => [name, new Uint8Array(await file.arrayBuffer())] as const),
+  );
+  const roles = all.filter(({ role }) => role !== "").map(({ name, role }) => `${name}=${role}`);
+  return { body: new Blob([zipSync(Object.fromEntries(members), { level: 0 })]), role: roles.join(",") };
+}
+
+export function Upload() {
+  const [files, setFiles] = useState<readonly Chosen[]>([]);
+  const [facts, setFacts] = useState<UploadFacts>({});
+  const [question, setQuestion] = useState<{ page: string; text: string } | null>(null);
+  const send = useAction(async () => {
+    const name =
+      (files[0]?.name ?? "").replace(/\.(jsonl|json|edn|txt|zip|log)$/i, "").replace(/[^\w.-]+/g, "-") || "history";
+    const { body, role } = await pack(files);
+    const { id, verdict } = await service.upload(name, { ...facts, role }, body);
+    const page = `/runs/${runPath(id)}`;
+    // The form still has the files, so its fields can answer what the report asks.
+    if (verdict === "unknown") setQuestion({ page, text: (await api.detail(id)).summary.headline ?? "" });
+    else go(page);
+  });
+  const size = files.reduce((sum, { file }) => sum + file.size, 0);
   return (
     <form
       class="upload"
@@ -40,42 +87,81 @@ export function Upload() {
       }}
     >
       <label>
-        <span class="visually-hidden">A history or an evidence bundle</span>
-        <input type="file" onChange={(e) => setFile(e.currentTarget.files?.[0] ?? null)} />
+        <span class="visually-hidden">A history, an evidence bundle, or logs and dumps</span>
+        <input
+          type="file"
+          multiple
+          onChange={(e) => {
+            setFiles(choose(Array.from(e.currentTarget.files ?? [])));
+            setQuestion(null);
+          }}
+        />
       </label>
-      {file !== null && (
-        <label>
-          Isolation level for database transactions{" "}
-          <select value={level} onChange={(e) => setLevel(e.currentTarget.value)}>
-            <option value="">strict-serializable</option>
-            {LEVELS.map((name) => (
-              <option key={name}>{name}</option>
+      {question !== null && (
+        <p class="notice" role="status">
+          <strong>Unknown.</strong> {question.text} <a href={question.page}>Open the report</a>, or say more below and
+          check again.
+        </p>
+      )}
+      {files.map((one) => (
+        <label key={one.name}>
+          Role of {one.name}{" "}
+          <select
+            value={one.role}
+            onChange={(e) =>
+              setFiles(files.map((other) => (other === one ? { ...one, role: e.currentTarget.value } : other)))
+            }
+          >
+            {Object.entries(ROLES).map(([role, text]) => (
+              <option key={role} value={role}>
+                {role === "" ? text : `${role}: ${text}`}
+              </option>
             ))}
           </select>
         </label>
-      )}
-      {file !== null && (
-        <label>
-          Claims to assume{" "}
-          <input
-            type="text"
-            value={assume}
-            placeholder="all-producers,no-one-clock"
-            spellcheck={false}
-            onInput={(e) => setAssume(e.currentTarget.value)}
-          />
-        </label>
-      )}
-      <button class="button" disabled={file === null || tooBig || send.busy}>
-        {send.busy ? "Checking …" : "Check it"}
+      ))}
+      {files.length > 0 && <Facts facts={facts} change={(more) => setFacts({ ...facts, ...more })} />}
+      <button class="button" disabled={files.length === 0 || size > MAX || send.busy}>
+        {send.busy ? "Checking …" : question === null ? "Check it" : "Check again"}
       </button>
-      {tooBig && (
+      {size > MAX && (
         <p class="search-problem" role="status">
-          {bytes(file.size)} is more than the limit of {bytes(MAX)} for uploads. Use <code>perjury check</code> on the
-          file.
+          {bytes(size)} is more than the limit of {bytes(MAX)} for uploads. Use <code>perjury check</code> instead.
         </p>
       )}
       {send.error && <Problem error={send.error} />}
     </form>
+  );
+}
+
+function Facts({ facts, change }: { facts: UploadFacts; change: (more: UploadFacts) => void }) {
+  return (
+    <details>
+      <summary>Settings, layout and claims</summary>
+      {FIELDS.map(([field, label, example]) => (
+        <label key={field}>
+          {label}{" "}
+          <input
+            type="text"
+            value={facts[field] ?? ""}
+            placeholder={example}
+            spellcheck={false}
+            onInput={(e) => change({ [field]: e.currentTarget.value })}
+          />
+        </label>
+      ))}
+      <label>
+        Isolation level, for histories of databases{" "}
+        <select
+          value={facts.consistency_model ?? ""}
+          onChange={(e) => change({ consistency_model: e.currentTarget.value })}
+        >
+          <option value="">strict-serializable</option>
+          {LEVELS.map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+      </label>
+    </details>
   );
 }

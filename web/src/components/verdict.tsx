@@ -39,9 +39,15 @@ export function Verdict({ drawn }: { drawn: boolean }) {
         <Actions />
       </div>
       {summary.evidence && (
-        <details class={`answer tone-${BUNDLES[summary.evidence.state].tone}`} data-testid="verification" open={summary.evidence.state === "changed"}>
+        <details
+          class={`answer tone-${BUNDLES[summary.evidence.state].tone}`}
+          data-testid="verification"
+          open={summary.evidence.state === "changed"}
+        >
           <summary>{BUNDLES[summary.evidence.state].text}</summary>
-          <pre class="source" tabIndex={0}>{summary.evidence.text}</pre>
+          <pre class="source" tabIndex={0}>
+            {summary.evidence.text}
+          </pre>
         </details>
       )}
       {summary.problem !== null && (

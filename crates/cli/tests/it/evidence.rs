@@ -437,3 +437,40 @@ fn a_violation_of_any_model_can_be_known() {
     assert_eq!(code(history), Some(0));
     assert_eq!(code("../../histories/G2-item/lines-of-transactions.log"), Some(1));
 }
+
+#[test]
+fn what_is_known_of_one_cluster_is_new_on_another() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, known) = (dir.path().join("store"), dir.path().join("known.txt"));
+    let [staging, production] = ["staging", "production"].map(|name| {
+        let header = format!(
+            r#"{{"cluster":{{"driver":"attach"}},"plan":{{"cluster":{{"bootstrap":"{name}:9092"}}}},"#
+        );
+        let file = dir.path().join(name).with_extension("jsonl");
+        std::fs::write(&file, std::fs::read_to_string(lost_write()).unwrap().replacen('{', &header, 1)).unwrap();
+        file
+    });
+    let codes = |list: &str| {
+        std::fs::write(&known, list).unwrap();
+        [&staging, &production].map(|file| {
+            perjury(&["check", arg(file), "--known", arg(&known)]).status.code().unwrap()
+        })
+    };
+    perjury(&["check", arg(&staging), "--keep", "a", "--store", arg(&store)]);
+    assert_eq!(codes(&stdout(&perjury(&["findings", "--store", arg(&store)]))), [0, 1]);
+    // As release 0.3.0 lists it.
+    assert_eq!(codes("attach lost-write\n"), [0, 0]);
+}
+
+#[test]
+fn a_run_is_found_by_its_name_and_as_the_latest() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, zip) = (arg(dir.path()), dir.path().join("e.zip"));
+    perjury(&["check", arg(&lost_write()), "--keep", "nightly", "--store", store]);
+    for name in ["nightly", "latest"] {
+        let checked = perjury(&["check", name, "--store", store]);
+        assert_eq!(checked.status.code(), Some(1), "{}", stderr(&checked));
+        perjury(&["evidence", name, "--store", store, "-o", arg(&zip)]);
+        std::fs::remove_file(&zip).expect(name);
+    }
+}

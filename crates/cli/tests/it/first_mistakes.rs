@@ -156,3 +156,19 @@ fn the_bundle_of_a_history_from_elsewhere_has_nothing_to_replay() {
     let said = refused(folder.path(), &["replay", "a.zip"]);
     assert!(said.contains("a.zip has no plan"), "{said}");
 }
+
+#[test]
+fn a_part_of_a_name_leads_to_its_explanation() {
+    assert!(
+        refused(Path::new("."), &["explain", "late-end"])
+            .contains("did you mean late-end-of-transaction?")
+    );
+    for (name, said) in [
+        ("late-end-of-transaction", "KAFKA-17754"),
+        ("g1a", "What to do:"),
+        ("txn", "Workload txn"),
+    ] {
+        let text = support::stdout(&support::perjury(&["explain", name]));
+        assert!(text.contains(said), "{text}");
+    }
+}

@@ -8,7 +8,7 @@ use crate::access::Caller;
 use crate::error::ApiError;
 use crate::judge::{Done, Scratch, Task};
 use crate::requests::IncomingBody;
-use crate::routes::params::{QueryParams, commas};
+use crate::routes::params::{QueryParams, commas, given};
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -49,6 +49,10 @@ pub(crate) struct UploadQuery {
     sub_via: Option<String>,
     /// What the recorder guarantees, separated by commas; no-CLAIM withdraws a claim: all-producers,no-one-clock.
     assume: Option<String>,
+    /// Who wrote the files of an archive, separated by commas: app.log=alone,sent.log=producer. A role alone is that of all readers.
+    role: Option<String>,
+    /// The layout of lines that show records: kcat's placeholders, or a regular expression.
+    pattern: Option<String>,
 }
 
 /// A run whose history was checked.
@@ -113,6 +117,8 @@ fn facts(query: &UploadQuery) -> Result<Vec<String>, ApiError> {
             facts.push(word);
         }
     }
+    facts.extend(commas(query.role.as_deref()).map(|role| format!("--role={role}")));
+    facts.extend(given(query.pattern.clone()).map(|pattern| format!("--pattern={pattern}")));
     Ok(facts)
 }
 

@@ -75,6 +75,7 @@ fn rows_of_runs() -> Vec<Row> {
     let (replay, ask_replay) = of("/replay");
     let (share, ask_share) = of("/share");
     let (link, ask_link) = of("/share/{link}");
+    let (ticket, ask_ticket) = of("/ticket");
     let (pin, ask_pin) = of("/pin");
     let (report, ask_report) = of("/report");
     let (files, _) = of("/files/{*path}");
@@ -121,6 +122,7 @@ fn rows_of_runs() -> Vec<Row> {
         row("delete", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("post", replay, ask_replay, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/replay", 400),
         row("post", report, ask_report, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/report", 400),
+        row("post", ticket, ask_ticket, RUNS, 409).elsewhere("/api/v1/runs/..%2f../x/ticket", 400),
         row("get", share, ask_share, RUNS, 200).elsewhere("/api/v1/runs/..%2f../x/share", 400),
         row("post", share, ask_share, RUNS, 400)
             .takes(Takes::Json)
@@ -138,6 +140,14 @@ fn rows_of_the_service() -> Vec<Row> {
         row("post", "/api/v1/campaigns", "/api/v1/campaigns", RUNS, 400).takes(Takes::Json),
         row("get", "/api/v1/campaigns/{id}", "/api/v1/campaigns/none", READ, 404)
             .elsewhere("/api/v1/campaigns/..%2f..%2fx", 404),
+        row(
+            "get",
+            "/api/v1/campaigns/{id}/scorecard",
+            "/api/v1/campaigns/none/scorecard",
+            READ,
+            404,
+        )
+        .elsewhere("/api/v1/campaigns/..%2f../scorecard", 404),
         row("post", "/api/v1/campaigns/{id}/pause", "/api/v1/campaigns/none/pause", RUNS, 404)
             .elsewhere("/api/v1/campaigns/..%2f../pause", 404),
         row("post", "/api/v1/campaigns/{id}/resume", "/api/v1/campaigns/none/resume", RUNS, 404)

@@ -363,7 +363,7 @@ fn an_attached_cluster_is_listed_and_found_by_name_address_and_version() {
     lossy(&store, 1, 0);
     agree(&store, &index);
     let run = index.all().unwrap().remove(0);
-    assert_eq!((run.driver(), run.cluster.as_deref()), ("attach", Some("attach 3.9.1")));
+    assert_eq!((&*run.subject().driver, run.cluster.as_deref()), ("attach", Some("attach 3.9.1")));
     let q = vec!["staging".into(), "k1:9092".into()];
     assert_eq!(found(&index, RunQuery { q, ..RunQuery::default() }), [run.id]);
 }

@@ -73,13 +73,43 @@ fn exported(home: &Path) -> String {
     all + &said(home, &[], &Vec::from_iter(ticket.split(' ')), 0)
 }
 
-#[test]
-fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
-    let _turn = turn();
+fn seeded() -> StdRng {
     let seed =
         std::env::var("PERJURY_SEED").map_or_else(|_| rand::random(), |n| n.parse().unwrap());
     eprintln!("PERJURY_SEED={seed}");
-    let rng = &mut StdRng::seed_from_u64(seed);
+    StdRng::seed_from_u64(seed)
+}
+
+#[test]
+fn a_secret_anywhere_in_a_client_file_is_neither_stored_nor_sent() {
+    let (_turn, rng, home) = (turn(), &mut seeded(), tempfile::tempdir().unwrap());
+    let (home, secret) = (home.path(), Alphanumeric.sample_string(rng, 8));
+    let mut lines = [
+        ("# former", "*"),
+        ("sasl.jaas.config", r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="*";"#),
+        ("sasl.oauthbearer.client.secret", "*"),
+        ("ssl.key.password", "*"),
+        ("ssl.truststore.password", "*"),
+        ("basic.auth.user.info", "me:*"),
+        ("schema.registry.url", "http://me:*@127.0.0.1:9"),
+    ]
+    .map(|(name, value)| {
+        let value = value.replace('*', &(Alphanumeric.sample_string(rng, 4) + &secret));
+        format!("{name}{}{value}\n", ["=", " = ", " : "].choose(rng).unwrap())
+    });
+    lines.shuffle(rng);
+    fs::write(home.join("client.properties"), lines.concat()).unwrap();
+    let run = "run --command-config client.properties --name application --nodes 1 --nemesis none --time-limit 1s --rate 20";
+    let printed = said(home, &[], &Vec::from_iter(run.split(' ')), 2);
+    assert!(printed.contains("basic.auth.user.info") && !is_stored(home, &secret));
+    let sent = printed + &exported(home) + &shared(home, r#"{"hours":1}"#);
+    assert_eq!(sent.lines().find(|line| line.contains(&secret)), None);
+}
+
+#[test]
+fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
+    let _turn = turn();
+    let rng = &mut seeded();
     for reset_ends_with in [0, 1] {
         let home = tempfile::tempdir().unwrap();
         let home = home.path();
