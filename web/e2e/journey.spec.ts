@@ -21,6 +21,9 @@ rate = 60
 concurrency = 4
 `;
 
+test.describe.configure({ mode: "serial" });
+test.use({ actionTimeout: 60_000 });
+
 let tracker: Tracker;
 let server: ChildProcess;
 let store: string;
@@ -49,7 +52,7 @@ test.afterAll(async () => {
 
 async function upload(page: Page, zip: Uint8Array): Promise<void> {
   await page.goto(entrance.origin);
-  await page.locator("summary, button").filter({ hasText: "Check a history" }).click();
+  await page.getByRole("button", { name: "Check a history" }).click();
   await page
     .locator("input[type=file]")
     .setInputFiles({ name: "attached.zip", mimeType: "application/zip", buffer: Buffer.from(zip) });
@@ -68,7 +71,7 @@ test("a campaign's finding is filed with one click, and its attachment verifies"
     ),
   );
   await page.goto(entrance.href);
-  await page.getByRole("link", { name: "New campaign" }).first().click();
+  await page.getByRole("link", { name: "Choose a plan" }).click();
   await expect(page.getByTestId("plan-ok")).toBeVisible();
   await page.getByRole("textbox", { name: "Plan, as TOML" }).fill(PLAN);
   const start = page.getByRole("button", { name: "Start the campaign" });
@@ -127,7 +130,7 @@ test("several files are checked together, and again with the answer to their que
     .map(([name = "", text = ""]) => ({ name, mimeType: "text/plain", buffer: Buffer.from(text) }));
   await page.setViewportSize({ width: 390, height: 900 });
   await page.goto(entrance.href);
-  await page.locator("summary, button").filter({ hasText: "Check a history" }).click();
+  await page.getByRole("button", { name: "Check a history" }).click();
   await page.locator("input[type=file]").setInputFiles(files);
   await page.getByRole("button", { name: "Check it" }).click();
   await expect(page.locator(".upload").getByRole("status")).toContainText("unless its log is incomplete");

@@ -46,7 +46,7 @@ export function EmptyStore() {
           <li>
             <h3>Check a history that you have</h3>
             <p>Perjury’s JSONL, Jepsen’s EDN, Elle’s JSON and others; the format is recognised.</p>
-            <Upload />
+            <Upload stays={false} />
           </li>
         )}
         <li>

@@ -63,7 +63,8 @@ async function pack(all: readonly Chosen[]): Promise<{ body: Blob; role: string 
   return { body: new Blob([zipSync(Object.fromEntries(members), { level: 0 })]), role: roles.join(",") };
 }
 
-export function Upload() {
+/** `stays` is false where the new run replaces the form, as in an empty store. */
+export function Upload({ stays = true }: { stays?: boolean }) {
   const [files, setFiles] = useState<readonly Chosen[]>([]);
   const [facts, setFacts] = useState<UploadFacts>({});
   const [question, setQuestion] = useState<{ page: string; text: string } | null>(null);
@@ -73,8 +74,9 @@ export function Upload() {
     const { body, role } = await pack(files);
     const { id, verdict } = await service.upload(name, { ...facts, role }, body);
     const page = `/runs/${runPath(id)}`;
-    // The form still has the files, so its fields can answer what the report asks.
-    if (verdict === "unknown") setQuestion({ page, text: (await api.detail(id)).summary.headline ?? "" });
+    const open = stays && verdict === "unknown" ? (await api.detail(id)).summary : null;
+    // The form still has the files, so its fields can answer what the report asks. A bundle's page says whether it was changed.
+    if (open !== null && !open.evidence) setQuestion({ page, text: open.headline ?? "" });
     else go(page);
   });
   const size = files.reduce((sum, { file }) => sum + file.size, 0);
@@ -99,8 +101,7 @@ export function Upload() {
       </label>
       {question !== null && (
         <p class="notice" role="status">
-          <strong>Unknown.</strong> {question.text} <a href={question.page}>Open the report</a>, or say more below and
-          check again.
+          {question.text}. <a href={question.page}>Open the report</a>, or say more below and check again.
         </p>
       )}
       {files.map((one) => (
