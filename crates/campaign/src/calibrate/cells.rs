@@ -332,6 +332,8 @@ pub fn is_cause_of(bug: Bug, name: &str) -> bool {
         Bug::EarlyStableOffset => &[Bug::LsoTooFar],
         Bug::StaleTransactionState | Bug::SuccessorSkipsMarkers => &[Bug::HangingTransaction],
         Bug::StaleGroupState => &[Bug::CommitLost, Bug::ZombieCommit],
+        // No other bug hides the commits above the high watermark.
+        Bug::LoadStopsAtWatermark if name == "new-coordinator-behind" => return true,
         Bug::LoadStopsAtWatermark => &[Bug::CommitLost],
         _ => &[bug],
     };

@@ -165,6 +165,7 @@ fn a_part_of_a_name_leads_to_its_explanation() {
     );
     for (name, said) in [
         ("late-end-of-transaction", "KAFKA-17754"),
+        ("late-offset-commit", "KAFKA-15449"),
         ("g1a", "What to do:"),
         ("txn", "Workload txn"),
     ] {

@@ -142,12 +142,11 @@ fn it_keeps_its_promises_through_a_rolling_upgrade() {
     assert_eq!(why.matches("runs 4.4.0").count(), 3, "{why}");
 }
 
-/// Audits recorded these on Apache Kafka: those that are fixed on 3.6.0, the others on 4.4.0.
+/// Audits recorded these on Apache Kafka: those that are fixed on an older release, the others on 4.4.0.
 #[test]
 fn published_bugs_are_named_by_their_causes() {
     for (cause, link) in [
         ("late-end-of-transaction", "KAFKA-17754"),
-        ("late-offset-commit", "KAFKA-15449"),
         ("last-replica-lost-tail", "eligible-leader-replicas"),
         ("largest-timestamp-misplaced", "KAFKA-16310"),
         ("replica-missed-tombstone", "log-compaction-bug"),
@@ -171,6 +170,7 @@ fn bugs_in_one_run_keep_their_own_causes() {
         ("late-end-of-most-aborts", &["late-end-of-transaction"]),
         ("late-end-with-purged-sends", &["late-end-of-transaction"]),
         ("late-end-with-offsets", &["late-end-of-transaction", "late-offsets-overwrote"]),
+        ("late-offset-commit", &["late-end-of-transaction", "late-offset-commit"]),
         ("coordinator-behind", &["new-coordinator-behind"]),
         ("aborted-record-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
         ("aborted-tombstone-committed", &["replica-missed-marker", "replica-missed-tombstone"]),

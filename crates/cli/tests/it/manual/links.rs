@@ -73,13 +73,17 @@ fn every_link_resolves() {
 }
 
 #[test]
-fn both_tables_of_contents_name_every_page_of_the_manual() {
+fn the_manual_lists_every_page_and_the_readme_every_guide() {
     let manual = root().join("web/manual");
     let names =
         manual.read_dir().unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
     let pages: Vec<String> =
         names.filter(|name| name.ends_with(".md") && name != "README.md").collect();
-    for (folder, prefix) in [(manual, ""), (root(), "web/manual/")] {
+    let contents = read_to_string(manual.join("README.md")).unwrap();
+    let guides = targets(contents.split_once("## Reference").unwrap().0);
+    let guides = Vec::from_iter(pages.iter().filter(|page| guides.contains(*page)).cloned());
+    assert!(!guides.is_empty());
+    for (folder, prefix, pages) in [(manual, "", pages), (root(), "web/manual/", guides)] {
         let linked = targets(&read_to_string(folder.join("README.md")).unwrap());
         let missing = pages.iter().find(|page| !linked.contains(&format!("{prefix}{page}")));
         assert_eq!(missing, None, "in the README of {}", folder.display());
