@@ -189,18 +189,14 @@ impl Scorecard {
             Promise::ALL.into_iter().map(|promise| row(audit, promise, is_over)).collect();
         let has = |standing| rows.iter().any(|row| row.standing == standing);
         let is_harmed = audit.outcomes().any(|(_, one)| one.lost + one.duplicated > 0);
-        let (verdict, tone) =
-            match (!has(Standing::Broken), !has(Standing::NotTested) && has(Standing::Kept)) {
-                (false, _) => (Verdict::Invalid, Tone::Bad),
-                (true, whole) => {
-                    let (verdict, tone) = if whole {
-                        (Verdict::Valid, Tone::Good)
-                    } else {
-                        (Verdict::Unknown, Tone::Unknown)
-                    };
-                    (verdict, if is_harmed { Tone::Warning } else { tone })
-                }
-            };
+        let unless_harmed = |tone| if is_harmed { Tone::Warning } else { tone };
+        let (verdict, tone) = if has(Standing::Broken) {
+            (Verdict::Invalid, Tone::Bad)
+        } else if has(Standing::Kept) && !has(Standing::NotTested) {
+            (Verdict::Valid, unless_harmed(Tone::Good))
+        } else {
+            (Verdict::Unknown, unless_harmed(Tone::Unknown))
+        };
         let counted = || {
             audit
                 .outcomes()
