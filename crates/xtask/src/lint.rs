@@ -1,7 +1,7 @@
 //! `cargo xtask lint`: oxlint on TypeScript, ruff on Python and mypy on Python source, but for the files that are exempt; go vet
 //! and javac on the examples.
 
-use crate::process::{command, exists, exists_as, root, run as step, target};
+use crate::process::{BRIEF_JVM, command, exists, exists_as, root, run as step, target};
 use crate::{python, tidy, web};
 use anyhow::{Result, ensure};
 use std::path::{Path, PathBuf};
@@ -32,7 +32,8 @@ pub(crate) fn examples() -> Result<()> {
     let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
                 javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java";
     // To vet the example, Go compiles its libraries, which need not be optimised.
-    let go = "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l' .";
+    let go =
+        "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l -dwarf=false' .";
     let (has_go, has_java) = (exists_as("go", "version"), exists("mvn") && exists("javac"));
     for (folder, has_tools, script) in [("go", has_go, go), ("java", has_java, java)] {
         if !has_tools {
@@ -43,6 +44,9 @@ pub(crate) fn examples() -> Result<()> {
         step(
             shell
                 .arg(target("lint-java"))
+                .env("JDK_JAVA_OPTIONS", BRIEF_JVM)
+                // The compiler's garbage collector is slow, and cgo would compile C.
+                .envs([("GOGC", "off"), ("GOMEMLIMIT", "1GiB"), ("CGO_ENABLED", "0")])
                 .current_dir(root().join("crates/app/examples").join(folder)),
         )?;
     }

@@ -8,6 +8,9 @@ use std::process::{Child, Command};
 use std::time::Duration;
 use wait4::Wait4;
 
+/// Options for a JVM that ends before optimising its code would pay off.
+pub(crate) const BRIEF_JVM: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC";
+
 /// The root of the workspace.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap_or(Path::new(".")).to_path_buf()

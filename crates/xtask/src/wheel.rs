@@ -1,7 +1,7 @@
 //! `cargo xtask wheel`: the program and its Python package in one file for pip. The tests pack the program as it is already built,
 //! which hatchling allows; maturin would compile it again, with different features.
 
-use crate::process::{command, root, run as step, target};
+use crate::process::{BRIEF_JVM, command, root, run as step, target};
 use crate::python::{PACKAGE, environment};
 use anyhow::{Context, Result};
 use std::path::{Path, PathBuf};
@@ -35,6 +35,7 @@ pub(crate) fn test(program: &Path) -> Result<()> {
         .args(["-rs", "--durations=5", "-p", "no:cacheprovider", "--doctest-glob=*.md"])
         .args(["-k", "not test_spark.py or more_shards_than_cores or nothing_is_kept"])
         .current_dir(root().join(PACKAGE));
+    tests.env("SPARK_SUBMIT_OPTS", BRIEF_JVM).env("SPARK_LAUNCHER_OPTS", BRIEF_JVM);
     step(tests.env("PYTHONPYCACHEPREFIX", target("python").join("cache")))
 }
 
