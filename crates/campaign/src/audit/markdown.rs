@@ -56,7 +56,7 @@ fn cell(row: &Row) -> String {
 }
 
 /// Text that stays text in a cell: it may quote a cluster's errors and a user's names.
-fn text(raw: &str) -> String {
+pub(crate) fn text(raw: &str) -> String {
     let mut safe = String::new();
     for c in raw.chars() {
         match c {

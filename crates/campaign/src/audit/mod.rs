@@ -4,7 +4,7 @@
 
 pub mod blind;
 mod failovers;
-mod markdown;
+pub(crate) mod markdown;
 mod outcome;
 pub mod real;
 mod requests;

@@ -360,8 +360,13 @@ fn without_published(audit: &Audit, rows: &[Row], verdict: Verdict) -> Verdict {
     }
 }
 
-/// For how long writes stopped in the worst run.
-fn longest_gap(audit: &Audit) -> Option<String> {
+/// What a promise that held does not tell: which replicas were read, and for how long writes stopped in the worst run.
+fn qualification(audit: &Audit, promise: Promise) -> Option<String> {
+    if promise != Promise::RecoveryTime {
+        let is_partial = promise == Promise::Compaction
+            && !audit.bases.iter().all(|base| base.cluster.may_move_leaders());
+        return is_partial.then(|| "Only replicas that became leaders were read.".into());
+    }
     let ms = audit.outcomes().filter_map(|(_, one)| one.longest_gap_ms).max()?;
     Some(format!("Writes stopped for up to {}.{} s.", ms / 1000, ms % 1000 / 100))
 }
@@ -393,7 +398,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         Promise::NoDuplicates => (legal().map(|one| one.duplicated).sum(), "duplicated"),
         _ => (0, ""),
     };
-    let gap = longest_gap(audit).filter(|_| promise == Promise::RecoveryTime);
+    let gap = qualification(audit, promise);
     let (standing, remark) = if let Some(breach) = &breach {
         (
             Standing::Broken,
@@ -419,7 +424,9 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
             (Standing::Kept, gap)
         }
     } else if let Some(rule) = rule.filter(|_| promised.is_empty()) {
-        let measured = gap.map(|gap| format!("{gap} Set a limit with --budget gap_ms=MS."));
+        let measured = gap
+            .filter(|_| promise == Promise::RecoveryTime)
+            .map(|gap| format!("{gap} Set a limit with --budget gap_ms=MS."));
         (Standing::NotPromised, measured.or(Some(rule.clone())))
     } else if let Some(why) =
         audit.survey.as_ref().and_then(|survey| excluded(promise, &survey.unsupported))

@@ -19,6 +19,15 @@ pub struct Published {
     remedy: &'static str,
 }
 
+const LATE_REQUEST: Published = Published {
+    cause: "late-end-of-transaction",
+    owner: "Kafka's transaction protocol",
+    link: "https://issues.apache.org/jira/browse/KAFKA-17754",
+    affected: Some("4.4.0"),
+    is_fixed: false,
+    remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890), which librdkafka does not.",
+};
+
 const MISSED_TOMBSTONE: Published = Published {
     cause: "replica-missed-tombstone",
     owner: "Apache Kafka's brokers",
@@ -29,15 +38,10 @@ const MISSED_TOMBSTONE: Published = Published {
 };
 
 /// All of them.
-pub const PUBLISHED: [Published; 7] = [
-    Published {
-        cause: "late-end-of-transaction",
-        owner: "Kafka's transaction protocol",
-        link: "https://issues.apache.org/jira/browse/KAFKA-17754",
-        affected: Some("4.4.0"),
-        is_fixed: false,
-        remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890), which librdkafka does not.",
-    },
+pub const PUBLISHED: [Published; 8] = [
+    LATE_REQUEST,
+    // The same defect: a request does not say to which transaction it belongs.
+    Published { cause: "late-offsets-overwrote", affected: None, ..LATE_REQUEST },
     Published {
         cause: "late-offset-commit",
         owner: "Apache Kafka's brokers",

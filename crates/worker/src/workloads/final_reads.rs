@@ -120,8 +120,7 @@ async fn read_followers(
             break;
         };
         if let Err(why) = moved {
-            tracing::warn!("not every replica is read, since the leaders cannot be moved: {why}");
-            break;
+            return Ok(Some(format!("the followers could not be made leaders to be read: {why}")));
         }
         session.crash().await?;
         let limit = Instant::now() + Duration::from_millis(plan.final_time_limit_ms);

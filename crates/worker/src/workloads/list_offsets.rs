@@ -39,7 +39,7 @@ pub(super) const DESCRIPTION: Description = Description {
         "poll-skip",
     ],
     needs: "ListOffsets; leader epochs and the last stable offset where its version 4 is served without TLS or SASL",
-    coverage_min: &[("ok list-offsets", 50)],
+    coverage_min: &[("ok list-offsets", 50), ("ok offsets-for-times", 1)],
 };
 
 /// The share of questions among the operations of threads that do not only ask.
