@@ -41,5 +41,8 @@ test("the manual needs no session, and is accessible", async ({ page, context })
   await page.locator('main a[href="getting-started.html"]').first().click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(/getting started/i);
   await expectAccessibleInBoth(page);
+  await page.getByRole("searchbox").fill("advertised.listen");
+  const found = page.getByRole("link", { name: "Troubleshooting › The run does not start" });
+  await expect(found).toHaveAttribute("href", "troubleshooting.html#the-run-does-not-start");
   await shoot(page, "manual");
 });

@@ -2,10 +2,10 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, type Page, test } from "@playwright/test";
+import { expect, type Locator, type Page, test } from "@playwright/test";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { complaints, expectNoOverflow, shoot } from "./support/page";
 import { type Issue, ISSUES, PROJECT, startTracker, type Tracker } from "./support/tracker";
@@ -31,12 +31,17 @@ let entrance: URL;
 
 test.beforeAll(async () => {
   [tracker, store] = await Promise.all([startTracker(), mkdtemp(join(tmpdir(), "journey-"))]);
+  await writeFile(join(store, "clusters.toml"), "");
+  await writeFile(
+    join(store, "applications.toml"),
+    '[invoicing]\nrun = "exit 7"\ninput = ["a"]\neffects = ["topic:b"]',
+  );
   const tickets = ["--tracker", "gitea", "--tracker-url", tracker.url, "--tracker-project", PROJECT];
   const child = spawn(
     process.env["PERJURY_PROGRAM"] ?? "perjury",
     ["serve", "--store", store, "--bind", "127.0.0.1:0", ...tickets],
     {
-      env: { ...process.env, PERJURY_GITEA_TOKEN: tracker.token },
+      env: { ...process.env, PERJURY_GITEA_TOKEN: tracker.token, PERJURY_CLUSTERS: join(store, "clusters.toml") },
       stdio: ["ignore", "pipe", "inherit"],
     },
   );
@@ -49,6 +54,11 @@ test.afterAll(async () => {
   tracker.close();
   await rm(store, { recursive: true });
 });
+
+async function downloaded(button: Locator): Promise<string> {
+  const [download] = await Promise.all([button.page().waitForEvent("download"), button.click()]);
+  return readFile(await download.path(), "utf8");
+}
 
 async function upload(page: Page, zip: Uint8Array): Promise<void> {
   await page.goto(entrance.origin);
@@ -81,6 +91,9 @@ test("a campaign's finding is filed with one click, and its attachment verifies"
   await page.getByLabel(/^Duration/).fill("3s");
   await start.click();
   await expect(page.getByTestId("campaign")).toContainText("done", { timeout: 180_000 });
+  expect(await downloaded(page.getByRole("link", { name: "Download as Markdown" }))).toMatch(
+    /\| 1 \| invalid \| \d+ \| [1-9]/,
+  );
 
   await page.getByRole("link", { name: "Findings" }).click();
   await page.getByTestId("finding").first().getByRole("link").first().click();
@@ -139,4 +152,52 @@ test("several files are checked together, and again with the answer to their que
   await shoot(page, "journey-question");
   await page.getByRole("button", { name: "Check again" }).click();
   await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
+});
+
+test("a source and a sink are compared, and the missing records downloaded", async ({ page }) => {
+  const files = Object.entries({ "source.csv": "no,sum\n1,5\n2,5\n3,5\n", "sink.csv": "sum,no\n5,1\n5,3\n" });
+  await page.goto(entrance.href);
+  await page.getByRole("button", { name: "Check a history" }).click();
+  await page
+    .locator("input[type=file]")
+    .setInputFiles(files.map(([name, text]) => ({ name, mimeType: "text/csv", buffer: Buffer.from(text) })));
+  await page.getByLabel("Role of source.csv").selectOption("sent");
+  await page.getByText("Settings, layout and claims").click();
+  await page.getByLabel("Column or field").fill("no");
+  await page.getByRole("button", { name: "Check it" }).click();
+  expect(await downloaded(page.getByRole("button", { name: "(CSV)" }))).toMatch(/\n"lost",".*source.csv","",2,""\n$/);
+  await shoot(page, "journey-sides", { fullPage: true });
+});
+
+test("a fault is scheduled in the form, and its run is stopped", async ({ page }) => {
+  await page.setViewportSize({ width: 390, height: 900 });
+  await page.goto(entrance.href);
+  await page.getByRole("link", { name: "New campaign" }).click();
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await page.getByRole("textbox", { name: "Plan, as TOML" }).fill(PLAN.replace(/bugs.*/, "").replace("1m", "1h"));
+  await page.getByRole("button", { name: "Schedule a fault" }).click();
+  await page.getByRole("group", { name: "Fault 1" }).getByRole("combobox").first().selectOption("pause");
+  await expectNoOverflow(page);
+  await shoot(page, "journey-schedule");
+  await page.getByRole("button", { name: "Start the campaign" }).click();
+  const live = page.getByTestId("live");
+  await expect(live).toContainText(/about .* left.*The fault pause hit broker \d/s);
+  await live.getByRole("link").first().click();
+  await expect(page.getByRole("link", { name: "Its campaign" })).toBeVisible();
+  await shoot(page, "journey-live", { fullPage: true });
+  await page.getByRole("button", { name: "Stop this run" }).click();
+  await expect(page.getByRole("main")).toContainText("It was interrupted.");
+});
+
+test("a configured application is tested from the form, and again from its report", async ({ page }) => {
+  await page.goto(entrance.href);
+  await page.getByRole("link", { name: "New campaign" }).click();
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  await page.getByRole("combobox", { name: "Application" }).selectOption("invoicing");
+  await page.getByRole("button", { name: "Start the campaign" }).click();
+  await expect(page.getByTestId("campaign")).toContainText("done");
+  await page.locator("#matrix a[href^='/runs/']").first().click();
+  await expect(page.getByTestId("verdict")).toContainText(/unknown.*\b7\b/is);
+  await page.getByRole("button", { name: "Run again" }).click();
+  await expect(page.getByTestId("campaign")).toContainText("done");
 });

@@ -1,7 +1,7 @@
 // Walks the pages of a running server over a store that has at least one invalid run, as a reader of a report would.
 
 import { expect, type Page, test } from "@playwright/test";
-import { complaints, drawn, expectAccessible, expectNoOverflow, shoot, unfold } from "./support/page";
+import { complaints, drawn, expectAccessible, expectNoOverflow, picture, shoot, unfold } from "./support/page";
 
 interface ListedRun {
   id: string;
@@ -73,7 +73,7 @@ test("from the list to the operations of an anomaly", async ({ page }) => {
   expect(errors).toEqual([]);
 });
 
-test("the first screen has the verdict, what to do with it, four facts and the picture", async ({ page }) => {
+test("the first screen has the verdict, what to do with it, four facts and the picture @picture", async ({ page }) => {
   await page.setViewportSize({ width: 1280, height: 720 });
   await openInvalid(page);
   const hero = page.locator(".hero");
@@ -88,6 +88,7 @@ test("the first screen has the verdict, what to do with it, four facts and the p
     await expect(what).toBeInViewport({ ratio: 1 });
   await expect(hero.locator(".hero-facts dt")).toHaveText(["Promise", "Fault", "Extent", "Proof"]);
   await shoot(page, "first-screen");
+  await picture(page, "report");
 });
 
 // One finding takes three screens; how many a broken cluster shows differs from run to run.

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, type Page, test } from "@playwright/test";
 import { unzipSync } from "fflate";
-import { complaints, expectAccessibleInBoth, shoot } from "./support/page";
+import { complaints, expectAccessibleInBoth, picture, shoot } from "./support/page";
 
 interface Listed {
   id: string;
@@ -34,13 +34,14 @@ nemesis = ["kill"]
 nemesis_interval = "2s"
 `;
 
-test("a campaign is started from the browser and watched live", async ({ page }) => {
+test("a campaign is started from the browser and watched live @picture", async ({ page }) => {
   test.setTimeout(240_000);
   const errors = complaints(page);
   await page.goto("/");
   await page.getByRole("link", { name: "New campaign" }).click();
   // The plans that come along are accepted as they are.
   await expect(page.getByTestId("plan-ok")).toContainText("run");
+  await picture(page, "plan");
   await shoot(page, "use-plan", { fullPage: true });
   await expectAccessibleInBoth(page);
   const text = page.getByRole("textbox", { name: "Plan, as TOML" });
@@ -60,6 +61,7 @@ test("a campaign is started from the browser and watched live", async ({ page })
   await expect
     .poll(() => numberIn(live.getByTestId("live-operations").innerText()), { timeout: 60_000 })
     .toBeGreaterThan(0);
+  await picture(page, "campaign");
   await shoot(page, "use-live", { fullPage: true });
 
   // The run's own page follows it to the verdict.

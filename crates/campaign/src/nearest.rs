@@ -3,7 +3,7 @@
 use strsim::levenshtein;
 
 /// What comes before the names that exist.
-const LISTS: [&str; 3] = [", expected one of ", ", expected ", "; the nemeses are: "];
+const LISTS: [&str; 3] = [", expected one of ", ", expected ", "; the faults are: "];
 
 /// The message without its list of all names where one of them is close to what was written.
 pub(crate) fn shortened(message: String) -> String {
@@ -34,8 +34,8 @@ mod tests {
             "unknown field `nemisis`; did you mean `nemesis`?"
         );
         assert_eq!(
-            said("nemesis: there is no nemesis \"kil\"; the nemeses are: stop, kill, kill-all"),
-            "nemesis: there is no nemesis \"kil\"; did you mean `kill`?"
+            said("nemesis: there is no fault \"kil\"; the faults are: stop, kill, kill-all"),
+            "nemesis: there is no fault \"kil\"; did you mean `kill`?"
         );
         for whole in ["unknown field `colour`, expected one of `nodes`, `acks`", "no name here"] {
             assert_eq!(said(whole), whole);

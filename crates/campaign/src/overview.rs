@@ -2,6 +2,7 @@
 //! changed since the previous campaign of the same name, how long the rest will take, and the conclusion.
 
 mod conclusion;
+mod markdown;
 
 use crate::campaign_store::{Campaign, CampaignRun, CampaignStore, RunState};
 use chrono::{DateTime, Utc};

@@ -14,6 +14,7 @@ use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::judge::FINDINGS;
 use crate::judgement::{Entries, Judge, conclude, confidence, goals, open, values};
+use crate::ledger::DamagedRecord;
 use crate::observations::{self, FaultTimeline, Recording, Share};
 use crate::options::{Model, Options};
 use crate::par::{self, attempt};
@@ -37,6 +38,31 @@ pub fn check(history: &History, options: &Options) -> Report {
 /// their time. Everything else is near-linear in the history and ignores the budget.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
     run(history, options, Extent::Report, budget)
+}
+
+/// Lists every record that the ledger of this history's report counts as lost or duplicated. For an application, those of all trials.
+pub fn damaged_records(
+    history: &History,
+    options: &Options,
+    report: &Report,
+) -> Vec<DamagedRecord> {
+    if report.ledger.is_none() {
+        return Vec::new();
+    }
+    let claims = Claims::of(&history.header).assuming(&options.assumed());
+    let of_effects = perjury_effects::damage_of_application(history, &options.rules)
+        .or_else(|| perjury_effects::damage_of_sides(history, &claims));
+    of_effects.unwrap_or_else(|| {
+        let subject = Subject::read(history, None, options);
+        let (ctx, mut all) = (subject.facts(), Vec::new());
+        for page in ctx.fates() {
+            all.extend(page.lost.iter().chain(&page.duplicated).map(|one| {
+                let value = ctx.value(ctx.index.key(page.id), one.slot).to_string();
+                DamagedRecord::new(one.proof.is_some(), page.ledger.key.clone(), one.offset, value)
+            }));
+        }
+        all
+    })
 }
 
 /// Finds and judges the anomalies that have rules. The report has no cycles, causes or ledger.

@@ -92,7 +92,7 @@ mod stream;
 use perjury_report::{catalogue, phrases, words};
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
-pub use check::{check, check_within};
+pub use check::{check, check_within, damaged_records};
 #[expect(deprecated, reason = "the paths of earlier releases")]
 pub use deprecated::shards::{Exchange, ExchangeError, check_shard};
 #[expect(deprecated, reason = "the paths of earlier releases")]

@@ -14,7 +14,7 @@ const JOBS: [(&str, &[&str]); 6] = [
     ("Report a bug", &["replay", "shrink", "evidence", "verify", "ticket", "keygen"]),
     ("Look after a store", &["prune", "reindex", "token"]),
     ("Develop clients and recorders", &["testbed", "generate", "convert", "schema", "calibrate"]),
-    ("Set up a shell", &["completions", "man"]),
+    ("Set up", &["examples", "completions", "man"]),
 ];
 
 /// The help of one command.

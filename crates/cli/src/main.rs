@@ -74,7 +74,7 @@ enum Command {
     Runs(commands::runs::Args),
     /// Open the report of a run in a browser.
     Open(commands::open::Args),
-    /// Explain an anomaly, a cause, a workload or a bug of the embedded cluster.
+    /// Explain an anomaly, a cause, a fault, a workload or a bug of the embedded cluster.
     Explain(commands::explain::Args),
     /// Find out why a cluster would not start, and which faults can be injected; or compare two configurations.
     Doctor(Box<commands::doctor::Args>),
@@ -114,6 +114,8 @@ enum Command {
     Generate(commands::generate::Args),
     /// Start the embedded cluster for your own tests, or list its bugs.
     Testbed(commands::testbed::Args),
+    /// Write the files that the manual's examples use.
+    Examples(commands::examples::Args),
     /// Print the script that completes commands and options in a shell.
     Completions(commands::manuals::Completions),
     /// Print a manual page, or write all of them to a directory.
@@ -145,6 +147,7 @@ fn main() -> ExitCode {
         Command::App(app) => commands::app::run(&app, args.quiet),
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
         Command::Check(check) => commands::check::run(&check.located(), args.quiet),
+        Command::Examples(examples) => commands::examples::run(&examples),
         Command::Explain(explain) => commands::explain::run(&explain),
         Command::Runs(runs) => commands::runs::run(&runs, args.quiet),
         Command::Open(open) => commands::open::run(&open, args.quiet),

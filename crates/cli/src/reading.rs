@@ -28,7 +28,7 @@ pub(crate) struct ReadingArgs {
     ///
     /// alone: one consumer outside any group logged every record. group or group:NAME: these files have every record that one group
     /// received. partial: only some records are logged. topic: all that the topic holds. producer: acknowledged sends. unused: left out.
-    /// read_committed or read_uncommitted: its isolation.level.
+    /// read_committed or read_uncommitted: its isolation.level. sent: as --sent, for a file in an archive.
     #[arg(long, value_name = "[FILE=]ROLE")]
     role: Vec<FileRole>,
     /// Unit of the times in another recorder's JSON or EDN: ns, us, ms or s [default: ns].
@@ -62,23 +62,30 @@ pub(crate) struct SidesArgs {
     #[arg(long, value_name = "FILE", requires = "sent")]
     pub(crate) received: Vec<PathBuf>,
     /// What identifies a record: value, key, line, or a column or JSON field [default: the column id, else the value].
-    #[arg(long, value_name = "NAME", requires = "sent")]
+    #[arg(long, value_name = "NAME")]
     id: Option<String>,
     /// The same for the sending side alone.
-    #[arg(long, value_name = "NAME", requires = "sent")]
+    #[arg(long, value_name = "NAME")]
     sent_id: Option<String>,
     /// The same for the receiving side alone.
-    #[arg(long, value_name = "NAME", requires = "sent")]
+    #[arg(long, value_name = "NAME")]
     received_id: Option<String>,
     /// at-least-once, at-most-once or exactly-once, and order [default: exactly-once, and order if both sides have offsets].
-    #[arg(long, value_delimiter = ',', value_parser = perjury_app::promise, requires = "sent")]
+    #[arg(long, value_delimiter = ',', value_parser = perjury_app::promise)]
     promise: Vec<Promise>,
 }
 
 impl SidesArgs {
     /// The history of the two sides, if there are any. `others` are further files of the receiving side.
     pub(crate) fn read(&self, others: &[PathBuf], reading: &Reading) -> Result<Option<History>> {
-        if self.sent.is_empty() {
+        if self.sent.is_empty() && !reading.has_sides() {
+            if [&self.id, &self.sent_id, &self.received_id].iter().any(|id| id.is_some())
+                || !self.promise.is_empty()
+            {
+                return Err(usage(
+                    "ids and promises are for comparing two sides: name what was sent with --sent FILE",
+                ));
+            }
             return Ok(None);
         }
         let received = [&self.received, others].concat();

@@ -153,7 +153,7 @@ impl<'t> Case<'t> {
         }
         if is_plain(commit) && self.wire.app.outputs().next().is_some() {
             let why = format!(
-                "It committed offset {offset} before their output was acknowledged.{resumed}"
+                "It committed offset {offset} before the output for the earlier offsets was acknowledged.{resumed}"
             );
             match self.has_output_under_way() {
                 Some(true) => {

@@ -80,7 +80,7 @@ impl Point {
         let request = match at {
             0 | 1 => format!("its first {what}"),
             _ if *api == Api::Sync => format!("its {what} number {at}"),
-            _ => format!("the {what} that reaches {at} records"),
+            _ => format!("the {what} that includes record {at}"),
         };
         match action {
             Action::KillBefore => format!("it was killed before {request} arrived"),

@@ -6,47 +6,59 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A kind of fault, or an action that heals one. Plans and histories refer to it by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::EnumMessage,
+)]
 #[serde(into = "&'static str", try_from = "String")]
 #[non_exhaustive]
 pub enum FaultType {
-    /// Starts the process of a stopped node.
+    /// Starts the process of a stopped broker.
     Start,
     /// SIGTERM, then SIGKILL if the process does not exit in time.
     Stop,
-    /// SIGKILL.
+    /// The process is killed with SIGKILL, and started again when the fault ends.
     Kill,
-    /// SIGSTOP.
+    /// The process is frozen with SIGSTOP until the fault ends.
     Pause,
     /// SIGCONT.
     Resume,
-    /// Stop and start.
+    /// The process is stopped with SIGTERM, and started again at once.
     Restart,
     /// Power loss: SIGKILL, and the end of the newest log files is cut off before the next start.
     LoseTail,
     /// SIGKILL, and bits of the log files are flipped before the next start.
     BitFlip,
-    /// The victims and the other nodes cannot reach each other; clients reach all nodes.
+    /// The targets and the other brokers cannot reach each other; clients reach all brokers.
     Partition,
-    /// The victims are cut off from nodes and clients in both directions.
+    /// The targets are cut off from brokers and clients in both directions.
     Isolate,
-    /// The victims receive nothing from the other nodes, but can still send to them.
+    /// The targets receive nothing from the other brokers, but can still send to them.
     OneWayIn,
-    /// The victims cannot send to the other nodes, but still receive from them.
+    /// The targets cannot send to the other brokers, but still receive from them.
     OneWayOut,
-    /// The nodes split into a majority and a minority that holds the victim.
+    /// The brokers split into a majority and a minority that holds the target.
     Halves,
-    /// Every node reaches a majority, but no two nodes reach the same one (Jepsen's majorities-ring).
+    /// Every broker reaches a majority, but no two brokers reach the same one (Jepsen's majorities-ring).
     Ring,
-    /// A fraction of the packets to the victims is dropped.
+    /// A fraction of the packets to the targets is dropped.
     Loss,
-    /// Traffic between the victims and their clients is delayed.
+    /// Traffic between the targets and their clients is delayed.
     Delay,
     /// Connections get different delays, so requests on different connections overtake each other.
     Reorder,
-    /// The bandwidth of the victims' links is limited.
+    /// The bandwidth of the targets' links is limited.
     Bandwidth,
-    /// Requests of one API are dropped, and their connection closed, before they reach the victim.
+    /// Requests of one API are dropped, and their connection closed, before they reach the target.
     DropRequest,
     /// Responses of one API are dropped, and their connection closed.
     DropResponse,
@@ -54,29 +66,29 @@ pub enum FaultType {
     HoldRequest,
     /// Responses of one API are held back.
     HoldResponse,
-    /// Requests of one API reach the victim twice.
+    /// Requests of one API reach the target twice.
     DuplicateRequest,
-    /// Produce requests are acknowledged and never reach the victim.
+    /// Produce requests are acknowledged and never reach the target.
     ForgeResponse,
     /// Fetch responses are emptied, as if the log ended at the client's position.
     CutFetch,
-    /// The victims' data disk is full.
+    /// The targets' data disk is full.
     DiskFull,
-    /// The victims' data disk is slow.
+    /// The targets' data disk is slow.
     DiskSlow,
-    /// Writes to the victims' data disk fail.
+    /// Writes to the targets' data disk fail.
     DiskError,
-    /// The victims' wall clock jumps.
+    /// The targets' wall clock jumps.
     ClockSkew,
     /// Does nothing. This fault must never count as witnessed.
     Noop,
-    /// SIGKILL of every node at once, whatever the target is.
+    /// SIGKILL of every broker at once, whatever the target is.
     KillAll,
-    /// Every node is stopped and started, one after the other.
+    /// Every broker is stopped and started, one after the other.
     RollingRestart,
-    /// The leader of the fault's topic-partition and the other nodes cannot reach each other; clients reach both sides.
+    /// The leader of the fault's topic-partition and the other brokers cannot reach each other; clients reach both sides.
     IsolateLeader,
-    /// Requests of one API lose their connection, so that clients retry, and reach the victim when the fault is healed.
+    /// Requests of one API lose their connection, so that clients retry, and reach the target when the fault is healed.
     LateRequest,
 }
 
@@ -134,6 +146,17 @@ impl FaultType {
     /// Composite kinds that only plans use: each applies [`Self::injection`] to nodes that it chooses itself.
     const COMPOSED: [Self; 4] =
         [Self::Noop, Self::KillAll, Self::RollingRestart, Self::IsolateLeader];
+
+    /// The name of every fault and every kind of maintenance that a plan can ask for, with what it does.
+    pub fn described() -> impl Iterator<Item = (&'static str, &'static str)> {
+        use strum::EnumMessage;
+        let faults = Self::BREAKING
+            .iter()
+            .chain(&Self::COMPOSED)
+            .map(|one| (one.as_str(), one.get_documentation()));
+        let planned = Maintenance::ALL.iter().map(|one| (one.as_str(), one.get_documentation()));
+        faults.chain(planned).map(|(name, text)| (name, text.unwrap_or_default()))
+    }
 
     /// The fault that the cluster actually injects for this kind; `None` for [`Self::Noop`].
     #[must_use]
@@ -304,9 +327,8 @@ impl std::str::FromStr for FaultType {
         }
         let all = || Self::BREAKING.iter().copied().chain(Self::COMPOSED);
         all().find(|kind| kind.as_str() == name).ok_or_else(|| {
-            let planned = Maintenance::ALL.iter().map(|one| one.as_str());
-            let names: Vec<_> = all().map(Self::as_str).chain(planned).collect();
-            format!("there is no nemesis {name:?}; the nemeses are: {}, none", names.join(", "))
+            let names: Vec<_> = Self::described().map(|(name, _)| name).collect();
+            format!("there is no fault {name:?}; the faults are: {}, none", names.join(", "))
         })
     }
 }

@@ -1,14 +1,14 @@
 //! What operators do to a running cluster. A nemesis does it like a fault.
 
 /// A change that a cluster should survive without breaking any promise.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::EnumMessage)]
 #[non_exhaustive]
 pub enum Maintenance {
-    /// A partition's replica moves to another node, or is removed if there is none, and comes back.
+    /// A partition's replica moves to another broker, or is removed if there is none, and comes back.
     Reassign,
     /// Another replica of a partition becomes its preferred leader, and is elected.
     TransferLeadership,
-    /// Nodes are restarted with another version, one after the other.
+    /// Brokers are restarted with another version, one after the other.
     Upgrade,
 }
 

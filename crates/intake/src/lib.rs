@@ -211,6 +211,12 @@ pub fn read_sides(
 ) -> Result<History, IntakeError> {
     let (mut sent, mut received) =
         (buffered(open(sent, scratch)?.0), buffered(open(received, scratch)?.0));
+    sent.extend(received.extract_if(.., |(name, _)| reading.is_sent(name)));
+    if sent.is_empty() || received.is_empty() {
+        let what =
+            "must name some of the files, and not all: the others are what was received".into();
+        return Err(IntakeError::NoHistory { name: "the role sent".into(), what });
+    }
     let (mut sent, mut received) = (sources(&mut sent), sources(&mut received));
     let sides = [(&mut sent[..], sent_id), (&mut received[..], received_id)];
     Ok(formats::read_sides(sides, promised, reading, &ReadOptions::default())?)

@@ -145,7 +145,7 @@ fn case(out: &mut Writer, report: &Report, name: &str, verdict: Verdict) -> io::
         Verdict::Invalid if report.is_of_application() => case.write_inner_content(|out| {
             let when = point
                 .and_then(|point| point.target.as_ref())
-                .map(|when| format!(" That was when {when}."));
+                .map(|when| format!(" In this trial {when}."));
             let message =
                 format!("{}{}", said.unwrap_or(&report.headline), when.unwrap_or_default());
             let causes = report.findings.iter().map(|finding| finding.why.clone());

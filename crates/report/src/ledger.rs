@@ -3,6 +3,30 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A record that a ledger counts as lost or as duplicated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DamagedRecord {
+    /// Whether it is lost. If not, it is duplicated.
+    pub is_lost: bool,
+    /// The topic-partition to which it was sent, or the file that lists it.
+    pub place: String,
+    /// Its offset there.
+    pub offset: Option<i64>,
+    /// Its value, or its id.
+    pub value: String,
+    /// For an application, the crash point at which that happened.
+    pub crash_point: Option<String>,
+}
+
+impl DamagedRecord {
+    /// One without a crash point.
+    #[must_use]
+    pub fn new(is_lost: bool, place: String, offset: Option<i64>, value: String) -> Self {
+        DamagedRecord { is_lost, place, offset, value, crash_point: None }
+    }
+}
+
 /// Acknowledged records by their fate. Each is in exactly one of `present`, `lost`, `removed` and `undetermined`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Fates {

@@ -14,7 +14,7 @@ use crate::settings::Settings;
 use crate::values::Pair;
 use perjury_app::{AppPlan, Source};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The settings that have a meaning beside an application.
 const BESIDE: [&str; 7] = [
@@ -53,22 +53,36 @@ pub(crate) fn accesses(app: &AppPlan) -> BTreeSet<Access> {
 }
 
 impl Clusters {
+    fn applications_path(&self) -> PathBuf {
+        self.path().with_file_name("applications.toml")
+    }
+
+    fn applications(&self) -> Result<BTreeMap<String, AppPlan>, String> {
+        if self.path().as_os_str().is_empty() {
+            return Err("it has no configuration".into());
+        }
+        let text =
+            std::fs::read_to_string(self.applications_path()).map_err(|error| error.to_string())?;
+        // The parser's own message quotes the line, and a command may hold a password.
+        toml::from_str(&text).map_err(|error| error.message().to_owned())
+    }
+
+    /// The names of the applications that this machine describes.
+    #[must_use]
+    pub fn application_names(&self) -> Vec<String> {
+        self.applications().unwrap_or_default().into_keys().collect()
+    }
+
     /// The application that this machine describes under a name.
     pub(crate) fn application(&self, name: &str) -> Result<AppPlan, String> {
-        let path = self.path().with_file_name("applications.toml");
+        let path = self.applications_path();
         let failed = |why: &dyn std::fmt::Display| {
             format!(
                 "there is no application {name:?} in {} on the machine that executes the runs: {why}",
                 path.display()
             )
         };
-        if self.path().as_os_str().is_empty() {
-            return Err(failed(&"it has no configuration"));
-        }
-        let text = std::fs::read_to_string(&path).map_err(|error| failed(&error))?;
-        // The parser's own message quotes the line, and a command may hold a password.
-        let parsed = toml::from_str::<BTreeMap<String, AppPlan>>(&text);
-        let mut all = parsed.map_err(|error| failed(&error.message()))?;
+        let mut all = self.applications().map_err(|why| failed(&why))?;
         let known = format!("it describes {}", all.keys().cloned().collect::<Vec<_>>().join(", "));
         let app = all.remove(name).ok_or_else(|| failed(&known))?;
         let file = std::path::absolute(&path).map_err(|error| failed(&error))?;

@@ -145,6 +145,7 @@ async fn execute(
         Some(id) => store.claim(id, started)?,
         None => store.create_run(&plan.name, started)?,
     };
+    let _obeying = stop.on_request(dir.clone());
     let application = plan.application.as_ref().map(crate::masked::masked);
     dir.write_plan(&RunPlan { application, ..plan.clone() })?;
     console.print(&format!("run     {}", dir.path().display()));

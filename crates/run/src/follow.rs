@@ -28,6 +28,7 @@ pub struct Follower {
     parts: u64,
     under_way: Option<Part>,
     live: Option<Live>,
+    time_limit_ms: Option<i64>,
     /// Lines that are not events.
     unreadable: u64,
     first_violation_ns: Option<i64>,
@@ -56,6 +57,12 @@ impl Follower {
     #[must_use]
     pub fn live(&self) -> Option<&Live> {
         self.live.as_ref()
+    }
+
+    /// For how long the run's plan lets clients work.
+    #[must_use]
+    pub fn time_limit_ms(&self) -> Option<i64> {
+        self.time_limit_ms
     }
 
     /// When the first violation became definite, in nanoseconds since the run began.
@@ -202,6 +209,7 @@ impl Follower {
 
     /// A part begins; the first one's header configures the live check.
     fn begin(&mut self, header: &Header) {
+        self.time_limit_ms = header.plan["time_limit_ms"].as_i64();
         self.live.get_or_insert_with(|| {
             let bounds = LiveOptions { window: WINDOW, ..LiveOptions::default() };
             Live::new(header, &Options::default().with_arguments(&header.check_options), bounds)

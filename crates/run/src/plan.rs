@@ -100,7 +100,8 @@ impl ClusterPlan {
     }
 
     /// Whether a run may ask for other leaders and replicas. The embedded cluster does not serve that.
-    pub(crate) fn may_move_leaders(&self) -> bool {
+    #[must_use]
+    pub fn may_move_leaders(&self) -> bool {
         self.driver != "testbed" && (self.own || !self.outlives_runs())
     }
 

@@ -1,6 +1,9 @@
 //! Stops a run early.
 
+use perjury_store::RunDir;
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// A request to stop a run early: first gracefully, then immediately.
 #[derive(Debug, Clone, Default)]
@@ -12,6 +15,17 @@ pub struct Stop {
 }
 
 impl Stop {
+    /// Obeys a request in the run's directory, until the result is dropped.
+    pub(crate) fn on_request(&self, dir: RunDir) -> AbortOnDropHandle<()> {
+        let early = self.early.clone();
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            while !dir.is_asked_to_stop() {
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            }
+            early.cancel();
+        }))
+    }
+
     /// Requests a graceful stop; a second call requests an immediate one.
     pub fn ask(&self) {
         if self.early.is_cancelled() {

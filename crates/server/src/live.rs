@@ -5,7 +5,7 @@
 
 use crate::lanes::{FaultSpan, Lane, Lanes, NodeState};
 use perjury_checker::{LiveViolation, Verdict};
-use perjury_history::note::{ClusterNote, FaultPhase, Observation, RunNote};
+use perjury_history::note::{ClusterNote, FaultPhase, Observation, RunNote, RunPhase};
 use perjury_history::{Event, Kind, Note, Process};
 use perjury_run::Follower;
 use perjury_store::{RunDir, RunStatus, Store};
@@ -37,6 +37,9 @@ pub(crate) struct Progress {
     run: String,
     phase: String,
     elapsed_ms: i64,
+    /// For how long clients will go on working, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_ms: Option<i64>,
     /// The operations that clients invoked, and the outcomes of those that completed.
     operations: u64,
     ok: u64,
@@ -85,6 +88,8 @@ pub(crate) struct Tail {
 struct Seen {
     phase: String,
     time_ns: i64,
+    /// When the time limit began to run, while it does.
+    under_way_ms: Option<i64>,
     operations: u64,
     ok: u64,
     fail: u64,
@@ -139,6 +144,10 @@ impl Tail {
             run: run.to_owned(),
             phase: seen.phase.clone(),
             elapsed_ms: seen.now_ms(),
+            left_ms: seen
+                .under_way_ms
+                .zip(self.follower.time_limit_ms())
+                .map(|(since, limit)| (limit - (seen.now_ms() - since)).max(0)),
             operations: seen.operations,
             ok: seen.ok,
             fail: seen.fail,
@@ -185,47 +194,72 @@ impl Seen {
         match event.note() {
             Some(Note::Run(RunNote::Phase { phase, .. })) => {
                 self.phase = phase.as_str().to_owned();
-                self.add_event(format!("phase {}", self.phase));
+                self.under_way_ms = (phase == RunPhase::UnderWay).then(|| self.now_ms());
+                self.add_event(
+                    match phase {
+                        RunPhase::Main => "The clients start.",
+                        RunPhase::UnderWay => "The clients are writing and reading.",
+                        RunPhase::Recovery => "Waiting until every partition accepts writes.",
+                        RunPhase::Final => "Reading everything back.",
+                        RunPhase::Done => "The recording is complete.",
+                    }
+                    .into(),
+                );
             }
             Some(Note::Fault(fault)) => {
                 self.faults += u64::from(fault.phase == FaultPhase::Injected);
-                let (phase, nodes) = (fault.phase.as_str(), fault.nodes.unwrap_or_default());
+                let nodes = fault.nodes.unwrap_or_default();
+                let brokers =
+                    Vec::from_iter(nodes.iter().map(|node| format!(" broker {node}"))).join(",");
                 match fault.phase {
                     FaultPhase::Injected => {
-                        self.lanes.struck(fault.fault, &fault.f, nodes.clone(), self.now_ms());
+                        self.lanes.struck(fault.fault, &fault.f, nodes, self.now_ms());
+                        self.add_event(format!(
+                            "The fault {} hit{}.",
+                            fault.f,
+                            if brokers.is_empty() { " no broker" } else { &brokers }
+                        ));
                     }
-                    FaultPhase::Healed => self.lanes.healed(fault.fault, self.now_ms()),
+                    FaultPhase::Healed => {
+                        self.lanes.healed(fault.fault, self.now_ms());
+                        self.add_event(format!("The fault {} has ended.", fault.f));
+                    }
                     FaultPhase::Inject | FaultPhase::Heal => {}
                 }
-                let target = fault.target.unwrap_or_default();
-                self.add_event(format!("{} {phase}: {target} (brokers {nodes:?})", fault.f));
             }
-            Some(Note::Cluster(ClusterNote { node, seen, .. })) => self.seen(event, node, seen),
+            Some(Note::Cluster(ClusterNote { node, seen, .. })) => self.seen(node, seen),
             _ => {}
         }
     }
 
-    fn seen(&mut self, event: &Event, node: Option<i32>, seen: Observation) {
+    fn seen(&mut self, node: Option<i32>, seen: Observation) {
         match (seen, node) {
             (Observation::Leader(change), _) => {
                 let leader = change.to.map_or("nobody".into(), |node| format!("broker {node}"));
-                self.add_event(format!("{} is led by {leader}", change.key()));
+                self.add_event(format!("{} is led by {leader}.", change.key()));
                 let before = self.leaders.insert(change.key(), change.to).flatten();
                 self.lanes.led(before, change.to, self.now_ms());
             }
-            (Observation::Formation { ms }, _) => self.add_event(format!("formed in {ms} ms")),
-            (Observation::NodeUp {}, Some(node)) => self.node(event, node, NodeState::Up),
-            (Observation::NodeDown { .. }, Some(node)) => self.node(event, node, NodeState::Down),
+            (Observation::Formation { ms }, _) => {
+                self.add_event(format!("The cluster was ready after {ms} ms."))
+            }
+            (Observation::NodeUp {}, Some(node)) => self.node(node, NodeState::Up),
+            (Observation::NodeDown { .. }, Some(node)) => self.node(node, NodeState::Down),
             (Observation::NodeSilent { .. }, Some(node)) => {
-                self.node(event, node, NodeState::Silent);
+                self.node(node, NodeState::Silent);
             }
             _ => {}
         }
     }
 
-    fn node(&mut self, event: &Event, node: i32, state: NodeState) {
+    fn node(&mut self, node: i32, state: NodeState) {
         self.lanes.state(node, self.now_ms(), state);
-        self.add_event(format!("{} {node}", event.f.as_str()));
+        let what = match state {
+            NodeState::Down => "is down",
+            NodeState::Silent => "does not answer",
+            _ => "answers",
+        };
+        self.add_event(format!("Broker {node} {what}."));
     }
 
     fn now_ms(&self) -> i64 {

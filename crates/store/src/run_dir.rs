@@ -186,6 +186,19 @@ impl RunDir {
         }
     }
 
+    /// Asks the process that writes the run to end it early. A signal would not do: that process may be in a container.
+    ///
+    /// # Errors
+    /// [`StoreError::Io`] on a file system error.
+    pub fn ask_to_stop(&self) -> Result<(), StoreError> {
+        atomic::write(&self.path.join("stop"), b"")
+    }
+
+    /// Whether somebody has asked for that.
+    pub fn is_asked_to_stop(&self) -> bool {
+        self.path.join("stop").exists()
+    }
+
     fn pin_path(&self) -> PathBuf {
         self.path.join("pinned")
     }

@@ -43,14 +43,14 @@ pub(crate) fn walk(serve: &mut Command, chromium: &Path, files: &[&str]) -> Resu
 }
 
 /// Makes a store with one valid and one invalid run on real processes, serves it and walks its pages.
-pub(crate) fn test(binary: &Path, chromium: &Path) -> Result<()> {
+pub(crate) fn test(binary: &Path, chromium: &Path, files: &[&str]) -> Result<()> {
     let store = tempfile::tempdir()?;
     let root = store.path().to_string_lossy().into_owned();
     let binary_name = binary.to_string_lossy();
     run_until(&binary_name, &root, "e2e-correct", &[], 0)?;
     run_until(&binary_name, &root, "e2e-broken", &["--bug", "ack-before-replication"], 1)?;
     let mut serve = command(&binary_name, &["serve", "--store", &root, "--bind", "127.0.0.1:0"]);
-    walk(&mut serve, chromium, &[])
+    walk(&mut serve, chromium, files)
 }
 
 /// Makes a run with this name that ends as expected. If a busy machine prevents a verdict, the run is removed from the store and

@@ -52,6 +52,8 @@ enum Command {
     Test(test::Args),
     /// Build the pages into web/dist.
     Web,
+    /// Renew the manual's pictures.
+    Pictures,
     /// Build the wheel that pip installs: the program, and its checker for Python.
     Wheel,
     /// Build the archive and the wheel of a release, with checksums, and run the demo of each.
@@ -95,6 +97,7 @@ fn run(command: Command) -> Result<()> {
         Command::Demo(args) => demo::run(&args),
         Command::Test(args) => test::run(&args),
         Command::Web => web::build(),
+        Command::Pictures => test::pictures(),
         Command::Wheel => wheel::build(),
         Command::Image(args) => image::build(&args),
         Command::Dist(args) => dist::run(&args),

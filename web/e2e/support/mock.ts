@@ -346,6 +346,7 @@ export const CHOICES: PlanChoices = {
   clusters: [{ name: "staging", kind: "attach", address: "broker-1:9092", version: "3.9.1" }],
   clusters_file: "/etc/perjury/clusters.toml",
   problem: null,
+  applications: [],
   kafka_version: "4.4.0",
   workloads: [
     { name: "queue", what: "send unique values and poll them" },

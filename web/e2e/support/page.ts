@@ -1,13 +1,18 @@
 // What every walk needs: complaints of the browser, accessibility, width.
 
 import AxeBuilder from "@axe-core/playwright";
-import { expect, type Locator, type Page } from "@playwright/test";
+import { expect, type Locator, type Page, test } from "@playwright/test";
 
 const SHOTS = "test-results/screens";
 
 /** Takes a screenshot if PERJURY_SCREENSHOTS is set. They are for people to look at: no test compares them. */
 export async function shoot(of: Page | Locator, name: string, options: { fullPage?: boolean } = {}): Promise<void> {
   if (process.env["PERJURY_SCREENSHOTS"]) await of.screenshot({ path: `${SHOTS}/${name}.png`, ...options });
+}
+
+/** Renews a picture of the manual under `cargo xtask pictures`, which runs the tests that have the tag @picture. */
+export async function picture(page: Page, name: string): Promise<void> {
+  if (test.info().config.updateSnapshots === "all") await page.screenshot({ path: `manual/${name}.png` });
 }
 
 /** Collects everything that the browser complains about, violations of the content security policy among it. */

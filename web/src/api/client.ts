@@ -236,10 +236,10 @@ export const service = {
   judge: (id: string) => ask("POST /api/v1/runs/{name}/{time}/report", { of: at(id) }),
   findingsSoFar: (id: string, signal?: AbortSignal) =>
     ask("GET /api/v1/runs/{name}/{time}/findings", { of: at(id), signal }),
-  /** The evidence of a run: a zip, or the report as one file. */
-  evidence: (id: string, what: "evidence" | "report.html", params: Params, signal: AbortSignal) =>
+  evidence: (id: string, what: Export, params: Params, signal: AbortSignal) =>
     file(`GET /api/v1/runs/{name}/{time}/${what}`, { of: at(id), params, signal }),
   fileTicket: (id: string, params: Params) => ask("POST /api/v1/runs/{name}/{time}/ticket", { of: at(id), params }),
+  stop: (id: string) => ask("POST /api/v1/runs/{name}/{time}/stop", { of: at(id) }),
   replay: (id: string) => ask("POST /api/v1/runs/{name}/{time}/replay", { of: at(id) }),
   share: (id: string, hours: number, include_application: boolean) =>
     ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_application } }),
@@ -253,7 +253,12 @@ export const service = {
   logout: () => ask("DELETE /api/v1/session"),
 };
 
+/** The files that the server makes of a run. */
+export type Export = "evidence" | "report.html" | "records.csv";
+
 /** What uploaded files do not say themselves. */
-export type UploadFacts = Partial<Record<"consistency_model" | "config" | "assume" | "role" | "pattern", string>>;
+export type UploadFacts = Partial<
+  Record<"consistency_model" | "config" | "assume" | "role" | "pattern" | "id" | "promise", string>
+>;
 
 export const eventsUrl = (id: string | null) => (id === null ? "/api/v1/events" : `/api/v1/runs/${runPath(id)}/events`);

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { service, type Params } from "../api/client";
+import { service, type Export, type Params } from "../api/client";
 import { privacyParams } from "../lib/privacy";
 import { save } from "../lib/save";
 import { useAction } from "../lib/use-fetch";
@@ -10,7 +10,7 @@ import { Problem } from "./basics";
 import { useRun } from "./run-context";
 
 interface Props {
-  what: "evidence" | "report.html";
+  what: Export;
   /** What the file shows. */
   params?: Params;
   primary?: boolean;

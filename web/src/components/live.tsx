@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { eventsUrl, runPath, service } from "../api/client";
 import type { Progress } from "../api/types";
-import { integer, millis, plural } from "../lib/format";
+import { integer, millis, plural, roughly } from "../lib/format";
 import { foundTitle } from "../lib/lanes";
 import { uncoloured } from "../lib/log-line";
 import { useEvents } from "../lib/use-events";
@@ -11,6 +11,7 @@ import { useFetch } from "../lib/use-fetch";
 import { Lanes } from "./lanes";
 import { Link, OpLink, VerdictBadge } from "./basics";
 import { SpaceTime } from "./space-time";
+import { StopRun } from "./stop-run";
 
 /** How many points of the rate are kept, and how many lines are shown. */
 const KEPT = 120;
@@ -57,6 +58,7 @@ export function Live({ id, link = false, ended }: { id: string; link?: boolean; 
             {id}
           </Link>
         )}
+        {link && now !== null && <StopRun id={id} />}
       </p>
       {now === null ? (
         <p class="quiet">No progress yet. The cluster may still be starting.</p>
@@ -106,7 +108,11 @@ function Now({ now, rates, links }: { now: Progress; rates: { t: number; rate: n
       )}
       {found.size > 0 && <FirstFinding id={now.run} kinds={found.size} links={links} />}
       <dl class="figures">
-        <Item name="Phase" value={now.phase} note={millis(now.elapsed_ms)} />
+        <Item
+          name="Phase"
+          value={now.phase}
+          note={millis(now.elapsed_ms) + (now.left_ms ? `, about ${roughly(now.left_ms)} left` : "")}
+        />
         <Item name="Operations per second" value={integer(now.ops_per_s)} testid="live-rate" />
         <Item
           name="Operations"

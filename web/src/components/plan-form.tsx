@@ -7,11 +7,21 @@ import { service } from "../api/client";
 import type { Doctor, PlanChoices } from "../api/types";
 import { sentence } from "../lib/format";
 import { useFetch } from "../lib/use-fetch";
-import { clusterKey, type Wanted, wantedOf, withCluster, withWanted } from "../lib/plan/wanted";
+import { scheduleOf } from "../lib/plan/schedule";
+import {
+  applicationOf,
+  clusterKey,
+  type Wanted,
+  wantedOf,
+  withApplication,
+  withCluster,
+  withWanted,
+} from "../lib/plan/wanted";
 import { obstacle, refusedFaults } from "../lib/plan/obstacle";
 import { Problem } from "./basics";
 import { DoctorFaults, DoctorFindings } from "./doctor";
 import { OwnClusterForm } from "./own-cluster";
+import { Schedule } from "./plan-schedule";
 import { Typed } from "./typed";
 
 /** How often to check whether the administrator has configured another cluster, ms. */
@@ -55,6 +65,7 @@ export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) 
     setChosen({ key: clusterKey(next), dropped: null });
     change(next);
   };
+  const [app, applications] = [applicationOf(toml), choices.data?.applications ?? []];
   return (
     <form class="plan-form" aria-label="Choices" onSubmit={(e) => e.preventDefault()}>
       <fieldset>
@@ -66,7 +77,21 @@ export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) 
       </fieldset>
       <fieldset>
         <legend>What to test</legend>
-        {wanted.audit === undefined ? (
+        {applications.length > 0 && !mine && (
+          <div class="form-row">
+            <Labelled label="Application">
+              <select value={app} onChange={(e) => change(withApplication(toml, e.currentTarget.value))}>
+                <option value="">none: test the cluster</option>
+                {applications.map((name) => (
+                  <option key={name}>{name}</option>
+                ))}
+              </select>
+            </Labelled>
+          </div>
+        )}
+        {app !== "" ? (
+          <p class="quiet">It is crashed at every point that matters, each time with a new broker.</p>
+        ) : wanted.audit === undefined ? (
           <Tested wanted={wanted} workloads={choices.data?.workloads ?? []} set={set} />
         ) : (
           <>
@@ -81,7 +106,7 @@ export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) 
           </>
         )}
       </fieldset>
-      {!mine && wanted.audit === undefined && (
+      {!mine && app === "" && wanted.audit === undefined && (
         <fieldset>
           <legend>Which faults</legend>
           {isChosen && !!chosen.dropped?.length && (
@@ -90,11 +115,18 @@ export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) 
               {chosen.dropped.length === 1 ? "was" : "were"} taken out of the plan.
             </p>
           )}
-          <DoctorFaults
-            doctor={found}
-            chosen={wanted.faults}
-            elsewhere={wanted.elsewhere.has("faults")}
-            set={(faults) => set({ faults })}
+          {!scheduleOf(toml)?.length && (
+            <DoctorFaults
+              doctor={found}
+              chosen={wanted.faults}
+              elsewhere={wanted.elsewhere.has("faults")}
+              set={(faults) => set({ faults })}
+            />
+          )}
+          <Schedule
+            toml={toml}
+            change={change}
+            faults={(found?.faults ?? []).filter((f) => f.possible).map((f) => f.fault)}
           />
         </fieldset>
       )}

@@ -15,6 +15,7 @@ import { Download } from "./download";
 import { PrivacyChoice } from "./privacy";
 import { useRun } from "./run-context";
 import { ShareLinks } from "./share-links";
+import { CampaignOfRun, StopRun } from "./stop-run";
 import { TicketActions } from "./ticket";
 
 const WHAT: Record<string, string> = {
@@ -37,6 +38,12 @@ export function Actions() {
       )}
       {!alone && report && <PrivacyChoice />}
       {report === null && detail.summary.status !== "running" && may("run") && <Judge />}
+      {detail.summary.status === "running" && (
+        <>
+          <StopRun key={id} id={id} />
+          <CampaignOfRun id={id} />
+        </>
+      )}
       {detail.plan !== null && may("run") && <Again />}
       {may("admin") ? (
         <Share key={`${id} ${privacyOf(id).application}`} />
@@ -65,11 +72,15 @@ function Judge() {
 }
 
 function Again() {
-  const { id } = useRun();
+  const { id, detail } = useRun();
   const replay = useAction(async () => {
     const { campaign } = await service.replay(id);
     go(`/campaigns/${encodeURIComponent(campaign)}`);
   });
+  const application = (detail.plan as { application?: { described_as?: string } }).application;
+  // The server starts only the applications that its own machine describes.
+  if (application && !application.described_as)
+    return <CopyButton text={() => `perjury replay ${id}`}>Copy the command to run it again</CopyButton>;
   return (
     <>
       <button type="button" class="button" disabled={replay.busy} onClick={replay.run}>

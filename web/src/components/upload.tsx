@@ -23,6 +23,7 @@ const LEVELS = [
 
 const ROLES = {
   "": "recognise it",
+  sent: "the source, to compare by id with the other files",
   producer: "a producer's acknowledged sends",
   alone: "all that one consumer received",
   group: "all that a member of a group received",
@@ -34,6 +35,8 @@ const ROLES = {
 const FIELDS = [
   ["config", "Kafka settings", "acks=1,retention.ms=4000"],
   ["pattern", "Layout of lines", "%t %p %o %s"],
+  ["id", "Column or field with the id, if a file is the source", "order_id"],
+  ["promise", "Promise, if a file is the source", "at-least-once,order"],
   ["assume", "Claims to assume", "all-producers,no-one-clock"],
 ] as const;
 

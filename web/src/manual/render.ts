@@ -1,4 +1,4 @@
-// Turns the manual's Markdown, which is written for a code host, into pages that need no script.
+// Turns the manual's Markdown, which is written for a code host, into pages that can be read without a script.
 
 import Slugger from "github-slugger";
 import MarkdownIt, { type Token } from "markdown-it";
@@ -63,6 +63,29 @@ function parse(source: string): { tokens: Token[]; title: string; sections: Entr
   return { tokens, title, sections };
 }
 
+/** What a search finds: the text below one heading. */
+export interface Passage {
+  /** Its address. */
+  id: string;
+  page: string;
+  heading: string;
+  text: string;
+}
+
+export function passages(sources: ReadonlyMap<string, string>): Passage[] {
+  const all: Passage[] = [];
+  for (const [file, source] of sources) {
+    const { tokens, title } = parse(source);
+    for (const [at, token] of tokens.entries()) {
+      const [text, before, last] = [textOf(token.children ?? [token]), tokens[at - 1], all.at(-1)];
+      if (before?.type === "heading_open")
+        all.push({ id: `${servedName(file)}#${before.attrGet("id")}`, page: title, heading: text, text: "" });
+      else if (last && text !== "") last.text += `${text} `;
+    }
+  }
+  return all;
+}
+
 function list(entries: readonly Entry[], current?: string): string {
   const item = ({ href, text }: Entry): string =>
     `<li><a href="${escape(href)}"${href === current ? ' aria-current="page"' : ""}>${escape(text)}</a></li>`;
@@ -104,6 +127,7 @@ export function render(sources: ReadonlyMap<string, string>, styles: readonly st
 <link rel="icon" type="image/svg+xml" href="/favicon.svg">
 ${styles.map((href) => `<link rel="stylesheet" href="${escape(href)}">`).join("\n")}
 <script src="/theme.js"></script>
+<script type="module" src="manual.js"></script>
 </head>
 <body>
 <header class="frame">
@@ -111,7 +135,8 @@ ${styles.map((href) => `<link rel="stylesheet" href="${escape(href)}">`).join("\
 <nav class="frame-pages" aria-label="Pages"><a href="/">Runs</a><a href="./" aria-current="page">Manual</a><a href="/docs">API</a></nav>
 </header>
 <div class="manual">
-<main>${markdown.renderer.render(tokens, markdown.options, {})}</main>
+<main><search class="manual-search"><input type="search" aria-label="Search the manual" placeholder="Search the manual"><ul aria-live="polite"></ul></search>
+${markdown.renderer.render(tokens, markdown.options, {})}</main>
 <nav class="manual-pages" aria-label="Manual">${pages.join("")}</nav>
 ${sections.length > 3 ? `<nav class="manual-sections" aria-label="On this page"><p>On this page</p>${list(sections)}</nav>` : ""}
 </div>

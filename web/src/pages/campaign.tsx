@@ -95,6 +95,13 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
       <Section id="matrix" title={c.scorecard ? "Evidence" : "Verdicts by setting and seed"}>
         {c.scorecard ? <Grounds card={c.scorecard} linked /> : <CampaignMatrix campaign={c} />}
         <Troubles runs={c.runs} />
+        {!c.scorecard && (
+          <p class="take-tools">
+            <a class="button" href={`/api/v1/campaigns/${encodeURIComponent(c.id)}/markdown`} download>
+              Download as Markdown
+            </a>
+          </p>
+        )}
       </Section>
       {now?.run && (
         <Section id="live" title="Running now">

@@ -13,6 +13,7 @@ import { Figures } from "../components/figures";
 import { Frame } from "../components/frame";
 import { Files } from "../components/files";
 import { Goals } from "../components/goals";
+import { Download } from "../components/download";
 import { Ledger } from "../components/ledger";
 import { Live } from "../components/live";
 import { Log } from "../components/log-view";
@@ -112,6 +113,9 @@ export function ReportPage({ id }: { id: string }) {
     report?.ledger && {
       id: "ledger",
       title: isApplication ? "Ledger of one trial" : "Ledger",
+      tools: !alone && report.ledger.lost + report.ledger.duplicated > 0 && (
+        <Download what="records.csv">Lost and duplicated records (CSV)</Download>
+      ),
       body: <Ledger ledger={report.ledger} verdict={report.verdict} model={report.model} />,
     },
     hasTimeline && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },

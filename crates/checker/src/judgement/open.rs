@@ -74,7 +74,7 @@ fn question(entry: &Entry, need: Need, cases: u64) -> String {
             .into(),
         Need::LaterDump => "the dump ends before the transaction does. Dump the segments again".into(),
         Need::Isolation => setting(
-            "what consumers are shown",
+            "whether consumers use read_committed",
             "isolation.level=read_committed, or read_uncommitted",
         ),
         Need::CleanupPolicy => {

@@ -127,6 +127,7 @@ enum Form {
     Text,
     Json,
     Junit,
+    Markdown,
 }
 
 pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
@@ -239,6 +240,10 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
     let campaign = campaigns.as_it_stands(campaigns.load(id).or_else(newest).map_err(unknown)?);
     if form == Some(Form::Junit) {
         return output::write(&junit(campaigns.store(), &campaign));
+    }
+    if form == Some(Form::Markdown) {
+        let index = Index::open(Arc::clone(campaigns.store()))?;
+        return output::write(&Overview::read(&campaign, campaigns, &index)?.markdown(&campaign));
     }
     if form.map_or(!std::io::stdout().is_terminal(), |form| form == Form::Json) {
         let mut value = json!(campaign);
@@ -362,7 +367,7 @@ fn resume(campaigns: &CampaignStore, args: &ResumeArgs, quiet: bool) -> Result<E
     let store = stores::typed(campaigns.store().root());
     if campaign.state.is_over() || campaigns.requested_state(id) == RequestedState::Cancel {
         let why = match campaign.state {
-            CampaignState::Done | CampaignState::Interrupted => "all its runs were made",
+            CampaignState::Done | CampaignState::Interrupted => "all its runs have finished",
             _ => "it was cancelled, which is final",
         };
         let plan = stores::typed(&campaigns.plan_file(id)?);

@@ -1,5 +1,7 @@
 //! `perjury check`: checks a recorded history.
 
+mod keep;
+
 use crate::disk::{self, Means};
 use crate::exit::usage;
 use crate::fail_on::FailOn;
@@ -10,18 +12,17 @@ use crate::reading::{ReadingArgs, SidesArgs};
 use crate::summary::Next;
 use crate::{progress, spark, stores};
 use anyhow::Result;
-use chrono::{FixedOffset, Utc};
+use chrono::FixedOffset;
+use keep::keep;
 use nix::sys::resource::{Resource, setrlimit};
-use perjury_checker::{Options, Report};
-use perjury_history::formats::{self, Format, Reading};
-use perjury_history::{Claim, Header, History, jsonl};
+use perjury_checker::{Options, Report, damaged_records};
+use perjury_history::formats::Reading;
+use perjury_history::{Claim, Header, History};
 use perjury_intake::Pieces;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
 use perjury_store::{RunDir, Subject};
-use std::fs::File;
-use std::io::{BufWriter, Read, Seek, Write};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -71,6 +72,9 @@ pub(crate) struct Args {
     /// Print the long form before the summary: what was promised, what happened event by event, and the usual causes.
     #[arg(long, conflicts_with = "output")]
     explain: bool,
+    /// Write every lost or duplicated record to this file, as CSV.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["spark", "shards", "stage", "exchange"])]
+    csv: Option<PathBuf>,
     /// Also write the report into the run directory, for the web pages.
     #[arg(long)]
     save: bool,
@@ -313,8 +317,11 @@ fn in_shards(
     (config, means): (&CheckConfig, Means),
     quiet: bool,
 ) -> Result<Option<Checked>> {
-    let needs_events =
-        args.explain || args.keep.is_some() || args.exchange || !args.broker_log.is_empty();
+    let needs_events = args.explain
+        || args.csv.is_some()
+        || args.keep.is_some()
+        || args.exchange
+        || !args.broker_log.is_empty();
     let is_asked = !needs_events && (means.memory.is_some() || means.shards.is_some());
     let pieces = match (&args.paths[..], &args.sides.sent[..]) {
         ([path], []) if is_asked => Pieces::at(path, reading),
@@ -394,6 +401,20 @@ fn whole(
     if args.save || args.keep.is_some() {
         save(&to_save(&paths[0])?, history.extras_weight(), &report)?;
     }
+    if let Some(path) = &args.csv {
+        if given
+            .iter()
+            .any(|read| path.exists() && read.canonicalize().ok() == path.canonicalize().ok())
+        {
+            return Err(usage(format!(
+                "--csv would overwrite {}, which is being checked",
+                path.display()
+            )));
+        }
+        let (options, mut text) = (check_config.options_for(&history.header), Vec::new());
+        perjury_evidence::write_csv(&damaged_records(&history, &options, &report), &mut text)?;
+        super::evidence::write(path, &text)?;
+    }
     if args.explain {
         output::explain(&report, &history)?;
     }
@@ -439,79 +460,6 @@ fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
             vec![Next("Details", "add --explain, or --keep NAME for a report in a browser".into())]
         }
     }
-}
-
-/// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
-/// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
-fn keep(args: &Args, name: &str, reading: &Reading, options: &[String]) -> Result<PathBuf> {
-    let store = stores::made(&args.store)?;
-    let sides = args.sides.read(&args.paths, reading)?;
-    let (history, same) = match sides.or(from_bucket(&args.paths, reading)?) {
-        Some(history) => (history, None),
-        None => with_original(args, reading)?,
-    };
-    let same = same.filter(|_| options.is_empty() && args.broker_log.is_empty());
-    let mut history = completed(history, args, reading)?;
-    history.header.check_options.extend_from_slice(options);
-    fits_pages(&history)?;
-    let evidence =
-        if let [path] = &args.paths[..] { super::verify::of_bundle(path)? } else { None };
-    let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
-    let mut file = BufWriter::new(File::create_new(run.history_path())?);
-    match same {
-        Some(mut same) => {
-            same.rewind()?;
-            std::io::copy(&mut same, &mut file)?;
-        }
-        None => jsonl::write(&history, &mut file)?,
-    }
-    file.flush()?;
-    if let Some(evidence) = evidence {
-        output::to_stderr(evidence.text.trim_end());
-        perjury_store::write_json(&run.evidence_path(), &evidence)?;
-    }
-    run.mark_complete(Utc::now())?;
-    Ok(run.path().to_owned())
-}
-
-/// Reads a history on this machine, and opens its file again if that is all of it and in the native format.
-fn with_original(args: &Args, reading: &Reading) -> Result<(History, Option<File>)> {
-    let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
-    let (files, first) =
-        perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
-    let same = match files.as_slice() {
-        [one] => native(&one.file)?,
-        _ => None,
-    };
-    let history = perjury_intake::read_files(files, reading).map_err(to_usage)?;
-    let same = same.filter(|_| history.header.part.is_none());
-    let history = perjury_intake::join_segments(history, &first, &first.display().to_string());
-    Ok((history.map_err(to_usage)?, same))
-}
-
-/// Refuses a history of which the least that a page needs, its header or one event, would take too much of a server's memory.
-fn fits_pages(history: &History) -> Result<()> {
-    const BYTES_MAX: usize = 32 << 20;
-    let what = match (0..history.len()).find(|row| history.event(*row).weight() > BYTES_MAX) {
-        Some(row) => format!("event {row}"),
-        None if history.header.weight() > BYTES_MAX => "the header".to_owned(),
-        None => return Ok(()),
-    };
-    Err(usage(format!(
-        "{what} takes more than {} MiB in memory, too much for the pages; `perjury check FILE` checks the history without them",
-        BYTES_MAX >> 20
-    )))
-}
-
-/// The same file, if it is a native history with one event to a line.
-fn native(file: &File) -> std::io::Result<Option<File>> {
-    let mut again = file.try_clone()?;
-    let mut first = Vec::new();
-    again.rewind()?;
-    Read::by_ref(&mut again).take(4096).read_to_end(&mut first)?;
-    again.rewind()?;
-    let is_native = formats::detect(&first, "the history") == Some(Format::Jsonl);
-    Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
 }
 
 /// The run at this path, if it may get a new report.

@@ -5,7 +5,7 @@ use crate::output;
 use crate::stores;
 use anyhow::{Context, Result};
 use perjury_evidence::{
-    EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, report_page,
+    EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, records_csv, report_page,
 };
 use perjury_store::{RunId, Store};
 use std::fs;
@@ -19,7 +19,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     pub(super) what: EvidenceArgs,
     /// File to write [default: RUN-ANOMALY.zip]. If it ends in .html, only the one-file report is
-    /// written.
+    /// written; if in .csv, the lost and duplicated records.
     #[arg(short = 'o', long = "out")]
     out: Option<PathBuf>,
 }
@@ -121,11 +121,15 @@ pub(super) fn mended(error: EvidenceError) -> anyhow::Error {
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (source, wanted, key) = args.what.read()?;
-    let page_alone = args.out.as_ref().is_some_and(|o| {
-        o.extension()
-            .is_some_and(|e| e.eq_ignore_ascii_case("html") || e.eq_ignore_ascii_case("htm"))
-    });
-    let (bytes, name) = if page_alone {
+    let ending = args.out.as_ref().and_then(|out| Some(out.extension()?.to_str()?.to_lowercase()));
+    if let (Some(out), Some("csv")) = (&args.out, ending.as_deref()) {
+        if key.is_some() {
+            return Err(usage("--sign: a CSV file has no place for a signature"));
+        }
+        write(out, &records_csv(source, &wanted).map_err(mended)?)?;
+        return output::write(&out.display().to_string()).map(|()| ExitCode::SUCCESS);
+    }
+    let (bytes, name) = if matches!(ending.as_deref(), Some("html" | "htm")) {
         let (html, name) = report_page(source, &wanted, key.as_ref()).map_err(mended)?;
         (html.into_bytes(), name)
     } else {

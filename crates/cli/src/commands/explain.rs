@@ -5,6 +5,7 @@ use crate::output;
 use crate::style::{COLUMNS, capital, printable, wrapped};
 use anyhow::Result;
 use perjury_checker::{GlossaryEntry, glossary};
+use perjury_history::FaultType;
 use perjury_report::catalogue::brief;
 use perjury_report::catalogue::published::Published;
 use perjury_testbed::Bug;
@@ -46,6 +47,9 @@ fn all() -> Vec<(&'static str, Vec<String>)> {
         let finds = format!("It needs {}, and can find {}.", one.needs, one.finds.join(", "));
         all.push((one.name, vec![format!("Workload {}: {}.", one.name, one.what), finds]));
     }
+    all.extend(
+        FaultType::described().map(|(name, text)| (name, vec![format!("Fault {name}. {text}")])),
+    );
     for bug in Bug::ALL {
         let lead = format!("Bug {} of the embedded cluster: {}.", bug.name(), bug.summary());
         all.push((
@@ -72,7 +76,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
             format!("did you mean {}?", near.join(", "))
         };
         return Err(usage(format!(
-            "no anomaly, cause, workload or bug is called {}; {hint}",
+            "no anomaly, cause, fault, workload or bug is called {}; {hint}",
             printable(&args.name)
         )));
     }

@@ -10,6 +10,7 @@ pub(crate) mod convert;
 pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod evidence;
+pub(crate) mod examples;
 pub(crate) mod explain;
 pub(crate) mod findings;
 pub(crate) mod generate;

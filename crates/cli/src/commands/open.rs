@@ -1,10 +1,12 @@
 //! `perjury open`: the report of a run in a browser. It is the one-file report, so no server is needed.
 
+use super::evidence::{self, mended};
+use super::verify;
 use crate::exit::usage;
 use crate::{output, progress, stores};
 use anyhow::{Result, anyhow};
 use perjury_evidence::{EvidenceOptions, Source, report_page};
-use perjury_store::{RunDir, Store, write_whole};
+use perjury_store::{EvidenceState, RunDir, Store, write_whole};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -20,7 +22,7 @@ const SCREENS: [&str; 4] = ["DISPLAY", "WAYLAND_DISPLAY", "BROWSER", "WSL_DISTRO
 /// Arguments of `perjury open`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The run: a directory, NAME/TIME in the store, or NAME for the latest of that name.
+    /// The run: a directory, NAME/TIME in the store, NAME for the latest of that name, or a bundle of evidence.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Directory that holds the runs.
@@ -31,7 +33,7 @@ pub(crate) struct Args {
     no_browser: bool,
 }
 
-pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+fn page_of_run(args: &Args, quiet: bool) -> Result<PathBuf> {
     let (store, run) = find(&args.run, &args.store)?;
     let serve = format!("`perjury serve --store {}`", stores::typed(store.root()));
     if run.status().ok().flatten().is_some_and(|status| status.is_running()) {
@@ -45,6 +47,29 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     };
     progress::during("preparing the report", quiet, write)
         .map_err(|why| usage(format!("{why}; {serve} shows the run without making a file")))?;
+    Ok(page)
+}
+
+/// The page is made anew from the bundle's history, since the one inside is a stranger's script.
+fn page_of_bundle(path: &Path) -> Result<PathBuf> {
+    let page = std::path::absolute(path)?.with_added_extension("html");
+    let source = Source::history(path).map_err(mended)?;
+    let (html, _) = report_page(source, &EvidenceOptions::default(), None).map_err(mended)?;
+    evidence::write(&page, html.as_bytes())?;
+    Ok(page)
+}
+
+pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    let page = match verify::of_bundle(&args.run)? {
+        Some(verification) => {
+            output::to_stderr(verification.text.trim_end());
+            if verification.state == EvidenceState::Changed {
+                return Ok(ExitCode::FAILURE);
+            }
+            page_of_bundle(&args.run)?
+        }
+        None => page_of_run(args, quiet)?,
+    };
     let link = Url::from_file_path(&page).map_err(|()| anyhow!("{} has no URL", page.display()))?;
     output::write(link.as_str())?;
     if !args.no_browser && !launch(&link) && !quiet {

@@ -68,6 +68,25 @@ fn causes() {
 }
 
 #[test]
+fn faults_and_workloads() {
+    let faults = perjury_history::FaultType::described()
+        .map(|(name, text)| [format!("`{name}`"), prose(text)]);
+    let workloads = perjury_run::Workload::ALL
+        .map(|one| one.describe())
+        .map(|one| [format!("`{}`", one.name), prose(one.what), prose(one.needs)]);
+    let promises =
+        perjury_run::Promise::ALL.map(|one| [one.name().to_owned(), prose(one.meaning())]);
+    let text = format!(
+        "## Faults\n\n[Clusters and faults](clusters-and-faults.md#faults) says what each needs.\n\n{}## Workloads\n\n{}## Promises\n\n\
+         These are the rows of [an audit's scorecard](audit.md).\n\n{}",
+        table(["fault", "what happens"], faults),
+        table(["workload", "what clients do", "needs"], workloads),
+        table(["promise", "meaning"], promises)
+    );
+    expect_current("faults-and-workloads.md", "Faults, workloads and promises", &text);
+}
+
+#[test]
 fn plan_files() {
     let lead = "A plan file is TOML, and describes the runs of [a campaign](run-a-campaign.md). `perjury campaign schema` prints \
                 this page as a JSON Schema, for editors.";

@@ -12,6 +12,7 @@ use perjury_history::History;
 use perjury_history::wire::Request;
 use perjury_report::catalogue::Rules;
 use perjury_report::catalogue::applications::MODEL;
+use perjury_report::ledger::DamagedRecord;
 use perjury_report::report::{ReasonDetail, Report, Sentence, Verdict};
 use perjury_report::{phrases, words};
 use std::collections::BTreeSet;
@@ -54,6 +55,28 @@ pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Re
     }
     conclude(&mut report, rules);
     Some(report)
+}
+
+/// The records that an application lost or repeated in each trial; `None` for any other history.
+pub fn damage_of_application(history: &History, rules: &Rules) -> Option<Vec<DamagedRecord>> {
+    let (app, sweep) = (Application::of(&history.header)?, Sweep::read(history));
+    let mut all = Vec::new();
+    let Ok(expected) = rehearsed(&sweep.rehearsals()) else { return Some(all) };
+    for Judged { trial, outcome } in Facts::new(&app, &expected, &sweep, rules).judged {
+        let lost = outcome.lost.into_iter().map(|input| (true, input));
+        for (is_lost, input) in lost.chain(outcome.repeated.into_iter().map(|input| (false, input)))
+        {
+            let mut record = DamagedRecord::new(
+                is_lost,
+                input.partition,
+                Some(input.offset),
+                input.id.to_string(),
+            );
+            record.crash_point = trial.point.as_ref().map(ToString::to_string);
+            all.push(record);
+        }
+    }
+    Some(all)
 }
 
 impl<'t> Facts<'t> {

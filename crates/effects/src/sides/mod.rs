@@ -10,7 +10,9 @@ use perjury_report::catalogue::files::{
     MISSING_RECORD, REORDERED_RECORD, REPEATED_RECORD, SIDES_MODEL,
 };
 use perjury_report::catalogue::{Entry, Rules};
-use perjury_report::ledger::{Answer, FateOffsets, Fates, Ledger, PartitionLedger, Place, Spans};
+use perjury_report::ledger::{
+    Answer, DamagedRecord, FateOffsets, Fates, Ledger, PartitionLedger, Place, Spans,
+};
 use perjury_report::report::{
     Anomaly, Example, Judgement, ReasonDetail, Report, Sentence, Verdict,
 };
@@ -35,17 +37,10 @@ pub fn check_sides(
     rules: &Rules,
     examples_max: usize,
 ) -> Option<Report> {
-    let (promised, matching) = (Sides::of(&history.header)?, Matching::of(history));
-    let is_comparable =
-        matching.received == 0 || matching.fates.iter().any(|one| one.arrival.is_some());
-    let open =
-        history.header.other.get(OPEN).and_then(|all| Vec::<ReasonDetail>::deserialize(all).ok());
-    let has_ended = claims.has(Claim::Ended) && !history.torn;
-    let is_comparable = is_comparable && open.as_ref().is_none_or(Vec::is_empty);
-    let sides = Comparison { history, matching, has_ended, is_comparable };
+    let (promised, sides) = (Sides::of(&history.header)?, Comparison::of(history, claims));
     let mut report = Report::blank(SIDES_MODEL, history.operations(), history.len() as u64);
     report.contract.name = name(promised);
-    report.reason_details = open.unwrap_or_default();
+    report.reason_details = questions(history);
     report.notes.extend(rules.note());
     let kinds: [(&Entry, bool, Tell); 3] = [
         (&MISSING_RECORD, promised.at_least_once, missing),
@@ -65,6 +60,28 @@ pub fn check_sides(
     sides.doubt(&ledger.fates, &mut report);
     sides.conclude(ledger, rules, &mut report);
     Some(report)
+}
+
+/// The records of two sides that are missing or repeated; `None` for any other history.
+pub fn damage_of_sides(history: &History, claims: &Claims) -> Option<Vec<DamagedRecord>> {
+    Sides::of(&history.header)?;
+    let sides = Comparison::of(history, claims);
+    let is_damaged = |fate: &&Fate| sides.is_lost(fate) || repeated(&sides, fate).is_some();
+    let record = |fate: &Fate| {
+        let Item { key, offset, id, .. } = fate.sent;
+        DamagedRecord::new(
+            sides.is_lost(fate),
+            history.key(key).to_string(),
+            offset,
+            history.value(id).to_string(),
+        )
+    };
+    Some(sides.matching.fates.iter().filter(is_damaged).map(record).collect())
+}
+
+/// What the files leave undecided.
+fn questions(history: &History) -> Vec<ReasonDetail> {
+    history.header.other.get(OPEN).and_then(|all| Vec::deserialize(all).ok()).unwrap_or_default()
 }
 
 fn name(promised: Sides) -> String {
@@ -104,7 +121,20 @@ fn reordered(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item
     Some((text, Some(other)))
 }
 
-impl Comparison<'_> {
+impl<'h> Comparison<'h> {
+    fn of(history: &'h History, claims: &Claims) -> Self {
+        let matching = Matching::of(history);
+        let has_match =
+            matching.received == 0 || matching.fates.iter().any(|one| one.arrival.is_some());
+        let has_ended = claims.has(Claim::Ended) && !history.torn;
+        Comparison {
+            history,
+            matching,
+            has_ended,
+            is_comparable: has_match && questions(history).is_empty(),
+        }
+    }
+
     fn is_lost(&self, fate: &Fate) -> bool {
         self.is_comparable && fate.arrival.is_none() && (self.has_ended || !fate.is_last)
     }

@@ -77,6 +77,18 @@ impl Reading {
         Err(ReadErrorKind::open(what, "Leave the option out").of_file(name))
     }
 
+    /// Whether a file has the role `sent`, so that the files are two sides.
+    #[must_use]
+    pub fn has_sides(&self) -> bool {
+        self.roles.iter().any(|one| one.role == Role::Sent)
+    }
+
+    /// Whether the file of this path has that role.
+    #[must_use]
+    pub fn is_sent(&self, path: &str) -> bool {
+        self.roles.iter().any(|one| one.role == Role::Sent && one.names(path))
+    }
+
     /// Whether the user named this file, or a compressed one that holds it.
     pub(super) fn names(&self, path: &str) -> bool {
         self.named.iter().any(|named| unpacked(named) == path || named == path)
@@ -165,6 +177,8 @@ pub(super) enum Role {
     Topic,
     /// It lists acknowledged sends.
     Producer,
+    /// It is of the sending side, and is compared with the other files by id.
+    Sent,
     /// It is left out.
     Unused,
     /// Its consumer had this `isolation.level`.
@@ -197,17 +211,20 @@ impl FromStr for FileRole {
             ("partial", "") => Role::Partial,
             ("topic", "") => Role::Topic,
             ("producer", "") => Role::Producer,
+            ("sent", "") => Role::Sent,
             ("unused", "") => Role::Unused,
             ("read_committed", "") => Role::Isolation(IsolationLevel::ReadCommitted),
             ("read_uncommitted", "") => Role::Isolation(IsolationLevel::ReadUncommitted),
             _ => {
                 return Err(BadOption(format!(
-                    "{name:?} is not a role; there are alone, group, group:NAME, partial, topic, producer, unused, read_committed and \
+                    "{name:?} is not a role; there are alone, group, group:NAME, partial, topic, producer, sent, unused, read_committed and \
                      read_uncommitted"
                 )));
             }
         };
-        if file.is_none() && matches!(role, Role::Topic | Role::Producer | Role::Unused) {
+        if file.is_none()
+            && matches!(role, Role::Topic | Role::Producer | Role::Sent | Role::Unused)
+        {
             return Err(BadOption(format!("name the file that has this role: FILE={name}")));
         }
         Ok(FileRole { file: file.map(|file| file.trim_start_matches("./").into()), role })

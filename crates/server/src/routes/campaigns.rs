@@ -32,6 +32,8 @@ pub(crate) struct ListQuery {
     offset: Option<usize>,
     /// The maximum number of campaigns, up to 1,000.
     limit: Option<usize>,
+    /// Only the campaign that has this run, `<name>/<time>`.
+    run: Option<String>,
 }
 
 /// A campaign without its runs.
@@ -121,7 +123,8 @@ pub(crate) async fn list(
     let limit = query.limit.unwrap_or(LIMIT_DEFAULT).min(LIMIT_MAX);
     let index = Arc::clone(&state.index);
     on_campaigns(&state, move |campaigns| {
-        let all = campaigns.list();
+        let mut all = campaigns.list();
+        all.retain(|one| query.run.is_none() || one.runs.iter().any(|own| own.run == query.run));
         index.refresh()?;
         let line = |campaign: &Campaign| -> Result<ListedCampaign, ApiError> {
             let (conclusion, tone) = Overview::conclude(campaign, &index)?;
@@ -223,6 +226,39 @@ pub(crate) async fn scorecard(
     .await
 }
 
+/// The results of a campaign as Markdown, in a file to be saved.
+#[utoipa::path(get, path = "/campaigns/{id}/markdown", tag = "campaigns", params(("id", description = "the campaign")),
+    responses((status = 200, description = "the file", content_type = "text/markdown"), (status = 404, description = "not found")))]
+pub(crate) async fn markdown_of(
+    State(state): State<AppState>,
+    At(id): At<String>,
+) -> Result<Response, ApiError> {
+    let index = Arc::clone(&state.index);
+    on_campaigns(&state, move |campaigns| {
+        let campaign = campaigns.load(&id)?;
+        let text = Overview::read(&campaign, campaigns, &index)?.markdown(&campaign);
+        Ok(saved(text.into(), "text/markdown; charset=utf-8", &format!("{id}.md")))
+    })
+    .await
+}
+
+/// Ends a run early. What it has written is read back and checked, and its campaign goes on.
+#[utoipa::path(post, path = "/runs/{name}/{time}/stop", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
+    responses((status = 204, description = "it was asked to stop"), (status = 409, description = "it is not in progress")))]
+pub(crate) async fn stop(InRun(run): InRun) -> Result<StatusCode, ApiError> {
+    tokio::task::spawn_blocking(move || {
+        if !run.status()?.is_some_and(|status| status.is_running()) {
+            return Err(ApiError::conflict(
+                format!("{} is not in progress", run.id()),
+                "Reload the page to see its report.",
+            ));
+        }
+        run.ask_to_stop()?;
+        Ok(StatusCode::NO_CONTENT)
+    })
+    .await?
+}
+
 /// Pauses a campaign: no further run starts until it is resumed. The run in progress finishes.
 #[utoipa::path(post, path = "/campaigns/{id}/pause", tag = "campaigns", params(("id", description = "the campaign")),
     responses((status = 200, description = "the campaign", body = CampaignSummary)))]
@@ -273,7 +309,10 @@ pub(crate) async fn replay(
 ) -> Result<(StatusCode, Json<ReplayStarted>), ApiError> {
     // Both consist of letters, digits, dots, underscores and dashes.
     let toml = format!("name = \"{}\"\nreplay = \"{}\"\n", run.id().name(), run.id());
-    let campaign = submit(&state, PlanText { toml, name: None }).await?;
+    let hint = "To repeat it with what only you may allow, use the command under Share and export: `perjury replay`.";
+    let campaign = submit(&state, PlanText { toml, name: None })
+        .await
+        .map_err(|error| error.advising(hint))?;
     Ok((StatusCode::ACCEPTED, Json(ReplayStarted { campaign: campaign.id })))
 }
 

@@ -117,6 +117,19 @@ pub(crate) async fn report(
     Ok(saved(bytes, "text/html; charset=utf-8", &format!("{}.html", run.id())))
 }
 
+/// Every lost or duplicated record, as a table that is safe to open in a spreadsheet.
+#[utoipa::path(get, path = "/runs/{name}/{time}/records.csv", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), EvidenceQuery),
+    responses((status = 200, description = "a CSV file to be saved", content_type = "text/csv"), (status = 422, description = "the run holds nothing to prove")))]
+pub(crate) async fn records(
+    State(state): State<AppState>,
+    Extension(caller): Extension<Caller>,
+    InSharedRun { run, .. }: InSharedRun,
+    QueryParams(query): QueryParams<EvidenceQuery>,
+) -> Result<Response, ApiError> {
+    let (_, bytes) = made(&state, &caller, &run, query, Some("records.csv")).await?;
+    Ok(saved(bytes, "text/csv; charset=utf-8", &format!("{}.csv", run.id())))
+}
+
 /// Everything is saved and not opened: nothing that a broker wrote becomes a page of this server.
 pub(super) fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response {
     let mut response = ([(header::CONTENT_TYPE, mime)], bytes).into_response();

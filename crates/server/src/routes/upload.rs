@@ -53,6 +53,10 @@ pub(crate) struct UploadQuery {
     role: Option<String>,
     /// The layout of lines that show records: kcat's placeholders, or a regular expression.
     pattern: Option<String>,
+    /// If files have the role `sent`, what identifies a record: value, key, line, or a column or JSON field.
+    id: Option<String>,
+    /// And what is promised, separated by commas: at-least-once, at-most-once, exactly-once, order.
+    promise: Option<String>,
 }
 
 /// A run whose history was checked.
@@ -118,7 +122,11 @@ fn facts(query: &UploadQuery) -> Result<Vec<String>, ApiError> {
         }
     }
     facts.extend(commas(query.role.as_deref()).map(|role| format!("--role={role}")));
-    facts.extend(given(query.pattern.clone()).map(|pattern| format!("--pattern={pattern}")));
+    for (option, value) in
+        [("pattern", &query.pattern), ("id", &query.id), ("promise", &query.promise)]
+    {
+        facts.extend(given(value.clone()).map(|value| format!("--{option}={value}")));
+    }
     Ok(facts)
 }
 

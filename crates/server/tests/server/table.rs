@@ -76,6 +76,7 @@ fn rows_of_runs() -> Vec<Row> {
     let (share, ask_share) = of("/share");
     let (link, ask_link) = of("/share/{link}");
     let (ticket, ask_ticket) = of("/ticket");
+    let (stop, ask_stop) = of("/stop");
     let (pin, ask_pin) = of("/pin");
     let (report, ask_report) = of("/report");
     let (files, _) = of("/files/{*path}");
@@ -111,6 +112,7 @@ fn rows_of_runs() -> Vec<Row> {
         read_run("/events", 200, ""),
         read_run("/evidence", 422, "?anomaly=nothing"),
         read_run("/report.html", 422, "?anomaly=nothing"),
+        read_run("/records.csv", 422, "?anomaly=nothing"),
         read_run("/ticket", 200, ""),
         read_run("/markdown", 200, ""),
         read_run("/findings", 422, ""),
@@ -118,6 +120,7 @@ fn rows_of_runs() -> Vec<Row> {
             .elsewhere("/api/v1/runs/lost/20261123T120431.207Z/files/..%2f..%2fsecret", 404),
         row("get", "/api/v1/retention", "/api/v1/retention", READ, 200),
         row("post", "/api/v1/retention", "/api/v1/retention", ADMIN, 200),
+        row("post", stop, ask_stop, RUNS, 409).elsewhere("/api/v1/runs/..%2f../x/stop", 400),
         row("put", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("delete", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("post", replay, ask_replay, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/replay", 400),
@@ -148,6 +151,8 @@ fn rows_of_the_service() -> Vec<Row> {
             404,
         )
         .elsewhere("/api/v1/campaigns/..%2f../scorecard", 404),
+        row("get", "/api/v1/campaigns/{id}/markdown", "/api/v1/campaigns/none/markdown", READ, 404)
+            .elsewhere("/api/v1/campaigns/..%2f../markdown", 404),
         row("post", "/api/v1/campaigns/{id}/pause", "/api/v1/campaigns/none/pause", RUNS, 404)
             .elsewhere("/api/v1/campaigns/..%2f../pause", 404),
         row("post", "/api/v1/campaigns/{id}/resume", "/api/v1/campaigns/none/resume", RUNS, 404)

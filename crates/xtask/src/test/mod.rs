@@ -82,6 +82,17 @@ pub(crate) fn long(check: Check) -> Result<()> {
     steps.conclude()
 }
 
+/// Runs the browser's tests that take the manual's pictures, and lets them replace these.
+pub(crate) fn pictures() -> Result<()> {
+    programs::build()?;
+    web::install()?;
+    browser::test(
+        &target("debug").join("perjury"),
+        &browser::chromium()?,
+        &["--grep=@picture", "--update-snapshots=all"],
+    )
+}
+
 impl Suite<'_> {
     fn has(&self, part: Part) -> bool {
         let is_skipped = part == Part::Browser && self.args.skip_browser;
@@ -125,7 +136,7 @@ impl Suite<'_> {
                 scope.spawn(|| steps.run("Python", || wheel::test(perjury)));
             }
             if self.has(Part::Browser) {
-                steps.run("browser", || browser::test(perjury, &browser::chromium()?));
+                steps.run("browser", || browser::test(perjury, &browser::chromium()?, &[]));
             }
         });
         let _ = nix::sys::prctl::set_child_subreaper(false);

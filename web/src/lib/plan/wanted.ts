@@ -116,6 +116,16 @@ export function withCluster(toml: string, cluster: string): string {
   return next;
 }
 
+/** The configured application that the plan tests, or nothing. */
+export const applicationOf = (toml: string): string => text(valueIn(parsed(toml), "run", "app"), "");
+
+/** An application is tested with crash points, so workloads, faults and a matrix of them go. */
+export function withApplication(toml: string, app: string): string {
+  if (app === "" || applicationOf(toml) !== "") return withValue(toml, "run", "app", app || undefined);
+  const plan = `name = "application"\nseeds = [1]\n\n[run]\napp = ${JSON.stringify(app)}\n`;
+  return wantedOf(toml)?.cluster === "kafka" ? withCluster(plan, "kafka") : plan;
+}
+
 /** The inputs of the cluster's examination, as text: it is examined again when this changes. Null while there is none. */
 export function clusterKey(toml: string): string | null {
   const plan = parsed(toml);

@@ -103,3 +103,17 @@ fn a_mirror_owes_the_committed_records_of_a_dump_in_their_order() {
         assert_eq!(desk.result("--sent all.log --received mirror.log"), result);
     }
 }
+
+#[test]
+fn every_damaged_record_is_in_the_csv_and_none_is_a_formula() {
+    let list = |keeps: fn(&u32) -> bool| {
+        String::from_iter((1..=1000).filter(keeps).map(|n| format!("=o{n}\n")))
+    };
+    let desk = desk(&list(|_| true), &(list(|n| n % 5 > 0) + "=o1\n"));
+    desk.report(&format!("{BOTH} --csv out.csv"));
+    let lost = String::from_iter((1..=200).map(|n| format!("lost,sent.txt,,'=o{},\n", 5 * n)));
+    let expected =
+        format!("fate,sent_to,offset,value,crash_point\nduplicated,sent.txt,,'=o1,\n{lost}");
+    assert_eq!(desk.text("out.csv").replace('"', ""), expected);
+    desk.refuses(&format!("{BOTH} --csv ./got.csv"), "would overwrite");
+}

@@ -60,8 +60,11 @@ impl Reader {
         fs::write(bin.join("docker"), DOCKER).unwrap();
         fs::set_permissions(bin.join("docker"), fs::Permissions::from_mode(0o755)).unwrap();
         let histories = root().join("histories");
-        let copied = [&histories, &root().join("crates/app/examples"), home.path()];
-        assert!(ended(Command::new("cp").arg("-R").args(copied)).status.success());
+        assert!(
+            ended(Command::new(bin.join("perjury")).arg("examples").arg(home.path()))
+                .status
+                .success()
+        );
 
         let history = fs::read(histories.join("lost-write/passed-over.jsonl")).unwrap();
         let bucket = bucket::Server::start([("nightly/history.jsonl".into(), history)].into());

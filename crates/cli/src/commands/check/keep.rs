@@ -1,0 +1,102 @@
+//! `perjury check --keep`: files from elsewhere become a run of the store.
+
+use super::{Args, completed, from_bucket};
+use crate::commands::verify;
+use crate::exit::usage;
+use crate::{output, stores};
+use anyhow::Result;
+use chrono::Utc;
+use perjury_history::formats::{self, Format, Reading};
+use perjury_history::{History, jsonl};
+use std::fs::File;
+use std::io::{BufWriter, Read, Seek, Write};
+use std::path::{Path, PathBuf};
+
+/// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
+/// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
+pub(super) fn keep(
+    args: &Args,
+    name: &str,
+    reading: &Reading,
+    options: &[String],
+) -> Result<PathBuf> {
+    let store = stores::made(&args.store)?;
+    let sides = args.sides.read(&args.paths, reading)?;
+    let (history, same) = match sides.or(from_bucket(&args.paths, reading)?) {
+        Some(history) => (history, None),
+        None => with_original(args, reading)?,
+    };
+    let same = same.filter(|_| options.is_empty() && args.broker_log.is_empty());
+    let mut history = completed(history, args, reading)?;
+    history.header.check_options.extend_from_slice(options);
+    fits_pages(&history)?;
+    let evidence = if let [path] = &args.paths[..] { verify::of_bundle(path)? } else { None };
+    let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
+    let path = run.history_path();
+    if let Err(error) = write(&path, &history, same) {
+        // Half a history would be listed as a run that was cut short.
+        let _ = std::fs::remove_dir_all(run.path());
+        return Err(usage(format!(
+            "--keep: cannot write {}: {error}. Make room, or check without --keep",
+            path.display()
+        )));
+    }
+    if let Some(evidence) = evidence {
+        output::to_stderr(evidence.text.trim_end());
+        perjury_store::write_json(&run.evidence_path(), &evidence)?;
+    }
+    run.mark_complete(Utc::now())?;
+    Ok(run.path().to_owned())
+}
+
+fn write(path: &Path, history: &History, same: Option<File>) -> std::io::Result<()> {
+    let mut file = BufWriter::new(File::create_new(path)?);
+    match same {
+        Some(mut same) => {
+            same.rewind()?;
+            std::io::copy(&mut same, &mut file)?;
+        }
+        None => jsonl::write(history, &mut file)?,
+    }
+    file.flush()
+}
+
+/// Reads a history on this machine, and opens its file again if that is all of it and in the native format.
+fn with_original(args: &Args, reading: &Reading) -> Result<(History, Option<File>)> {
+    let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
+    let (files, first) =
+        perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
+    let same = match files.as_slice() {
+        [one] => native(&one.file)?,
+        _ => None,
+    };
+    let history = perjury_intake::read_files(files, reading).map_err(to_usage)?;
+    let same = same.filter(|_| history.header.part.is_none());
+    let history = perjury_intake::join_segments(history, &first, &first.display().to_string());
+    Ok((history.map_err(to_usage)?, same))
+}
+
+/// Refuses a history of which the least that a page needs, its header or one event, would take too much of a server's memory.
+fn fits_pages(history: &History) -> Result<()> {
+    const BYTES_MAX: usize = 32 << 20;
+    let what = match (0..history.len()).find(|row| history.event(*row).weight() > BYTES_MAX) {
+        Some(row) => format!("event {row}"),
+        None if history.header.weight() > BYTES_MAX => "the header".to_owned(),
+        None => return Ok(()),
+    };
+    Err(usage(format!(
+        "{what} takes more than {} MiB in memory, too much for the pages; `perjury check FILE` checks the history without them",
+        BYTES_MAX >> 20
+    )))
+}
+
+/// The same file, if it is a native history with one event to a line.
+fn native(file: &File) -> std::io::Result<Option<File>> {
+    let mut again = file.try_clone()?;
+    let mut first = Vec::new();
+    again.rewind()?;
+    Read::by_ref(&mut again).take(4096).read_to_end(&mut first)?;
+    again.rewind()?;
+    let is_native = formats::detect(&first, "the history") == Some(Format::Jsonl);
+    Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
+}
