@@ -30,6 +30,9 @@ test("the pages lead to the manual, in which every link and image resolves", asy
     const links = await page.locator("main a").evaluateAll((all) => all.map((a) => (a as HTMLAnchorElement).href));
     for (const link of links) if (new URL(link).origin === new URL(address).origin) wanted.add(link);
   }
+  for (const file of [...wanted].filter((link) => /\.(yaml|json)$/.test(link))) {
+    if ((await page.request.get(file)).ok()) found.add(file);
+  }
   expect([...wanted].filter((link) => !found.has(link))).toEqual([]);
   // A missing image, style or script is among these.
   expect(errors).toEqual([]);

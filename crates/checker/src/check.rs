@@ -386,12 +386,22 @@ impl Draft {
         report.confidence = report
             .ledger
             .as_ref()
+            .filter(|_| !ctx.around.is_watch)
             .and_then(|ledger| confidence::state(&ledger.fates, kills, &clusters));
     }
 
     fn finish(self, subject: &Subject<'_>, model: Model, rules: &Rules) -> Report {
         let Draft { mut report, mut coverage, allowances, outage, .. } = self;
         let Subject { history, around, .. } = subject;
+        if around.is_watch
+            && coverage.reasons.is_empty()
+            && report.ledger.as_ref().is_none_or(|all| all.fates.undetermined > 0)
+        {
+            coverage.reason(
+                "final-read-incomplete",
+                "The final read does not account for every acknowledged record.",
+            );
+        }
         report.findings.extend(causes::unexamined(&report));
         report.coverage = coverage.coverage.clone();
         if model == Model::Kafka {

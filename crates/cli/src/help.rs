@@ -9,7 +9,7 @@ const TEMPLATE: &str =
     "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
 const JOBS: [(&str, &[&str]); 6] = [
-    ("Test", &["demo", "audit", "run", "app", "check", "campaign", "doctor"]),
+    ("Test", &["demo", "audit", "run", "watch", "app", "check", "campaign", "doctor"]),
     ("Read the results", &["open", "serve", "runs", "findings", "explain", "workloads"]),
     ("Report a bug", &["replay", "shrink", "evidence", "verify", "ticket", "keygen"]),
     ("Look after a store", &["prune", "reindex", "token"]),
@@ -63,6 +63,23 @@ const PAGES: &[Page] = &[
             "compose",
             "fail_on",
             "explain",
+        ],
+    },
+    Page {
+        command: &["watch"],
+        examples: &[
+            ("watch -b kafka:9092 -- ./roll.sh", "until your command ends"),
+            ("watch -b kafka:9092 --duration 1h", "for an hour, or until Ctrl-C"),
+            ("watch -b kafka:9092 --metrics [::]:9404", "as a canary"),
+        ],
+        common: &[
+            "bootstrap_server",
+            "command_config",
+            "properties",
+            "time_limit",
+            "topic",
+            "metrics",
+            "rate",
         ],
     },
     Page {

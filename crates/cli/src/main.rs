@@ -66,6 +66,8 @@ enum Command {
     Run(Box<commands::run::Args>),
     /// Try every promise of a cluster with faults that are aimed at events, and print a scorecard.
     Audit(Box<commands::audit::Args>),
+    /// Account for every record while you restart or upgrade brokers, or for weeks as a canary.
+    Watch(Box<commands::watch::Args>),
     /// Test an application: crash it at every point that matters, and check what it made of its input.
     App(Box<commands::app::Args>),
     /// Check a history: a file, a run directory, or - for standard input.
@@ -144,6 +146,7 @@ fn main() -> ExitCode {
         Command::Calibrate(calibrate) => commands::calibrate::run(&calibrate, args.quiet),
         Command::Run(run) => commands::run::run(&run, args.quiet),
         Command::Audit(audit) => commands::audit::run(&audit, args.quiet),
+        Command::Watch(watch) => commands::watch::run(&watch, args.quiet),
         Command::App(app) => commands::app::run(&app, args.quiet),
         Command::Workloads(workloads) => commands::workloads::run(&workloads),
         Command::Check(check) => commands::check::run(&check.located(), args.quiet),

@@ -1,5 +1,6 @@
 //! Termination signals: a command finishes what it began, and leaves the machine as it was.
 
+use perjury_run::Stop;
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -46,6 +47,19 @@ impl Signals {
             _ = hangup => {}
         }
     }
+}
+
+/// The first signal ends a run gracefully, and the second at once. Needs a runtime.
+pub(crate) fn stop_of_run() -> io::Result<Stop> {
+    let stop = Stop::default();
+    let (mut signals, on_signal) = (Signals::listen()?, stop.clone());
+    tokio::spawn(async move {
+        loop {
+            signals.next().await;
+            on_signal.ask();
+        }
+    });
+    Ok(stop)
 }
 
 /// Cancels `stop` with the first signal. Needs a runtime.

@@ -189,6 +189,21 @@ impl Cluster {
         }
     }
 
+    /// Begins to watch a running cluster as it is, also if some of its brokers are away.
+    ///
+    /// # Errors
+    /// When the driver cannot prepare its folder.
+    pub async fn join(&self) -> Result<(), Box<FormationError>> {
+        self.prepare().await.map(|()| self.watch())
+    }
+
+    async fn prepare(&self) -> Result<(), Box<FormationError>> {
+        self.driver.prepare().await.map_err(|error| {
+            let cause = LikelyCause::Setup { text: error.to_string() };
+            Box::new(FormationError::before_start(FormationStep::Prepare, cause))
+        })
+    }
+
     fn worth_another_attempt(&self, error: &FormationError, attempts: u32) -> bool {
         attempts < MAX_ATTEMPTS
             && self.driver.can_move_ports()
@@ -204,10 +219,7 @@ impl Cluster {
             let step = FormationStep::Preflight;
             return Err(Box::new(FormationError::before_start(step, finding.cause)));
         }
-        self.driver.prepare().await.map_err(|error| {
-            let cause = LikelyCause::Setup { text: error.to_string() };
-            Box::new(FormationError::before_start(FormationStep::Prepare, cause))
-        })?;
+        self.prepare().await?;
         let started = Instant::now();
         let elapsed_ms = || whole_ms(started.elapsed());
         let starts =

@@ -4,10 +4,11 @@ use crate::clock::saturating_ns;
 use crate::driver::Driver;
 use crate::events::{EventBus, Observation};
 use crate::node::NodeId;
-use crate::probe::{ClusterMetadata, MetadataProbe};
+use crate::probe::{ClusterMetadata, MetadataProbe, ProbeError};
 use crate::procfs::ProcessIdentity;
 use crate::view::ClusterView;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -15,6 +16,9 @@ use tokio::time::MissedTickBehavior;
 
 /// A node that lives and does not answer for this long is reported as silent.
 const SILENT_NS: u64 = 1_000_000_000;
+
+/// Quick attempts may lock the account.
+const AFTER_REFUSED_LOGIN: Duration = Duration::from_secs(5);
 
 /// The observer's view of the cluster, shared with the code that injects faults.
 #[derive(Clone, Debug, Default)]
@@ -62,25 +66,42 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Watches all nodes of `driver`, each every `interval`.
+    /// Watches all nodes of `driver`, and brokers that join later, each every `interval`.
     pub(crate) fn start(
         driver: &Arc<dyn Driver>,
         probe: &Arc<dyn MetadataProbe>,
         view: &SharedView,
         interval: Duration,
     ) -> Self {
-        let mut tasks = JoinSet::new();
-        for node in driver.nodes() {
+        let (nodes, may_grow, known) =
+            (driver.nodes(), driver.local_nodes().is_none(), view.clone());
+        let (driver, probe, view) = (Arc::clone(driver), Arc::clone(probe), view.clone());
+        let watch = move |node: NodeId| {
             let watch = NodeWatch {
                 node,
-                driver: Arc::clone(driver),
-                probe: Arc::clone(probe),
+                address: None,
+                driver: Arc::clone(&driver),
+                probe: Arc::clone(&probe),
                 view: view.clone(),
                 process: None,
-                answered_ns: None,
-                reported_silent: false,
+                // A broker that its cluster lists is expected to answer from the start.
+                answered_ns: may_grow.then(|| driver.events().clock().now_ns()),
+                is_up: None,
             };
-            tasks.spawn(watch.run(interval));
+            watch.run(interval)
+        };
+        let mut tasks = JoinSet::from_iter(nodes.iter().map(|node| watch(*node)));
+        if may_grow {
+            tasks.spawn(async move {
+                let (mut watched, mut later) = (BTreeSet::from_iter(nodes), JoinSet::new());
+                loop {
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                    let listed = known.with(|view| view.metadata().broker_ids());
+                    for node in listed.into_iter().filter(|node| watched.insert(*node)) {
+                        later.spawn(watch(node));
+                    }
+                }
+            });
         }
         Self { tasks }
     }
@@ -93,6 +114,8 @@ impl Observer {
 
 struct NodeWatch {
     node: NodeId,
+    /// Where the cluster last listed it, if that counts.
+    address: Option<String>,
     driver: Arc<dyn Driver>,
     probe: Arc<dyn MetadataProbe>,
     view: SharedView,
@@ -100,7 +123,8 @@ struct NodeWatch {
     process: Option<ProcessIdentity>,
     /// When the node last answered, while it is up.
     answered_ns: Option<u64>,
-    reported_silent: bool,
+    /// What was reported last.
+    is_up: Option<bool>,
 }
 
 impl NodeWatch {
@@ -122,12 +146,23 @@ impl NodeWatch {
             if self.answered_ns.take().is_some() {
                 self.view.with(|view| view.node_ended(self.node));
             }
-            self.reported_silent = false;
+            self.is_up = None;
         }
         if ended {
             return;
         }
-        let Some(address) = self.driver.address(self.node) else {
+        let given = self.driver.address(self.node);
+        // A replacement may have the same id and another address.
+        if self.is_up != Some(true) && (given.is_none() || self.driver.name() == "attach") {
+            let listed = self
+                .view
+                .with(|view| view.metadata().brokers)
+                .into_iter()
+                .find(|one| one.id == self.node);
+            self.address =
+                listed.map(|one| format!("{}:{}", one.host, one.port)).or(self.address.take());
+        }
+        let Some(address) = self.address.clone().or(given) else {
             return;
         };
         let answer = self.probe.metadata(&address).await;
@@ -135,29 +170,31 @@ impl NodeWatch {
         let at_ns = events.clock().now_ns();
         match answer {
             Ok(metadata) => {
-                if self.answered_ns.is_none() || self.reported_silent {
+                if self.is_up.replace(true) != Some(true) {
                     events.emit(Some(self.node), Observation::NodeUp {});
                 }
                 self.answered_ns = Some(at_ns);
-                self.reported_silent = false;
                 self.view.observe(events, at_ns, self.node, metadata);
             }
             Err(error) => {
                 tracing::debug!(node = %self.node, %error, "no metadata from a node");
-                self.report_silence(at_ns);
+                self.report_silence(at_ns, error.is_connection_refused() && self.process.is_none());
+                if matches!(error, ProbeError::Authentication { .. }) {
+                    tokio::time::sleep(AFTER_REFUSED_LOGIN).await;
+                }
             }
         }
     }
 
-    fn report_silence(&mut self, at_ns: u64) {
+    fn report_silence(&mut self, at_ns: u64, is_gone: bool) {
         let Some(answered_ns) = self.answered_ns else {
             return;
         };
         let silent_ns = at_ns.saturating_sub(answered_ns);
         // The process may have ended while it was asked; another event reports that.
         let ended = self.driver.exit_of(self.node).is_some();
-        if silent_ns >= SILENT_NS && !self.reported_silent && !ended {
-            self.reported_silent = true;
+        if (is_gone || silent_ns >= SILENT_NS) && !ended && self.is_up.replace(false) != Some(false)
+        {
             let silent_ms = silent_ns / 1_000_000;
             let events = self.driver.events();
             events.emit(Some(self.node), Observation::NodeSilent { silent_ms });

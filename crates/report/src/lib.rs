@@ -10,6 +10,7 @@ pub mod finding;
 pub mod ledger;
 pub mod phrases;
 pub mod report;
+pub mod watched;
 pub mod words;
 
 pub use deprecated::FormerGlossaryFields;

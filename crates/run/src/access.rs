@@ -187,6 +187,8 @@ impl RunPlan {
             budgets: _,
             fail_fast: _,
             survey: _,
+            // Only `perjury watch` executes such a plan, and it reads none from elsewhere.
+            watch: _,
             check_options: _,
             sources: _,
         } = self;

@@ -4,7 +4,7 @@ use crate::plan::RunPlan;
 use perjury_cluster::probe::{
     ClusterMetadata, Connection, NewTopic, Origin, ProbeError, Security, SettingsOf,
 };
-use perjury_cluster::{Driver, NodeId};
+use perjury_cluster::{Driver, NodeId, Target};
 use perjury_history::Configuration;
 use perjury_worker::plan::{Inherited, TopicSettings, Workload};
 use std::collections::BTreeMap;
@@ -38,6 +38,11 @@ pub(crate) async fn connect(
 /// A sentence, if the topic to copy cannot be read or does not suit the workload.
 pub async fn adapt(plan: &mut RunPlan, driver: &dyn Driver) -> Result<(), String> {
     let (workload, topic) = (plan.worker.workload, &mut plan.worker.topic);
+    let usual = TopicSettings::default().partitions;
+    // Audits and predefined runs may have chosen another number since.
+    if topic.inherited.remove(&Inherited::Partitions) && topic.partitions == usual {
+        topic.partitions = i32::try_from(driver.nodes().len()).unwrap_or(usual).max(usual);
+    }
     if topic.inherited.is_empty() && topic.like.is_none() {
         return Ok(());
     }
@@ -65,6 +70,43 @@ pub async fn adapt(plan: &mut RunPlan, driver: &dyn Driver) -> Result<(), String
         topic.replication_factor = i32::try_from(replicas).unwrap_or(i32::MAX);
     }
     plan.validate()
+}
+
+/// The only topics that a run asks about in a cluster that outlives it. The workload `admin` names its topics as it goes.
+pub(crate) fn own_topics(plan: &RunPlan) -> Option<Vec<String>> {
+    let worker = &plan.worker;
+    let has_coordinators = worker.workload == Workload::Group
+        || worker.has_transactions()
+        || worker.schedule.iter().any(|fault| fault.target == Target::Coordinator);
+    let internal = ["__consumer_offsets", "__transaction_state"]
+        .map(String::from)
+        .into_iter()
+        .filter(|_| has_coordinators);
+    let own = worker.workload.topics(worker).into_iter().map(|one| one.topic);
+    (plan.cluster.outlives_runs() && worker.workload != Workload::Admin)
+        .then(|| own.chain(internal).collect())
+}
+
+/// The client properties for a cluster that others use too: logins may take their time, and reconnects back off. Requests still time
+/// out quickly if there are faults, which would otherwise be over before a retry.
+pub(crate) fn patience(plan: &RunPlan) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let always = [
+        ("socket.connection.setup.timeout.ms", "30000"),
+        ("reconnect.backoff.ms", "100"),
+        ("reconnect.backoff.max.ms", "1000"),
+    ];
+    let without_faults = [
+        ("request.timeout.ms", "30000"),
+        ("socket.timeout.ms", "30000"),
+        ("retry.backoff.ms", "100"),
+        ("fetch.wait.max.ms", "500"),
+    ];
+    let all = always.into_iter().chain(
+        without_faults
+            .into_iter()
+            .filter(|_| plan.worker.nemesis.is_empty() && !plan.worker.has_transactions()),
+    );
+    all.filter(|_| plan.cluster.outlives_runs())
 }
 
 /// A real topic's number of replicas, and its settings.

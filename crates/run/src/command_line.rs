@@ -111,7 +111,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
         transactions: Some(worker.transactions),
         record_size: Some(client.record_size),
         budget: Some(plan.budgets.iter().map(budget).collect()),
-        partitions: Some(topic.partitions),
+        partitions: topic.sets(Inherited::Partitions).then_some(topic.partitions),
         like_topic: topic.like.clone(),
         replication_factor: topic
             .sets(Inherited::ReplicationFactor)

@@ -113,7 +113,7 @@ pub async fn driver(
     if let Some(Login::Token(source)) = security.login.clone() {
         tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
     }
-    context.probe = probe(security);
+    context.probe = probe(security, context.topics.clone());
     let named = clients.properties.iter().chain(&plan.settings);
     context.withheld = properties::secret_variables(named).collect();
     let settings = settings(plan)?;
@@ -187,9 +187,9 @@ async fn external(plan: &ClusterPlan, context: RunContext) -> Result<ExternalDri
 }
 
 /// Asks nodes for metadata, with the clients' security.
-fn probe(security: Security) -> Arc<dyn MetadataProbe> {
+pub(crate) fn probe(security: Security, topics: Option<Vec<String>>) -> Arc<dyn MetadataProbe> {
     let limit = if security.is_plain() { PROBE_LIMIT } else { SECURED_PROBE_LIMIT };
-    Arc::new(KafkaProbe::secured(limit, security))
+    Arc::new(KafkaProbe::secured(limit, security).keeping_to(topics))
 }
 
 /// The nodes' settings, with references to secrets resolved.
@@ -258,7 +258,7 @@ fn options_of_testbed(
 /// [`RunError::Preflight`] when the clients' security cannot be used.
 pub fn options(plan: &ClusterPlan, clients: &ClientSettings) -> Result<ClusterOptions, RunError> {
     let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
-    let mut options = ClusterOptions { probe: probe(security), ..ClusterOptions::default() };
+    let mut options = ClusterOptions { probe: probe(security, None), ..ClusterOptions::default() };
     if matches!(plan.driver.as_str(), "kafka" | "command" | "containers") {
         options.ready_timeout = SLOW_START;
     }

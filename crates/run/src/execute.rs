@@ -4,36 +4,32 @@ use crate::application;
 use crate::attached;
 use crate::clusters::Clusters;
 use crate::command_line::command_line;
-use crate::console::{Console, Phase, showing};
-use crate::failover;
-use crate::forming;
+use crate::console::{Console, Phase};
 use crate::hidden_bugs::hidden_bugs;
-use crate::in_force::InForce;
 use crate::judge::{CheckConfig, with_reason};
 use crate::judge_run::{JudgeError, judge_run, memory_limit};
 use crate::live_verdict::{self, First};
-use crate::plan::{RunPlan, Scenario};
+use crate::phases;
+use crate::plan::RunPlan;
 use crate::preflight::prepare;
 use crate::stop::Stop;
 use crate::topics;
+use crate::watch::Watcher;
 use chrono::{SecondsFormat, Utc};
 use perjury_checker::{Report, Verdict};
 use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
-use perjury_history::Header;
-use perjury_history::note::{Observation, RunNote, RunPhase};
+use perjury_history::claims::CLAIMS;
+use perjury_history::note::RunNote;
+use perjury_history::{Claim, Header};
 use perjury_store::{RunDir, RunId, Store, StoreError};
-use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::recorder::{Draft, Recorder, RecorderError, SEGMENT_BYTES};
-use perjury_worker::session::{SessionError, Shared};
-use perjury_worker::workloads::FinalPhase;
-use perjury_worker::{nemesis, workloads};
+use perjury_worker::session::SessionError;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio_util::sync::CancellationToken;
+use std::time::Instant;
 
 /// Why a run produced no report.
 #[derive(Debug, thiserror::Error)]
@@ -58,9 +54,6 @@ pub enum RunError {
     #[error("a part of the run panicked: {0}")]
     Panic(#[from] tokio::task::JoinError),
 }
-
-/// How long a run that was asked to end reads back what was acknowledged.
-const LAST_READS: Duration = Duration::from_secs(45);
 
 /// A run that has its report.
 #[derive(Debug)]
@@ -124,19 +117,30 @@ pub fn run<'a>(
     stop: &'a Stop,
     console: &'a dyn Console,
 ) -> Pin<Box<dyn Future<Output = Result<Finished, RunError>> + 'a>> {
-    Box::pin(execute(plan, store, into, this, check_config, stop, console))
+    Box::pin(execute(plan, store, into, Means { this, check_config, stop, console, watcher: None }))
 }
 
-async fn execute(
+/// What a run is executed with.
+#[derive(Clone, Copy)]
+pub(crate) struct Means<'a> {
+    pub(crate) this: &'a Path,
+    pub(crate) check_config: &'a CheckConfig,
+    pub(crate) stop: &'a Stop,
+    pub(crate) console: &'a dyn Console,
+    pub(crate) watcher: Option<&'a Watcher>,
+}
+
+pub(crate) async fn execute(
     plan: &RunPlan,
     store: &Store,
     into: Option<&RunId>,
-    this: &Path,
-    check_config: &CheckConfig,
-    stop: &Stop,
-    console: &dyn Console,
+    means: Means<'_>,
 ) -> Result<Finished, RunError> {
+    let Means { this, check_config, stop, console, .. } = means;
     plan.validate().and_then(|()| plan.validate_triggers()).map_err(RunError::Plan)?;
+    if plan.watch.is_some() && means.watcher.is_none() {
+        return Err(RunError::Plan("this is the plan of a watch, which injects nothing that could be repeated: start `perjury watch` again".into()));
+    }
     // Read together: the header's wall-clock start is the moment at which the history's time is zero.
     let (origin, started) = (Instant::now(), Utc::now());
     let mut plan = plan.clone();
@@ -149,9 +153,11 @@ async fn execute(
     let application = plan.application.as_ref().map(crate::masked::masked);
     dir.write_plan(&RunPlan { application, ..plan.clone() })?;
     console.print(&format!("run     {}", dir.path().display()));
-    console.print(&format!("seed    {}", plan.worker.seed));
+    if plan.watch.is_none() {
+        console.print(&format!("seed    {}", plan.worker.seed));
+    }
     let Some(app) = &plan.application else {
-        return test_cluster(plan, (dir, origin, started), this, check_config, stop, console).await;
+        return test_cluster(plan, (dir, origin, started), means).await;
     };
     let recorded = application::record((&plan, app), (&dir, origin, started), this, stop, console);
     if let Err(error) = recorded.await {
@@ -165,11 +171,9 @@ async fn execute(
 async fn test_cluster(
     mut plan: RunPlan,
     (dir, origin, started): (RunDir, Instant, chrono::DateTime<Utc>),
-    this: &Path,
-    check_config: &CheckConfig,
-    stop: &Stop,
-    console: &dyn Console,
+    means: Means<'_>,
 ) -> Result<Finished, RunError> {
+    let Means { this, check_config, stop, console, .. } = means;
     for note in crate::preflight::warnings(&plan) {
         console.print(&format!("note    {note}"));
     }
@@ -202,8 +206,8 @@ async fn test_cluster(
     let first = First { ends_the_run: plan.fail_fast, ..First::default() };
     let history = dir.history_path();
     let cut = tokio::select! {
-        outcome = record(plan, &cluster, &recorder, &first, stop, console) => outcome.err(),
-        () = live_verdict::follow(&history, &recorder, &first, console) => None,
+        outcome = phases::record(plan, &cluster, &recorder, &first, means) => outcome.err(),
+        () = live_verdict::follow(&history, &recorder, &first, console), if plan.watch.is_none() => None,
     };
     console.progress(&Phase::named("ending the run"));
     if plan.survey
@@ -286,7 +290,9 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         cluster.insert("size".into(), json!(driver.nodes().len()));
     }
     let mut written = json!(plan);
-    if let Ok(clusters) = Clusters::of_this_machine() {
+    if plan.watch.is_none()
+        && let Ok(clusters) = Clusters::of_this_machine()
+    {
         written["command"] = json!(command_line(plan, &clusters));
     }
     let config = plan.configuration();
@@ -303,7 +309,7 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         ("librdkafka", json!(librdkafka)),
         (driver.name(), json!(driver.version())),
     ];
-    Header {
+    let mut header = Header {
         name: Some(plan.name.clone()),
         started: Some(started.to_rfc3339_opts(SecondsFormat::Millis, true)),
         seed: Some(plan.worker.seed),
@@ -316,7 +322,12 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         versions: versions.into_iter().map(|(name, version)| (name.to_owned(), version)).collect(),
         ..Header::default()
     }
-    .claiming(plan.claims())
+    .claiming(plan.claims());
+    if plan.lasting_topic().is_some() {
+        // Two watches may share it by mistake.
+        header.other[CLAIMS][Claim::AllProducers.as_str()] = false.into();
+    }
+    header
 }
 
 fn note_cut(recorder: &Recorder, cut: &Interruption, console: &dyn Console) {
@@ -337,235 +348,4 @@ fn note_cut(recorder: &Recorder, cut: &Interruption, console: &dyn Console) {
     if let Err(error) = recorder.record(Draft::note(note)) {
         tracing::warn!(%error, "cannot record why the history ends here");
     }
-}
-
-/// Forms the cluster and runs all phases.
-async fn record(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    recorder: &Arc<Recorder>,
-    first: &First,
-    stop: &Stop,
-    console: &dyn Console,
-) -> Result<(), Interruption> {
-    let current = Arc::new(CurrentFault::default());
-    let mut events = cluster.events();
-    let observing = {
-        let (recorder, current) = (recorder.clone(), current.clone());
-        tokio::spawn(async move { observe::record(&recorder, &current, &mut events).await })
-    };
-    let phases = phases(plan, cluster, recorder, &current, first, stop, console);
-    let outcome = tokio::select! {
-        outcome = phases => outcome,
-        () = flushing(recorder) => Ok(()),
-        () = awake(recorder) => Ok(()),
-    };
-    // Bounded: what the observer has not recorded within a second is not part of this history.
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    observing.abort();
-    outcome
-}
-
-/// Detects stalls of this program, during which nothing observed the cluster. Never returns.
-async fn awake(recorder: &Recorder) {
-    const STEP: Duration = Duration::from_millis(250);
-    /// A busy machine is late by less.
-    const STALL: Duration = Duration::from_secs(1);
-    loop {
-        let slept = Instant::now();
-        tokio::time::sleep(STEP).await;
-        let late = slept.elapsed().saturating_sub(STEP);
-        if late >= STALL {
-            let ms = u64::try_from(late.as_millis()).unwrap_or(u64::MAX);
-            if let Err(error) = recorder.record(Draft::note(RunNote::Stalled { ms })) {
-                tracing::warn!(%error, "cannot record a gap of {ms} ms in the history");
-            }
-        }
-    }
-}
-
-/// Flushes the history to the disk every second, for ever.
-async fn flushing(recorder: &Arc<Recorder>) {
-    loop {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let recorder = recorder.clone();
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || recorder.sync()).await {
-            tracing::warn!(%error, "cannot flush the history");
-        }
-    }
-}
-
-async fn phases(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    recorder: &Arc<Recorder>,
-    current: &Arc<CurrentFault>,
-    first: &First,
-    stop: &Stop,
-    console: &dyn Console,
-) -> Result<(), Interruption> {
-    let driver = cluster.driver();
-    console.progress(&Phase::named(&match &plan.cluster.bootstrap {
-        Some(addresses) => format!("attaching to {addresses}"),
-        None if plan.cluster.is_found() => format!("attaching to {}", driver.bootstrap_servers()),
-        None => format!("starting {}", driver.name()),
-    }));
-    let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
-    let formation = tokio::select! {
-        formed = forming::form(cluster, limit, console) => formed.map_err(Interruption::Formation)?,
-        () = stop.early.cancelled() => return Err(Interruption::Interrupted),
-    };
-    console.print(&format!(
-        "formed  in {} ms: {}",
-        formation.formation_ms,
-        cluster.driver().bootstrap_servers()
-    ));
-    recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;
-    create_topics(plan, cluster, console).await?;
-    let shared = Arc::new(shared(plan, cluster, recorder, console));
-    let mut in_force = InForce::new(&shared);
-    in_force.record(console).await?;
-    let (ended, is_cut) = tokio::select! {
-        outcome = work(plan, cluster, &shared, current, first, stop, console) => outcome?,
-        Err(error) = in_force.follow() => return Err(error.into()),
-    };
-    in_force.record(console).await?;
-    observe::stored_epochs(&shared, cluster.driver().as_ref()).await?;
-    recorder.record(Draft::note(RunPhase::Done))?;
-    if let Some(reason) = ended.reason {
-        console.print(&format!("the final reads did not complete: {reason}"));
-    }
-    if is_cut || stop.now.is_cancelled() { Err(Interruption::Interrupted) } else { Ok(()) }
-}
-
-/// What the clients share. Behind a proxy that speaks TLS for them, they keep only their login.
-fn shared(
-    plan: &RunPlan,
-    cluster: &Cluster,
-    recorder: &Arc<Recorder>,
-    console: &dyn Console,
-) -> Shared {
-    let (mut worker, mut security) = (plan.worker.clone(), cluster.security());
-    let proxy = cluster.driver().proxy_servers();
-    if let Some(links) = &proxy {
-        console.print(&format!("proxy   {links}"));
-        security.tls = None;
-        let protocol = if security.login.is_some() { "SASL_PLAINTEXT" } else { "PLAINTEXT" };
-        worker.client.properties.insert("security.protocol".into(), protocol.into());
-    }
-    let bootstrap = proxy.unwrap_or_else(|| cluster.driver().bootstrap_servers());
-    Shared { security, ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default()) }
-}
-
-/// The main phase and the final reads. Returns how those ended, and whether somebody cut the main phase short.
-async fn work(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    shared: &Arc<Shared>,
-    current: &Arc<CurrentFault>,
-    first: &First,
-    stop: &Stop,
-    console: &dyn Console,
-) -> Result<(FinalPhase, bool), Interruption> {
-    shared.recorder.record(Draft::note(RunPhase::Main))?;
-    let early = stop.early.child_token();
-    let main = async {
-        match plan.scenario {
-            None => main_phase(cluster, shared, current, &early, console).await,
-            Some(Scenario::RaftFailover) => {
-                let steps = failover::run(cluster, shared, current, &early, console);
-                showing(steps, console, || Phase::of_clients("testing", shared)).await
-            }
-        }
-    };
-    tokio::pin!(main);
-    tokio::select! {
-        outcome = &mut main => outcome?,
-        () = first.ends() => {
-            console.print("stopping clients and faults after the first violation");
-            early.cancel();
-            main.await?;
-        }
-    }
-    let is_cut = stop.early.is_cancelled();
-    let last = async {
-        let movable = plan.cluster.may_move_leaders().then_some(cluster.as_ref());
-        let reads = workloads::final_phase(shared.clone(), movable, stop.now.child_token());
-        tokio::pin!(reads);
-        let read = tokio::select! {
-            read = &mut reads => read,
-            // The user who requested the stop is waiting.
-            () = tokio::time::sleep(LAST_READS), if is_cut => {
-                stop.now.cancel();
-                reads.await
-            }
-        };
-        read.map_err(Interruption::Session)
-    };
-    let phase = || Phase::of_clients("reading back", shared);
-    Ok((showing(last, console, phase).await?, is_cut))
-}
-
-/// Clients work, and once they have got going the nemesis follows its schedule.
-async fn main_phase(
-    cluster: &Arc<Cluster>,
-    shared: &Arc<Shared>,
-    current: &Arc<CurrentFault>,
-    stop: &CancellationToken,
-    console: &dyn Console,
-) -> Result<(), Interruption> {
-    let halt = stop.child_token();
-    let main = workloads::main_phase(shared.clone(), halt.clone());
-    let faults = async {
-        tokio::select! {
-            () = shared.time.begun() => {}
-            () = halt.cancelled() => return Ok(()),
-        }
-        let threads_answered = Some(shared.recorder.answered());
-        let note = RunNote::Phase { phase: RunPhase::UnderWay, threads_answered };
-        shared.recorder.record(Draft::note(note))?;
-        nemesis::run(cluster, shared, current, &halt).await
-    };
-    let both = async {
-        let (main, faults) = tokio::join!(
-            async {
-                let outcome = main.await;
-                // The schedule ends inside the main phase; if clients ended early, so do faults.
-                halt.cancel();
-                outcome
-            },
-            faults
-        );
-        main.map_err(Interruption::Session).and(faults.map_err(Interruption::Recorder))
-    };
-    let length = Duration::from_millis(shared.plan.time_limit_ms);
-    let phase = || Phase {
-        clock: Some((shared.time.elapsed(), length)),
-        ..Phase::of_clients("testing", shared)
-    };
-    showing(both, console, phase).await
-}
-
-/// Creates the workload's topics.
-async fn create_topics(
-    plan: &RunPlan,
-    cluster: &Cluster,
-    console: &dyn Console,
-) -> Result<(), TopicError> {
-    const LIMIT: Duration = Duration::from_secs(30);
-    for topic in plan.worker.workload.topics(&plan.worker) {
-        let request = topic.request();
-        let created = cluster.create_topic(&request, LIMIT).await;
-        if let Err(TopicError::Create { source, .. }) = &created
-            && let Some(plainer) = attached::plainer(&request, &plan.worker.topic, source)
-        {
-            console.print(&format!(
-                "note    compaction keeps the cluster's pace, and may not happen in time: {source}"
-            ));
-            cluster.create_topic(&plainer, LIMIT).await?;
-        } else {
-            created?;
-        }
-    }
-    Ok(())
 }

@@ -209,7 +209,9 @@ impl Follower {
 
     /// A part begins; the first one's header configures the live check.
     fn begin(&mut self, header: &Header) {
-        self.time_limit_ms = header.plan["time_limit_ms"].as_i64();
+        self.time_limit_ms = header.plan["time_limit_ms"]
+            .as_i64()
+            .filter(|_| header.plan["watch"]["is_timed"] != false);
         self.live.get_or_insert_with(|| {
             let bounds = LiveOptions { window: WINDOW, ..LiveOptions::default() };
             Live::new(header, &Options::default().with_arguments(&header.check_options), bounds)

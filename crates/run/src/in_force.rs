@@ -36,6 +36,8 @@ pub(crate) struct InForce<'a> {
     topics: Vec<TopicSettings>,
     /// The brokers' addresses, the next one to ask first.
     addresses: Vec<&'a str>,
+    /// Whether it also asks where logs begin.
+    pub(crate) follows_retention: bool,
     /// To the broker that answered last.
     connection: Option<Connection>,
     /// By topic; those of the brokers have none.
@@ -47,7 +49,14 @@ impl<'a> InForce<'a> {
     pub(crate) fn new(shared: &'a Shared) -> Self {
         let topics = shared.plan.workload.topics(&shared.plan);
         let addresses = shared.bootstrap.split(',').collect();
-        InForce { shared, topics, addresses, connection: None, known: BTreeMap::new() }
+        InForce {
+            shared,
+            topics,
+            addresses,
+            follows_retention: true,
+            connection: None,
+            known: BTreeMap::new(),
+        }
     }
 
     /// Asks for the settings of the topics under test and of the brokers.
@@ -120,7 +129,7 @@ impl<'a> InForce<'a> {
                     self.note(Some(topic), values)?;
                 }
             }
-            if Instant::now() < due {
+            if Instant::now() < due || !self.follows_retention {
                 continue;
             }
             for topic in self.topics.iter().filter(|topic| self.may_shorten(&topic.topic)) {

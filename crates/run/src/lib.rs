@@ -28,6 +28,7 @@ mod offered;
 mod overrides;
 mod page_cache;
 mod permissions;
+mod phases;
 mod plan;
 mod preflight;
 mod promises;
@@ -40,6 +41,7 @@ mod stop;
 mod survey;
 mod topics;
 mod values;
+pub mod watch;
 
 pub use access::Access;
 pub use attached::adapt;

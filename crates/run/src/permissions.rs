@@ -46,7 +46,7 @@ fn command(
         "kafka-acls.sh --bootstrap-server {} --add --allow-principal {} --resource-pattern-type prefixed --{kind} {} {}",
         quoted(plan.cluster.bootstrap.as_ref()?),
         quoted(&format!("User:{user}")),
-        quoted(plan.cluster.topic_prefix.as_ref()?),
+        quoted(plan.lasting_topic().or(plan.cluster.topic_prefix.as_deref())?),
         operations.join(" "),
     ))
 }
@@ -62,12 +62,15 @@ pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
     let is_needed = |kind: &str, operation: &AclOperation| match (kind, operation) {
         ("topic", DescribeConfigs) => false,
         ("topic", Delete | Alter) => workload == Workload::Admin,
+        ("topic", Create) => plan.lasting_topic().is_none(),
         ("topic", _) => true,
         ("group", _) => workload == Workload::Group || workload.is_transactional(),
         _ => plan.worker.has_transactions(),
     };
     let mut findings = Vec::new();
-    for (kind, wanted) in NEEDED {
+    for (kind, wanted) in
+        NEEDED.into_iter().filter(|(kind, _)| plan.watch.is_none() || *kind == "topic")
+    {
         // A broker that cannot be asked denies nothing yet.
         let denied = denied(&mut connection, plan, kind, wanted).await.unwrap_or_default();
         let Some(fix) = command(plan, &security, kind, &denied).filter(|_| !denied.is_empty())
@@ -79,7 +82,12 @@ pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
             format!("the ACLs deny {} on the {kind} {}", names.join(", "), plan.worker.topic.topic);
         let stops = denied.iter().any(|operation| is_needed(kind, operation));
         let severity = if stops { Severity::Error } else { Severity::Warning };
-        let fix = format!("give another --topic-prefix, or have an administrator run: {fix}");
+        let other = if plan.watch.is_some() {
+            "name a topic that is set aside for Perjury with --topic"
+        } else {
+            "give another --topic-prefix"
+        };
+        let fix = format!("{other}, or have an administrator run: {fix}");
         findings.push(Finding::new(severity, LikelyCause::known("acl-denied", what, fix)));
     }
     findings

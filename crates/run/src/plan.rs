@@ -245,6 +245,9 @@ pub struct RunPlan {
     /// The application that is tested on it, instead of the cluster itself. Operations and faults then come from there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<perjury_app::AppPlan>,
+    /// Present if the run only watches its cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<crate::watch::WatchPlan>,
     /// Operations and faults.
     #[serde(flatten)]
     pub worker: WorkerPlan,
@@ -281,9 +284,16 @@ impl RunPlan {
     /// Names the topic under test. A cluster that outlives its runs keeps their topics, so that each run needs another one:
     /// its name ends with `suffix`.
     pub(crate) fn name_topic(&mut self, suffix: &str) {
-        if let Some(prefix) = &self.cluster.topic_prefix {
+        if let Some(topic) = self.lasting_topic() {
+            self.worker.topic.topic = topic.to_owned();
+        } else if let Some(prefix) = &self.cluster.topic_prefix {
             self.worker.topic.topic = format!("{prefix}-{}{suffix}", self.worker.workload.as_str());
         }
+    }
+
+    /// The topic under test, if it outlives the run.
+    pub(crate) fn lasting_topic(&self) -> Option<&str> {
+        self.watch.as_ref()?.topic.as_deref()
     }
 
     /// What clients and cluster are configured to promise, and where each value comes from.
@@ -293,15 +303,16 @@ impl RunPlan {
         config
     }
 
-    /// What the recorder can vouch for. A run always creates its topics, and ends if one exists. But others may operate a cluster
+    /// What the recorder can vouch for. Others may operate a cluster
     /// that outlives it, and join a group that the user named.
     pub(crate) fn claims(&self) -> impl Iterator<Item = Claim> {
-        let is_shared = self.cluster.outlives_runs();
+        let (is_shared, is_old) = (self.cluster.outlives_runs(), self.lasting_topic().is_some());
         let shares_group = is_shared
             && self.worker.workload == Workload::Group
             && self.worker.client.properties.contains_key("group.id");
         Claims::of_perjury().filter(move |claim| match claim {
             Claim::AllFaults => !is_shared,
+            Claim::StartedEmpty => !is_old,
             Claim::AllPolls => !shares_group,
             _ => true,
         })

@@ -19,6 +19,8 @@ const LONGER: (u64, u32) = (5_000, 200);
 
 /// How often nodes are asked for metadata when a fault waits for a change in it.
 const ALERT: Duration = Duration::from_millis(30);
+/// The same in somebody's cluster if no election has to be timed.
+const AT_EASE: Duration = Duration::from_millis(500);
 
 /// Files, pipes and sockets that a run has open besides those of its clients; of each client; and of each for every broker.
 const DESCRIPTORS: u64 = 100;
@@ -35,6 +37,11 @@ pub(crate) async fn prepare(
     console: &dyn Console,
 ) -> Result<(Arc<dyn Driver>, ClusterOptions), RunError> {
     let mut options = drivers::options(&plan.cluster, &plan.worker.client)?;
+    context.topics = attached::own_topics(plan);
+    options.probe = drivers::probe(options.probe.security(), context.topics.clone());
+    if plan.cluster.outlives_runs() && plan.worker.nemesis.is_empty() {
+        options.poll_interval = AT_EASE;
+    }
     if plan.worker.triggers().any(Trigger::is_on_the_wire) {
         options.tripwire = Some(Arc::default());
         context.tripwire.clone_from(&options.tripwire);
@@ -45,8 +52,15 @@ pub(crate) async fn prepare(
     drivers::fetch(&plan.cluster, console).await?;
     let driver = drivers::driver(&plan.cluster, &plan.worker.client, this, context).await?;
     attached::adapt(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
-    let problems: Vec<String> = (driver.preflight().await.into_iter())
-        .chain(too_few_brokers(plan, driver.as_ref()))
+    crate::watch::adopt_topic(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
+    let mut findings = Vec::new();
+    // Only a new topic needs all brokers.
+    if plan.lasting_topic().is_none() {
+        findings.extend(
+            driver.preflight().await.into_iter().chain(too_few_brokers(plan, driver.as_ref())),
+        );
+    }
+    let problems: Vec<String> = (findings.into_iter())
         .chain(permissions::denials(plan, driver.as_ref()).await)
         .filter(|finding| finding.severity == Severity::Error)
         .map(|finding| format!("{}; to fix: {}", finding.what, finding.fix))

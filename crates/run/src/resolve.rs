@@ -185,6 +185,7 @@ impl Settings {
         let (name, fail_fast) = (String::new(), self.fail_fast == Some(true));
         Ok(RunPlan {
             application: None,
+            watch: None,
             name,
             scenario: None,
             cluster,
@@ -232,8 +233,8 @@ impl Settings {
         if let Some(limit) = self.formation_time_limit {
             plan.formation_limit_ms = limit.millis();
         }
-        // A compose file may bring ACLs that demand a prefix.
-        if plan.outlives_runs() || (plan.compose.is_some() && self.topic_prefix.is_some()) {
+        // A compose file may bring ACLs that demand a prefix, or data with the topics of earlier runs.
+        if plan.outlives_runs() || plan.compose.is_some() {
             plan.topic_prefix =
                 Some(self.topic_prefix.clone().unwrap_or_else(|| "perjury".to_owned()));
         }
@@ -323,6 +324,7 @@ impl Settings {
         let overridden =
             |field: &str| self.plan.as_ref().is_some_and(|all| all.sets_of_topic(field));
         let open = [
+            (Inherited::Partitions, self.partitions.is_some() || overridden("partitions")),
             (
                 Inherited::ReplicationFactor,
                 self.replication_factor.is_some() || overridden("replication_factor"),

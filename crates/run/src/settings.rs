@@ -222,7 +222,7 @@ pub struct Settings {
     #[schemars(with = "Option<BTreeMap<String, u64>>")]
     pub budget: Option<Vec<Pair>>,
 
-    /// Number of partitions [default: 4].
+    /// Number of partitions [default: 4, or one for each broker of a larger running cluster].
     #[arg(long, help_heading = TOPIC)]
     pub partitions: Option<i32>,
     /// Copy the settings and the replication factor of this topic of a running cluster. The topic itself is only described.

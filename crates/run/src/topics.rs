@@ -26,7 +26,7 @@ struct Made {
 
 /// Records which topics a run is going to create, if their cluster outlives it.
 pub(crate) fn note(plan: &RunPlan, dir: &RunDir) -> Result<(), StoreError> {
-    if !plan.cluster.outlives_runs() {
+    if !plan.cluster.outlives_runs() || plan.lasting_topic().is_some() {
         return Ok(());
     }
     let bootstrap = plan.cluster.bootstrap.clone().unwrap_or_else(|| "HOST:PORT".into());
@@ -77,7 +77,7 @@ pub(crate) async fn clear(
     verdict: Verdict,
     console: &dyn Console,
 ) {
-    if !plan.cluster.outlives_runs() {
+    if !plan.cluster.outlives_runs() || plan.lasting_topic().is_some() {
         return;
     }
     let nodes: Vec<&str> = bootstrap.split(',').collect();

@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio_util::sync::CancellationToken;
 
 /// Hands librdkafka's logs and errors to `tracing`, where they are silent unless asked for.
 #[derive(Debug, Default)]
@@ -178,6 +179,8 @@ pub type Answer = Result<Option<i64>, Box<outcome::Outcome>>;
 pub struct Sending {
     sent: Vec<Result<DeliveryFuture, Box<outcome::Outcome>>>,
     until: tokio::time::Instant,
+    /// Ends the wait early.
+    pub(crate) give_up: Option<CancellationToken>,
 }
 
 impl Sending {
@@ -200,11 +203,23 @@ impl Sending {
             let mut delivered = (&mut delivery).now_or_never();
             if delivered.is_none() {
                 stamp(&mut fresh);
-                delivered = tokio::time::timeout_at(self.until, delivery).await.ok();
+                let waiting = tokio::time::timeout_at(self.until, delivery).map(Result::ok);
+                delivered = match &self.give_up {
+                    Some(token) => token.run_until_cancelled(waiting).await.flatten(),
+                    None => waiting.await,
+                };
             }
             fresh.push(match delivered {
                 Some(Ok(Ok(delivery))) => Ok((delivery.offset >= 0).then_some(delivery.offset)),
                 Some(Ok(Err((error, _)))) => Err(outcome::of_delivery(&error).into()),
+                None if tokio::time::Instant::now() < self.until => {
+                    Err(Box::new(outcome::Outcome {
+                        kind: perjury_history::Kind::Info,
+                        code: "no-answer".into(),
+                        reason: "the run ended before the send did".into(),
+                        mapped: true,
+                    }))
+                }
                 // A producer that is gone reports nothing either.
                 Some(Err(_)) | None => Err(Box::new(outcome::Outcome {
                     kind: perjury_history::Kind::Info,
@@ -326,7 +341,7 @@ impl Client {
             self.producer.send_result(record).map_err(|(error, _)| outcome::of_send(&error).into())
         };
         let sent = values.iter().map(send).collect();
-        Sending { sent, until: tokio::time::Instant::now() + self.send_limit }
+        Sending { sent, until: tokio::time::Instant::now() + self.send_limit, give_up: None }
     }
 
     /// Assigns exactly these partitions. Partitions that stay keep their position; new ones start at the offset that `start`

@@ -176,7 +176,12 @@ fn config(
     set_default(&mut config, "enable.partition.eof", "false");
     set_default(&mut config, "auto.offset.reset", "earliest");
     let limit = SESSION_TIMEOUT.as_millis().to_string();
-    set_default(&mut config, "max.poll.interval.ms", &limit);
+    // librdkafka refuses one that is shorter than the session.
+    let longer = config
+        .get("session.timeout.ms")
+        .filter(|ms| ms.parse().is_ok_and(|ms: u128| ms > SESSION_TIMEOUT.as_millis()));
+    let interval = longer.unwrap_or(&limit).to_owned();
+    set_default(&mut config, "max.poll.interval.ms", &interval);
     // With the protocol of KIP-848 session and heartbeats are the broker's to set.
     if config.get("group.protocol") != Some("consumer") {
         set_default(&mut config, "session.timeout.ms", &limit);

@@ -137,6 +137,8 @@ pub struct TopicSettings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Inherited {
+    /// The number of partitions: at least one for each broker.
+    Partitions,
     /// The number of replicas.
     ReplicationFactor,
     /// `min.insync.replicas`.

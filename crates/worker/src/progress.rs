@@ -4,9 +4,10 @@ use perjury_history::Kind;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-/// Offsets that acknowledgements of one partition carried; -1 before the first.
+/// Offsets that acknowledgements of one partition carried; impossible ones before the first.
 #[derive(Debug)]
 struct Offsets {
+    lowest: AtomicI64,
     highest: AtomicI64,
     last: AtomicI64,
 }
@@ -37,13 +38,15 @@ impl Progress {
         partition: i32,
         offsets: impl IntoIterator<Item = Option<i64>>,
     ) {
-        let (mut count, mut highest, mut last) = (0, None, None);
+        let (mut count, mut lowest, mut highest, mut last) = (0, i64::MAX, None, None);
         for offset in offsets {
+            lowest = lowest.min(offset.unwrap_or(i64::MAX));
             (count, highest, last) = (count + 1, highest.max(offset), offset.or(last));
         }
         self.sends_ok.fetch_add(count, Ordering::Relaxed);
         if let Some((highest, last)) = highest.zip(last) {
             let known = self.offsets_of(partition);
+            known.lowest.fetch_min(lowest, Ordering::Relaxed);
             known.highest.fetch_max(highest, Ordering::Relaxed);
             known.last.store(last, Ordering::Relaxed);
         }
@@ -52,6 +55,10 @@ impl Progress {
     pub(crate) fn not_acknowledged(&self, kind: Kind) {
         let counter = if kind == Kind::Fail { &self.sends_failed } else { &self.sends_unknown };
         counter.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn lowest_acknowledged(&self, partition: i32) -> Option<i64> {
+        Some(self.offsets_of(partition).lowest.load(Ordering::Relaxed)).filter(|at| *at < i64::MAX)
     }
 
     /// The highest offset of a partition that any acknowledgement carried.
@@ -68,7 +75,11 @@ impl Progress {
     fn offsets_of(&self, partition: i32) -> &Offsets {
         let place = partition.unsigned_abs() as usize + 1;
         let size = 1 << place.ilog2();
-        let none = |_| Offsets { highest: AtomicI64::new(-1), last: AtomicI64::new(-1) };
+        let none = |_| Offsets {
+            lowest: AtomicI64::new(i64::MAX),
+            highest: AtomicI64::new(-1),
+            last: AtomicI64::new(-1),
+        };
         let table = &self.offsets[place.ilog2() as usize];
         &table.get_or_init(|| (0..size).map(none).collect())[place - size]
     }

@@ -244,6 +244,11 @@ impl Recorder {
         Recorder { stride: threads.saturating_add(1), ..self }
     }
 
+    /// The file that is appended to.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Time zero of the history.
     pub fn origin(&self) -> Instant {
         self.origin

@@ -30,7 +30,7 @@ const IN_FLIGHT_MAX: usize = 32;
 type Answer = (client::Answer, i64);
 
 /// An operation whose records were enqueued.
-struct Operation {
+pub(crate) struct Operation {
     shared: Arc<Shared>,
     process: u32,
     partition: i32,
@@ -38,15 +38,17 @@ struct Operation {
     values: Vec<i64>,
     /// Its completion, without its records.
     done: Draft,
-    sending: Sending,
+    pub(crate) sending: Sending,
 }
 
 /// How an operation ended.
-struct Ended {
-    process: u32,
+pub(crate) struct Ended {
+    pub(crate) process: u32,
+    /// How many of its records were acknowledged.
+    pub(crate) acknowledged: usize,
     kind: Kind,
     /// Whether the outcome of any record is unknown.
-    is_open: bool,
+    pub(crate) is_open: bool,
     /// The last offset that was acknowledged.
     offset: Option<i64>,
 }
@@ -133,7 +135,7 @@ impl Session {
         Ok(())
     }
 
-    async fn enqueue(
+    pub(crate) async fn enqueue(
         &mut self,
         process: u32,
         partition: i32,
@@ -166,7 +168,7 @@ impl Session {
 
 impl Operation {
     /// Waits for all answers, and records how it ended.
-    async fn end(self) -> Result<Ended, RecorderError> {
+    pub(crate) async fn end(self) -> Result<Ended, RecorderError> {
         let Operation { shared, process, partition, key, values, mut done, sending } = self;
         let answers = sending.answers(|| shared.recorder.now()).await;
         let (kind, trouble) = verdict(&answers);
@@ -191,7 +193,7 @@ impl Operation {
         }
         let is_open = trouble.is_some_and(|outcome| outcome.kind == Kind::Info);
         let offset = offsets().flatten().next_back().flatten();
-        Ok(Ended { process, kind, is_open, offset })
+        Ok(Ended { process, acknowledged: offsets().flatten().count(), kind, is_open, offset })
     }
 }
 

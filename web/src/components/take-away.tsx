@@ -25,6 +25,9 @@ const WHAT: Record<string, string> = {
   "status.json": "the state of the run",
 };
 
+/** A watch has injected nothing that could be repeated. */
+const isRepeatable = (plan: unknown): boolean => typeof plan === "object" && plan !== null && !("watch" in plan);
+
 /** What a reader does next, on the first screen. */
 export function Actions() {
   const { id, detail, report } = useRun();
@@ -44,7 +47,7 @@ export function Actions() {
           <CampaignOfRun id={id} />
         </>
       )}
-      {detail.plan !== null && may("run") && <Again />}
+      {isRepeatable(detail.plan) && may("run") && <Again />}
       {may("admin") ? (
         <Share key={`${id} ${privacyOf(id).application}`} />
       ) : (
@@ -131,7 +134,7 @@ export function TakeAway() {
       {!alone && <Files id={id} files={detail.files} />}
       {alone && <Seal />}
       {!alone && <Command what="Check it again" line={`perjury check ${report ? "" : "--save "}${detail.path}`} />}
-      {detail.plan !== null && (
+      {isRepeatable(detail.plan) && (
         <Command what="Repeat this run" line={`perjury replay ${alone ? "BUNDLE.zip" : detail.path}`} />
       )}
       {again !== null && <Command what="Or with all options" line={again} />}

@@ -76,6 +76,11 @@ function struck(report: Report): string | undefined {
 
 function fault(report: Report): Fact {
   const c = report.coverage;
+  const observed = report.availability.faults.filter((f) => f.target === "observed");
+  if (observed.length > 0) {
+    const kinds = [...new Set(observed.map((f) => f.f))].join(", ");
+    return { name: "Fault", value: struck(report) ?? kinds, note: `${integer(observed.length)} observed, none injected` };
+  }
   const asked = c.faults_asked.length === 0 ? "none asked for" : c.faults_asked.join(", ");
   const note =
     c.faults_injected === 0

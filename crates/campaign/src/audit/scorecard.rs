@@ -9,6 +9,7 @@ use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
 use perjury_report::words::{capital, counted, list};
 use perjury_run::Promise;
+use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -309,7 +310,7 @@ fn subject(audit: &Audit) -> (String, String) {
     let mut settings =
         vec![format!("acks={}", client.acks), format!("enable.idempotence={}", client.idempotence)];
     let topic = &base.worker.topic;
-    if topic.inherited.is_empty() {
+    if topic.inherited.iter().all(|setting| *setting == Inherited::Partitions) {
         settings.extend([
             format!("RF {}", topic.replication_factor),
             format!("min.ISR {}", topic.min_insync_replicas),

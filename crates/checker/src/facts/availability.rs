@@ -94,7 +94,7 @@ fn felt(
         nodes: fault.nodes.clone(),
         key: fault.key.clone(),
         start: fault.start,
-        end,
+        end: if around.is_watch { fault.healed } else { end },
         witnessed: fault.witnessed,
         why: fault.why.clone(),
         election_ms: election_ms(around, fault),

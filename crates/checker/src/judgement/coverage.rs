@@ -5,7 +5,8 @@
 //! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
 //! # What is required
-//! - at least one witnessed fault of every requested kind, and at least one witnessed fault in any case;
+//! - at least one witnessed fault of every requested kind, and at least one in any case; a watch needs none, but has to
+//!   account for every record;
 //! - [`TESTED_MIN`] acknowledged writes during witnessed faults or in the two seconds before them;
 //! - at least one ok send, and one ok poll that returned a record;
 //! - a final read that the history shows to have completed;
@@ -131,7 +132,11 @@ pub(crate) fn gate(
         if kafka {
             final_read(around, &mut gate);
         }
-        bitten(history, around, ok, &mut gate);
+        match (around.is_watch, around.is_done) {
+            (false, _) => bitten(history, around, ok, &mut gate),
+            (true, false) => gate.reason("interrupted", "The history ends before the watch does."),
+            (true, true) => {}
+        }
         least(history, survey, &mut gate);
     }
     gate

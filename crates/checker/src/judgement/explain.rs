@@ -105,6 +105,13 @@ impl SummaryWriter<'_> {
         }
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
         let damage = self.allowances.damage(&fates);
+        if self.around.is_watch {
+            let all =
+                words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
+            parts.push(perjury_report::watched::headline(&report.availability.faults));
+            parts.extend(damage.is_empty().then(|| format!("none of {all} lost or duplicated")));
+            return [parts, damage].concat().join(" · ");
+        }
         if damage.is_empty() {
             parts.push(intact(&fates));
         }

@@ -123,7 +123,10 @@ impl SummaryWriter<'_> {
             words::counted(acknowledged, "record was", "records were"),
             words::counted(counts.polled_records, "record was", "records were"),
         );
-        if coverage.faults_injected > 0 {
+        if self.around.is_watch {
+            text +=
+                &format!("; {}", perjury_report::watched::headline(&report.availability.faults));
+        } else if coverage.faults_injected > 0 {
             let mut kinds: Vec<String> = self.around.faults.iter().map(|f| f.f.clone()).collect();
             kinds.sort_unstable();
             kinds.dedup();

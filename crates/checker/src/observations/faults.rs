@@ -5,8 +5,11 @@ use super::replicas::Nodes;
 use super::when::When;
 use super::{Op, Recording, is_client, topic_of, writes_count};
 use perjury_history::FaultType;
-use perjury_history::note::{FaultNote, FaultPhase, FinalReads, Observation, RunNote, Setting};
+use perjury_history::note::{
+    FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
+};
 use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
+use perjury_report::watched::{ELECTION, OUTAGE};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -133,6 +136,8 @@ impl Fault {
         match self.f.as_str() {
             "kill" | "kill-all" => "killed".to_owned(),
             "pause" => "paused".to_owned(),
+            OUTAGE => "unreachable".to_owned(),
+            ELECTION => "replaced".to_owned(),
             "restart" | "rolling-restart" => "restarted".to_owned(),
             "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
             "lose-tail" => "killed by a power loss".to_owned(),
@@ -223,6 +228,10 @@ pub(crate) struct FaultTimeline {
     pub(crate) recorder_errors: Vec<(usize, String)>,
     /// Why the run was cut short.
     pub(crate) interrupted: Option<String>,
+    /// Whether the history is that of a watch.
+    pub(crate) is_watch: bool,
+    /// Whether the recorder says that it has finished.
+    pub(crate) is_done: bool,
     /// The time spans in which the recorder itself stalled, in order.
     pub(crate) stalls: Vec<(i64, i64)>,
     /// What the cluster said of its settings, in order.
@@ -246,7 +255,11 @@ pub(crate) struct FaultTimeline {
 impl FaultTimeline {
     /// Reads the rows of nemesis and cluster.
     pub(super) fn read(history: &Recording<'_>) -> Self {
-        let mut all = FaultTimeline { end: history.latest(), ..FaultTimeline::default() };
+        let mut all = FaultTimeline {
+            end: history.latest(),
+            is_watch: history.is_watch(),
+            ..FaultTimeline::default()
+        };
         let mut leading: BTreeMap<String, i32> = BTreeMap::new();
         let mut epochs: BTreeMap<&str, i64> = BTreeMap::new();
         let is_work = |op: Op| {
@@ -484,7 +497,8 @@ impl FaultTimeline {
                 let ns = i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000);
                 self.stalls.extend(time.map(|end| (end.saturating_sub(ns), end)));
             }
-            RunNote::Phase { .. } | RunNote::FailFast { .. } | RunNote::Goals { .. } => {}
+            RunNote::Phase { phase, .. } => self.is_done = phase == RunPhase::Done,
+            RunNote::FailFast { .. } | RunNote::Goals { .. } => {}
         }
     }
 

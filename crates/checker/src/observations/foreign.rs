@@ -3,6 +3,7 @@
 use super::Op;
 use super::values::{named, normal};
 use perjury_history::{FaultType, Maintenance};
+use perjury_report::watched::{ELECTION, OUTAGE};
 use serde_json::Value;
 
 /// What a fault does to the nodes that it hits.
@@ -70,6 +71,8 @@ impl Effect {
             Ok(kind) if kind.takes_down() => Effect::TakesDown,
             Ok(FaultType::ClockSkew) => Effect::MovesClocks,
             Ok(_) => Effect::Disturbs,
+            Err(_) if name == OUTAGE => Effect::TakesDown,
+            Err(_) if name == ELECTION => Effect::Disturbs,
             Err(_) => match Maintenance::named(name) {
                 Some(Maintenance::Upgrade) => Effect::TakesDown,
                 Some(_) => Effect::Disturbs,

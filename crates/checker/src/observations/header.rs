@@ -71,6 +71,11 @@ impl Recording<'_> {
         self.recorder == Recorder::Perjury || !self.asked_faults().is_empty()
     }
 
+    /// Whether its faults were only observed, and none was asked for.
+    pub(crate) fn is_watch(&self) -> bool {
+        self.recorder == Recorder::Perjury && self.header.plan["watch"].is_object()
+    }
+
     /// What the plan demands as `coverage_min`.
     pub(crate) fn demands(&self) -> Vec<Demand<'_>> {
         let asked = self.header.plan.get("coverage_min").and_then(Value::as_object);

@@ -8,7 +8,7 @@ use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::output::{self, Output};
 use crate::progress::Meter;
-use crate::signals::Signals;
+use crate::signals;
 use crate::stores;
 use crate::summary::Next;
 use anyhow::Result;
@@ -235,14 +235,7 @@ impl Job<'_> {
         let check_config = calibrated(self.check_config.clone(), &store);
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
         let finished = runtime.block_on(async {
-            let stop = Stop::default();
-            let (mut signals, on_signal) = (Signals::listen()?, stop.clone());
-            tokio::spawn(async move {
-                loop {
-                    signals.next().await;
-                    on_signal.ask();
-                }
-            });
+            let stop = signals::stop_of_run()?;
             if self.until_stdin_closes {
                 stop_when_stdin_closes(stop.clone());
             }

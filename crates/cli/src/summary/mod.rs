@@ -60,6 +60,7 @@ pub(crate) fn of(report: &Report, next: &[Next]) -> String {
     if report.is_of_application() {
         entries.extend(application::entries(report));
     } else {
+        entries.extend(observed(report));
         entries.extend(answer(report));
         entries.extend(report.ledger.as_ref().map(|ledger| fates(report, &ledger.fates)));
         entries.extend(findings(report));
@@ -96,6 +97,15 @@ fn files(report: &Report) -> Option<Entry> {
     let entry =
         all.iter().fold(Entry::new("Files", PLAIN), |entry, file| entry.with(&told(file), PLAIN));
     (!all.is_empty()).then(|| entry.first())
+}
+
+/// What a watch has seen happen to the cluster.
+fn observed(report: &Report) -> Option<Entry> {
+    let costs = perjury_report::watched::costs(&report.availability.faults);
+    let add = |entry: Entry, (what, cost): &(String, String)| {
+        entry.with(&format!("{what}: {cost}"), PLAIN)
+    };
+    (!costs.is_empty()).then(|| costs.iter().fold(Entry::new("Observed", PLAIN), add).first())
 }
 
 fn answer(report: &Report) -> Vec<Entry> {

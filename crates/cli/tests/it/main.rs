@@ -41,4 +41,5 @@ mod terminal;
 mod transactions;
 mod trust;
 mod values;
+mod watch;
 mod workloads;

@@ -13,7 +13,7 @@ use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSpec};
 use crate::local::RunContext;
 use crate::logs::LogCapture;
 use crate::node::NodeId;
-use crate::probe::{ProbeError, explain};
+use crate::probe::{KafkaProbe, MetadataProbe, ProbeError, explain};
 use crate::procfs::ProcessIdentity;
 use crate::proxy::{FrameFaults, Proxy};
 use crate::undo::{self, UndoJournal};
@@ -34,6 +34,8 @@ const EFFECT_LIMIT: Duration = Duration::from_secs(20);
 const QUESTION: Duration = Duration::from_millis(500);
 /// How long a cluster that is attached to may take to name its brokers.
 const BROKERS_LIMIT: Duration = Duration::from_secs(10);
+/// How often all topics are listed while logs are captured.
+const LIST_EVERY: Duration = Duration::from_secs(10);
 /// The polling interval.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -94,7 +96,7 @@ impl ExternalDriver {
         let journal = journal(&context)?;
         let found = Containers::find(selection, (bootstrap, limit), &context, &journal).await;
         let (containers, nodes) = found.map_err(DriverError::Settings)?;
-        let own = own || matches!(selection, Selection::Compose(_));
+        let own = own || containers.are_disposable();
         Ok(Self {
             containers: Some(Arc::new(containers)),
             ..Self::new("containers", nodes, own, context)
@@ -214,21 +216,32 @@ impl ExternalDriver {
         Ok(FaultWitness { sights: sights.await?, ..witness }.judge())
     }
 
-    /// Their names must be known before the first line of a log is stored.
-    async fn learn_other_topics(&self) {
-        let Some(own) = self.events().own_topics() else { return };
-        for node in &self.nodes {
-            if let Ok(mut metadata) = self.context.probe.metadata(&node.address).await {
+    /// Lists all topics, so that the names of other people's can be taken out of the brokers' logs.
+    async fn learn_other_topics(context: &RunContext, nodes: &[ExternalNode]) {
+        let Some(own) = context.events.own_topics() else { return };
+        let probe = KafkaProbe::secured(BROKERS_LIMIT, context.probe.security());
+        for node in nodes {
+            if let Ok(mut metadata) = probe.metadata(&node.address).await {
                 return own.narrow(&mut metadata);
             }
         }
     }
 
     /// Begins to capture the log of each node that has a container or a command for it.
-    fn follow_logs(&self) -> Result<(), DriverError> {
+    async fn follow_logs(&self) -> Result<(), DriverError> {
         let has_command = self.nodes.iter().any(|node| node.commands.get(Action::Logs).is_ok());
         let journal = has_command.then(|| journal(&self.context)).transpose()?;
         let mut followers = JoinSet::new();
+        if has_command || self.containers.is_some() {
+            let (context, nodes) = (self.context.clone(), self.nodes.clone());
+            Self::learn_other_topics(&context, &nodes).await;
+            followers.spawn(async move {
+                loop {
+                    tokio::time::sleep(LIST_EVERY).await;
+                    Self::learn_other_topics(&context, &nodes).await;
+                }
+            });
+        }
         for node in &self.nodes {
             let (id, capture) = (node.id, self.captures[&node.id].clone());
             let following = match &self.containers {
@@ -385,6 +398,13 @@ impl Driver for ExternalDriver {
         if fault.domain() == FaultDomain::Frames {
             return self.context.placement.supports(fault, false);
         }
+        if let Some(data) =
+            self.containers.as_ref().and_then(|all| all.users_data()).filter(|_| !self.own)
+        {
+            return Err(format!(
+                "a broker can write to {data}, which outlives the run: give --i-own-this-cluster if its data may be damaged"
+            ));
+        }
         if !self.own {
             let why = "Perjury did not start this cluster: give --i-own-this-cluster if you are allowed to break it";
             return Err(why.to_owned());
@@ -420,8 +440,7 @@ impl Driver for ExternalDriver {
                 proxy.remote_link(node.id, &node.address, tls.clone())?;
             }
         }
-        self.learn_other_topics().await;
-        self.follow_logs()
+        self.follow_logs().await
     }
 
     /// Injects a fault and looks from the outside whether it had its effect.

@@ -30,6 +30,8 @@ pub struct RunContext {
     pub guard: Option<GuardCommand>,
     /// How the other nodes are asked for their view of a fault.
     pub probe: Arc<dyn MetadataProbe>,
+    /// The only topics to ask about, in a cluster that others use too.
+    pub topics: Option<Vec<String>>,
     /// How long to wait after SIGTERM before sending SIGKILL.
     pub stop_timeout: Duration,
     /// Extracts facts from the nodes' logs.
@@ -55,6 +57,7 @@ impl RunContext {
             events: EventBus::new(Clock::starting_at(origin)),
             guard: None,
             probe: Arc::new(KafkaProbe::new(PROBE_TIMEOUT)),
+            topics: None,
             stop_timeout: STOP_TIMEOUT,
             line_reader: None,
             placement: Placement::default(),

@@ -21,8 +21,10 @@ pub(crate) use security::{Stream, open_stream};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
 pub use wire::Connection;
 
+use crate::own_topics::INTERNAL_TOPICS;
 use crate::witness::PortState;
 use async_trait::async_trait;
+use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,7 +74,7 @@ fn state_of(connected: Result<Connection, ProbeError>) -> (PortState, bool) {
 /// The source of a node's view of the cluster, for the drivers and the observer.
 #[async_trait]
 pub trait MetadataProbe: Send + Sync {
-    /// The metadata that the node at `address` (`host:port`) has of its cluster, all topics.
+    /// The metadata that the node at `address` (`host:port`) has of its cluster.
     ///
     /// # Errors
     /// [`ProbeError`] when there is no usable answer within the probe's own bound.
@@ -119,7 +121,17 @@ pub trait MetadataProbe: Send + Sync {
     }
 }
 
-type Slot = Arc<tokio::sync::Mutex<Option<Connection>>>;
+/// What is kept for one address.
+#[derive(Debug, Default)]
+struct Link {
+    connection: Option<Connection>,
+    /// How often a login has timed out. Each time doubles the limit, since giving up early only adds to the broker's load.
+    slow_logins: u32,
+}
+
+type Slot = Arc<tokio::sync::Mutex<Link>>;
+
+const DOUBLINGS_MAX: u32 = 3;
 
 /// A [`MetadataProbe`] over the Kafka protocol that keeps one connection per address open.
 #[derive(Debug)]
@@ -127,6 +139,7 @@ pub struct KafkaProbe {
     timeout: Duration,
     security: Security,
     slots: Mutex<BTreeMap<String, Slot>>,
+    topics: Mutex<Option<Vec<String>>>,
 }
 
 impl KafkaProbe {
@@ -139,7 +152,13 @@ impl KafkaProbe {
     /// The same for a listener that may demand TLS or a login.
     #[must_use]
     pub fn secured(timeout: Duration, security: Security) -> Self {
-        Self { timeout, security, slots: Mutex::default() }
+        Self { timeout, security, slots: Mutex::default(), topics: Mutex::default() }
+    }
+
+    /// Asks only about these topics, if any are given.
+    #[must_use]
+    pub fn keeping_to(self, topics: Option<Vec<String>>) -> Self {
+        Self { topics: Mutex::new(topics), ..self }
     }
 
     async fn ask(&self, address: &str, deadline: Instant) -> Result<ClusterMetadata, ProbeError> {
@@ -149,21 +168,30 @@ impl KafkaProbe {
             .map_err(|_| ProbeError::timeout(address, "the connection's turn"))?;
         // The connection is put back only after a whole exchange: one that was abandoned halfway would hand its late
         // answer to the next request.
-        let kept = slot.take();
-        let reused = kept.is_some();
-        let mut connection = match kept {
-            Some(connection) => connection,
-            None => self.security.connect(address, deadline).await?,
-        };
-        let answer = match connection.metadata(None, deadline).await {
-            // A node that was restarted since has closed the kept connection.
-            Err(ProbeError::Closed { .. } | ProbeError::Io { .. }) if reused => {
-                connection = self.security.connect(address, deadline).await?;
-                connection.metadata(None, deadline).await
+        let topics = self.topics.lock().clone();
+        if let Some(mut kept) = slot.connection.take() {
+            match kept.metadata(topics.as_deref(), deadline).await {
+                // A node that was restarted since has closed the connection.
+                Err(ProbeError::Closed { .. } | ProbeError::Io { .. }) => {}
+                answer => return answer.inspect(|_| slot.connection = Some(kept)),
             }
-            other => other,
-        }?;
-        *slot = Some(connection);
+        }
+        let deadline = deadline + self.timeout * ((1 << slot.slow_logins) - 1);
+        let mut connection =
+            self.security.connect(address, deadline).await.inspect_err(|error| {
+                if matches!(error, ProbeError::Timeout { .. }) && !self.security.is_plain() {
+                    slot.slow_logins = DOUBLINGS_MAX.min(slot.slow_logins + 1);
+                }
+            })?;
+        let answer = connection.metadata(topics.as_deref(), deadline).await?;
+        slot.connection = Some(connection);
+        // Brokers log every denial.
+        let is_denied = |topic: &String| {
+            answer.topic_errors.get(topic) == Some(&ResponseError::TopicAuthorizationFailed.code())
+        };
+        if let Some(topics) = self.topics.lock().as_mut() {
+            topics.retain(|topic| !(INTERNAL_TOPICS.contains(&topic.as_str()) && is_denied(topic)));
+        }
         Ok(answer)
     }
 }

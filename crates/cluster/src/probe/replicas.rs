@@ -7,8 +7,13 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
+use kafka_protocol::messages::create_partitions_request::{
+    CreatePartitionsAssignment, CreatePartitionsTopic,
+};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, ElectLeadersRequest};
+use kafka_protocol::messages::{
+    AlterPartitionReassignmentsRequest, CreatePartitionsRequest, ElectLeadersRequest,
+};
 use tokio::time::Instant;
 
 impl Connection {
@@ -34,6 +39,32 @@ impl Connection {
         self.check(answer.error_code, answer.error_message.as_ref())?;
         let mut all = answer.responses.iter().flat_map(|topic| &topic.partitions);
         all.try_for_each(|one| self.check(one.error_code, one.error_message.as_ref()))
+    }
+
+    /// Adds the next partition of a topic, on these replicas.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn add_partition(
+        &mut self,
+        (topic, partition): (&str, i32),
+        replicas: &[NodeId],
+        deadline: Instant,
+    ) -> Result<(), ProbeError> {
+        let version = self.version::<CreatePartitionsRequest>(0, 1)?;
+        let placed = CreatePartitionsAssignment::default()
+            .with_broker_ids(replicas.iter().map(|node| node.0.into()).collect());
+        let topic = CreatePartitionsTopic::default()
+            .with_name(topic_name(topic))
+            .with_count(partition + 1)
+            .with_assignments(Some(vec![placed]));
+        let request =
+            CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(10_000);
+        let answer = self.request(&request, version, deadline).await?;
+        answer
+            .results
+            .iter()
+            .try_for_each(|one| self.check(one.error_code, one.error_message.as_ref()))
     }
 
     /// Elects the preferred leader of a partition (KIP-183).

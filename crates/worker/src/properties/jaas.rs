@@ -34,6 +34,11 @@ pub(super) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
             ("clientId", "sasl.oauthbearer.client.id"),
             ("clientSecret", "sasl.oauthbearer.client.secret"),
             ("scope", "sasl.oauthbearer.scope"),
+            // Strimzi's names.
+            ("oauth.client.id", "sasl.oauthbearer.client.id"),
+            ("oauth.client.secret", "sasl.oauthbearer.client.secret"),
+            ("oauth.scope", "sasl.oauthbearer.scope"),
+            ("oauth.token.endpoint.uri", "sasl.oauthbearer.token.endpoint.url"),
         ],
         // The mechanism decides whether these are needed, and its error says what to do.
         "Krb5LoginModule" | "IAMLoginModule" => &[],
@@ -45,7 +50,10 @@ pub(super) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
     };
     let given =
         |(option, name): &(&str, &str)| Some(((*name).into(), (*options.get(option)?).into()));
-    Ok(names.iter().filter_map(given).collect())
+    let file = options
+        .get("oauth.access.token.location")
+        .map(|path| ("sasl.oauthbearer.token.endpoint.url".into(), format!("file:{path}")));
+    Ok(names.iter().filter_map(given).chain(file).collect())
 }
 
 enum Word {

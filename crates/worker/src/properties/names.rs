@@ -4,19 +4,23 @@ use rdkafka::config::ClientConfig;
 
 /// Properties of the Java client that librdkafka has no use for (Kafka's `ProducerConfig`, `ConsumerConfig`, `AdminClientConfig`,
 /// `SslConfigs` and `SaslConfigs`).
-const JAVA_ONLY: [&str; 48] = [
+const JAVA_ONLY: [&str; 67] = [
     "auto.include.jmx.reporter",
     "bootstrap.controllers",
+    "bootstrap.resolve.timeout.ms",
+    "buffer.memory.allocation.strategy",
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.zstd.level",
     "default.api.timeout.ms",
     "exclude.internal.topics",
     "interceptor.classes",
+    "internal.throw.on.fetch.stable.offset.unsupported",
     "key.deserializer",
     "key.serializer",
     "max.block.ms",
     "max.poll.records",
+    "metadata.cluster.check.enable",
     "metadata.max.idle.ms",
     "metric.reporters",
     "metrics.num.samples",
@@ -26,6 +30,7 @@ const JAVA_ONLY: [&str; 48] = [
     "partitioner.availability.timeout.ms",
     "partitioner.class",
     "partitioner.ignore.keys",
+    "partitioner.rack.aware",
     "sasl.client.callback.handler.class",
     "sasl.kerberos.ticket.renew.jitter",
     "sasl.kerberos.ticket.renew.window.factor",
@@ -39,10 +44,23 @@ const JAVA_ONLY: [&str; 48] = [
     "sasl.login.refresh.window.jitter",
     "sasl.login.retry.backoff.max.ms",
     "sasl.login.retry.backoff.ms",
-    "sasl.oauthbearer.header.urlencode",
+    "sasl.oauthbearer.allow.unverified.audience",
+    "sasl.oauthbearer.allow.unverified.issuer",
+    "sasl.oauthbearer.assertion.template.file",
+    "sasl.oauthbearer.clock.skew.seconds",
+    "sasl.oauthbearer.expected.audience",
+    "sasl.oauthbearer.expected.issuer",
+    "sasl.oauthbearer.jwks.endpoint.refresh.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
+    "sasl.oauthbearer.jwks.endpoint.url",
+    "sasl.oauthbearer.jwt.retriever.class",
+    "sasl.oauthbearer.jwt.validator.class",
     "sasl.oauthbearer.scope.claim.name",
     "sasl.oauthbearer.sub.claim.name",
     "security.providers",
+    "share.acknowledgement.mode",
+    "share.acquire.mode",
     "socket.connection.setup.timeout.max.ms",
     "ssl.enabled.protocols",
     "ssl.engine.factory.class",
@@ -51,6 +69,7 @@ const JAVA_ONLY: [&str; 48] = [
     "ssl.provider",
     "ssl.secure.random.implementation",
     "ssl.trustmanager.algorithm",
+    "transaction.two.phase.commit.enable",
     "value.deserializer",
     "value.serializer",
 ];
@@ -185,11 +204,12 @@ pub(super) fn known(name: &str) -> Result<(), String> {
 }
 
 /// Properties of TLS and SASL, some of which Perjury reads instead of librdkafka.
-const SECURITY: [&str; 21] = [
+const SECURITY: [&str; 22] = [
     "bootstrap.servers",
     "sasl.jaas.config",
     "sasl.oauthbearer.client.id",
     "sasl.oauthbearer.client.secret",
+    "sasl.oauthbearer.header.urlencode",
     "sasl.oauthbearer.scope",
     "sasl.oauthbearer.token.command",
     "sasl.oauthbearer.token.endpoint.url",
@@ -208,3 +228,16 @@ const SECURITY: [&str; 21] = [
     "ssl.sigalgs.list",
     "enable.ssl.certificate.verification",
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The file has what `configNames()` of Kafka's producer, consumer and admin client return.
+    #[test]
+    fn every_property_of_javas_clients_is_known() {
+        for name in include_str!("java-4.4.txt").lines().filter(|name| !is_java_only(name)) {
+            assert_eq!(known(ours(name)), Ok(()));
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! Tokens for OAUTHBEARER: from a token endpoint for client credentials (RFC 6749, section 4.4), or from a command.
+//! Tokens for OAUTHBEARER: from a token endpoint for client credentials (RFC 6749, section 4.4), from a file or from a command.
 
 use super::resolve;
 use openssl::base64::{decode_block, encode_block};
@@ -15,6 +15,7 @@ const COMMAND: &str = "sasl.oauthbearer.token.command";
 const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 const ID: &str = "sasl.oauthbearer.client.id";
 const SECRET: &str = "sasl.oauthbearer.client.secret";
+const ENCODES: &str = "sasl.oauthbearer.header.urlencode";
 const SCOPE: &str = "sasl.oauthbearer.scope";
 
 /// How long an endpoint or a command may take.
@@ -51,7 +52,10 @@ impl Source {
     /// The source that these properties name.
     pub(super) fn of(properties: &BTreeMap<String, String>) -> Result<Source, String> {
         let has = |name: &str| properties.contains_key(name);
-        if !has(COMMAND) && ![ENDPOINT, ID, SECRET].into_iter().all(has) {
+        if !has(COMMAND)
+            && !names_a_file(properties)
+            && ![ENDPOINT, ID, SECRET].into_iter().all(has)
+        {
             return Err(format!(
                 "OAUTHBEARER needs {ENDPOINT} with {ID} and {SECRET}, or {COMMAND}"
             ));
@@ -71,6 +75,7 @@ impl Source {
             Some(command) => {
                 (printed_by(&command).map_err(|why| format!("{COMMAND} {why}"))?, None)
             }
+            None if names_a_file(&self.0) => (self.get(ENDPOINT)?.unwrap_or_default(), None),
             None => self.request()?,
         };
         let life = life.or_else(|| expiry(&text)?.checked_sub(now)).unwrap_or(USUAL_LIFE);
@@ -88,7 +93,12 @@ impl Source {
     fn request(&self) -> Result<(String, Option<Duration>), String> {
         let [url, id, secret] =
             [ENDPOINT, ID, SECRET].map(|name| self.get(name).map(Option::unwrap_or_default));
-        let (url, login) = (url?, encode_block(format!("{}:{}", id?, secret?).as_bytes()));
+        let mut login = [id?, secret?];
+        if self.get(ENCODES)?.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+            login =
+                login.map(|text| url::form_urlencoded::byte_serialize(text.as_bytes()).collect());
+        }
+        let (url, login) = (url?, encode_block(login.join(":").as_bytes()));
         let failed =
             |why: &dyn std::fmt::Display| format!("the token endpoint gives no token: {why}");
         let roots = rustls_native_certs::load_native_certs().certs;
@@ -111,6 +121,12 @@ impl Source {
         };
         Ok((token.to_owned(), answer["expires_in"].as_u64().map(Duration::from_secs)))
     }
+}
+
+/// Whether the endpoint is a `file:` URL, which holds the token. With a client id, it is a reference to the endpoint's address.
+fn names_a_file(properties: &BTreeMap<String, String>) -> bool {
+    properties.get(ENDPOINT).is_some_and(|url| url.starts_with("file:"))
+        && !properties.contains_key(ID)
 }
 
 /// When a JSON Web Token expires.
@@ -166,6 +182,18 @@ mod tests {
         assert!(of_command("exit 3").err().unwrap().contains("exit status: 3"));
         let error = of_command("echo your token: hunter2").err().unwrap();
         assert!(error.contains("nothing else") && !error.contains("hunter2"), "{error}");
+    }
+
+    #[test]
+    fn strimzis_options_lead_to_a_token_in_a_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "abc\n").unwrap();
+        let jaas = format!(
+            "OAuthBearerLoginModule required oauth.access.token.location={:?};",
+            file.path()
+        );
+        let source = Source::of(&super::super::jaas::properties(&jaas).unwrap()).unwrap();
+        assert_eq!(source.token().unwrap().text, "abc");
     }
 
     #[test]

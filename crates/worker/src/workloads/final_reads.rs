@@ -4,7 +4,7 @@
 //! the highest acknowledged offset, so that a lost tail lies *inside* the log and not past its end; then it reads every partition
 //! from the beginning to its end offset, within a time limit, and records whether it got there.
 
-use crate::client::{Client, StartAt};
+use crate::client::Client;
 use crate::generator::OpStream;
 use crate::plan::TopicSettings;
 use crate::recorder::Draft;
@@ -249,16 +249,34 @@ pub(super) async fn read_all(
     limit: Instant,
     stop: &CancellationToken,
 ) -> Result<BTreeMap<String, i64>, SessionError> {
+    let starts = targets.keys().map(|partition| (*partition, None)).collect();
+    read_from(session, &starts, targets, limit, stop).await
+}
+
+/// The same from these offsets. A read that does not start at the beginning ends when it loses its position.
+pub(super) async fn read_from(
+    session: &mut Session,
+    starts: &BTreeMap<i32, Option<i64>>,
+    targets: &BTreeMap<i32, i64>,
+    limit: Instant,
+    stop: &CancellationToken,
+) -> Result<BTreeMap<String, i64>, SessionError> {
     let client = &session.shared.plan.client;
     let (wait, most) = (Duration::from_millis(client.poll_ms.max(200)), client.poll_records_max);
-    let all: Vec<i32> = targets.keys().copied().collect();
-    session.assign(&all, StartAt::Beginning).await?;
-    let fresh = || all.iter().map(|p| (*p, Reading::default())).collect::<BTreeMap<_, _>>();
+    let is_whole = starts.values().all(Option::is_none);
+    session.assign_at(starts, is_whole).await?;
+    let begun = |(partition, start): (&i32, &Option<i64>)| {
+        (*partition, Reading { at: start.unwrap_or(0), ..Reading::default() })
+    };
+    let fresh = || starts.iter().map(begun).collect::<BTreeMap<_, _>>();
     let mut reached = fresh();
     while Instant::now() < limit && !stop.is_cancelled() {
         let polled = session.poll(wait, most).await?;
         if polled.lost.is_some() {
-            session.assign(&all, StartAt::Beginning).await?;
+            if !is_whole {
+                break;
+            }
+            session.assign_at(starts, true).await?;
             reached = fresh();
             continue;
         }

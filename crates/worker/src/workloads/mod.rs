@@ -17,6 +17,7 @@ mod stream;
 mod transactional;
 mod txn;
 mod txn_final;
+pub mod watch;
 
 pub use final_reads::{FinalPhase, beginnings};
 

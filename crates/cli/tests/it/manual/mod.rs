@@ -4,7 +4,7 @@
 
 mod links;
 mod page;
-mod reader;
+pub(crate) mod reader;
 
 use crate::support::{left_out, perjury, stderr};
 use page::{Page, Step, Typed};
@@ -100,6 +100,11 @@ fn getting_started_with_apache_kafka() {
 #[test]
 fn test_my_cluster() {
     follow("web/manual/test-my-cluster.md");
+}
+
+#[test]
+fn check_a_restart() {
+    follow("web/manual/check-a-restart.md");
 }
 
 #[test]

@@ -29,7 +29,7 @@ const FOREIGN: [&str; 5] = ["PERJURY_", "AWS_", "GITHUB_", "DISPLAY", "WAYLAND_D
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-pub(super) struct Reader {
+pub(crate) struct Reader {
     home: TempDir,
     bucket: bucket::Server,
     tracker: SocketAddr,
@@ -37,9 +37,9 @@ pub(super) struct Reader {
 }
 
 /// A running cluster that Perjury did not start.
-struct Brokers {
-    dir: TempDir,
-    addresses: String,
+pub(crate) struct Brokers {
+    pub(crate) dir: TempDir,
+    pub(crate) addresses: String,
 }
 
 impl Drop for Brokers {
@@ -52,7 +52,7 @@ impl Drop for Brokers {
 }
 
 impl Reader {
-    pub(super) fn new() -> Reader {
+    pub(crate) fn new() -> Reader {
         let home = tempfile::tempdir().unwrap();
         let bin = home.path().join("bin");
         fs::create_dir(&bin).unwrap();
@@ -110,7 +110,7 @@ impl Reader {
         (child.wait().unwrap().code(), output())
     }
 
-    fn shell(&self, line: &str) -> Command {
+    pub(crate) fn shell(&self, line: &str) -> Command {
         let mut shell = Command::new("bash");
         shell.args(["-o", "pipefail", "-c", line]).current_dir(&self.home).stdin(Stdio::null());
         for (name, _) in std::env::vars_os() {
@@ -131,7 +131,7 @@ impl Reader {
         shell
     }
 
-    fn brokers(&self) -> Brokers {
+    pub(crate) fn brokers(&self) -> Brokers {
         let held = [(); 6].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let free = held.each_ref().map(|listener| listener.local_addr().unwrap().to_string());
         drop(held);

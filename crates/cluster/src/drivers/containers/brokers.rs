@@ -4,7 +4,7 @@
 //! advertises answers and belongs to one of the containers, by a published port or by the container's own address.
 
 use super::logs;
-use crate::engine::{Engine, said};
+use crate::engine::{Engine, PROJECT, said};
 use crate::node::NodeId;
 use crate::probe::{Broker, MetadataProbe, ProbeError, explain};
 use bollard::models::ContainerInspectResponse;
@@ -23,6 +23,8 @@ pub(super) struct Container {
     pub(super) image: String,
     pub(super) runs: bool,
     pub(super) removes_itself: bool,
+    /// A folder or a volume that it can write to, and that is not its project's own.
+    pub(super) users_data: Option<String>,
     exit_code: i64,
     /// Its published ports, each with the address at which this machine reaches it.
     published: BTreeMap<u16, String>,
@@ -33,6 +35,7 @@ pub(super) struct Container {
 
 impl From<ContainerInspectResponse> for Container {
     fn from(all: ContainerInspectResponse) -> Self {
+        let users_data = users_data(&all);
         let (state, network) =
             (all.state.unwrap_or_default(), all.network_settings.unwrap_or_default());
         let ports = network.ports.unwrap_or_default();
@@ -58,12 +61,30 @@ impl From<ContainerInspectResponse> for Container {
             ),
             runs: state.running == Some(true),
             removes_itself: all.host_config.and_then(|config| config.auto_remove) == Some(true),
+            users_data,
             exit_code: state.exit_code.unwrap_or(0),
             published: published.collect(),
             hosts: hosts.filter(|host| !host.is_empty()).collect(),
             exposed: ports.keys().filter_map(number).collect(),
         }
     }
+}
+
+fn users_data(all: &ContainerInspectResponse) -> Option<String> {
+    let project = all.config.as_ref().and_then(|config| config.labels.as_ref()?.get(PROJECT));
+    let is_anonymous =
+        |name: &str| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let mut writable = all.mounts.iter().flatten().filter(|mount| mount.rw != Some(false));
+    writable.find_map(|mount| match mount.name.as_deref().filter(|name| !name.is_empty()) {
+        Some(name) if is_anonymous(name) || project.is_some_and(|own| name.starts_with(own)) => {
+            None
+        }
+        Some(name) => Some(format!("the volume {name}")),
+        None => mount
+            .source
+            .clone()
+            .filter(|path| !path.is_empty() && !std::path::Path::new(path).is_file()),
+    })
 }
 
 /// An image's name goes into the history, where no redaction would take its registry for a host.
@@ -133,7 +154,7 @@ fn matched(brokers: &[Broker], all: &[Container]) -> Result<Found, String> {
             }
             _ => {
                 return Err(format!(
-                    "broker {id} advertises {address}, which is neither a port that one of the containers publishes for it nor a container's address"
+                    "broker {id} advertises {address}, which is neither a port that one of the containers publishes for it nor a container's address: add a listener that advertises localhost and a published port"
                 ));
             }
         };
@@ -158,7 +179,7 @@ impl Search<'_> {
         let deadline = Instant::now() + limit;
         let mut newest = (0, Instant::now());
         loop {
-            let all = self.running().await?;
+            let all = self.running(None).await?;
             match self.look(&all).await? {
                 Ok(found) => {
                     newest = if found.len() == newest.0 {
@@ -168,10 +189,11 @@ impl Search<'_> {
                     };
                     let is_patient = self.is_starting && newest.1.elapsed() < STRAGGLERS;
                     if !(is_patient && may_grow(&found, &all)) {
-                        return Ok(found);
+                        return self.running(Some(&found)).await.map(|_| found);
                     }
                 }
                 Err(why) if Instant::now() >= deadline => {
+                    self.running(Some(&Found::new())).await?;
                     let names: Vec<&str> = all.iter().map(|it| it.name.as_str()).collect();
                     return Err(format!(
                         "no usable Kafka listener was found in the containers {}: {why}",
@@ -184,10 +206,20 @@ impl Search<'_> {
         }
     }
 
-    /// The containers that run. One that has just been started and has failed is an error.
-    async fn running(&self) -> Result<Vec<Container>, String> {
+    /// The containers that run. One that has failed to start is an error, unless it is another service beside brokers that answer.
+    async fn running(&self, brokers: Option<&Found>) -> Result<Vec<Container>, String> {
         let mut all = selected(self.engine, self.words).await?;
-        if let Some(it) = all.iter().find(|it| self.is_starting && !it.runs && it.exit_code != 0) {
+        let may_be_broker = |it: &Container| match brokers {
+            Some(found) => {
+                found.is_empty() || found.values().any(|(_, broker)| broker.image == it.image)
+            }
+            // Until the search has ended, only the lack of any other image tells.
+            None => all.iter().all(|other| !other.runs || other.image == it.image),
+        };
+        if let Some(it) = all
+            .iter()
+            .find(|it| self.is_starting && !it.runs && it.exit_code != 0 && may_be_broker(it))
+        {
             let tail = logs::tail(self.engine, &it.id).await;
             return Err(format!(
                 "the container {} ended with exit code {}:{tail}",
@@ -248,6 +280,22 @@ fn may_grow(found: &Found, all: &[Container]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_folders_and_volumes_that_outlive_a_project_are_the_users() {
+        use serde_json::json;
+        for (mount, found) in [
+            (json!({"Source": "/srv/data", "RW": true}), Some("/srv/data")),
+            (json!({"Name": "shop_data", "RW": true}), Some("the volume shop_data")),
+            (json!({"Source": "/srv/data", "RW": false}), None),
+            (json!({"Source": std::env::current_exe().unwrap(), "RW": true}), None),
+            (json!({"Name": "perjury-1_data", "Source": "/v", "RW": true}), None),
+            (json!({"Name": "ab".repeat(32), "Source": "/v", "RW": true}), None),
+        ] {
+            let all = json!({"Mounts": [mount], "Config": {"Labels": {PROJECT: "perjury-1"}}});
+            assert_eq!(users_data(&serde_json::from_value(all).unwrap()).as_deref(), found);
+        }
+    }
     use serde_json::json;
 
     fn container(name: &str, image: &str, host: &str, published: Option<u16>) -> Container {

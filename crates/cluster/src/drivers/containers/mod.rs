@@ -108,6 +108,16 @@ impl Containers {
         Ok((all, nodes))
     }
 
+    /// A folder or a volume of the user's that a broker can write to.
+    pub(super) fn users_data(&self) -> Option<&str> {
+        self.of_nodes.values().find_map(|it| it.users_data.as_deref())
+    }
+
+    /// Whether the brokers and all their data end with the run.
+    pub(super) fn are_disposable(&self) -> bool {
+        self.is_started_here && self.users_data().is_none()
+    }
+
     fn action(&self, change: ContainerChange) -> UndoAction {
         UndoAction::Containers { engine: self.engine.host.clone(), change }
     }

@@ -1,0 +1,136 @@
+//! `perjury watch`: accounts for every record while others operate a cluster.
+
+use crate::exit::usage;
+use crate::fail_on::FailOn;
+use crate::output::{self, Output};
+use crate::progress::Meter;
+use crate::summary::Next;
+use crate::{signals, stores};
+use anyhow::Result;
+use axum::http::header::CONTENT_TYPE;
+use perjury_checker::Verdict;
+use perjury_run::watch::{Metrics, UNUSED, Wanted, Watch, Watched};
+use perjury_run::{Author, Clusters, Console, Finished, RunError, Settings, Span};
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+/// Arguments of `perjury watch`.
+#[derive(clap::Args)]
+#[command(mut_args = for_watch)]
+pub(crate) struct Args {
+    /// Your command. It starts once every partition has accepted a write, and the watch ends with it.
+    #[arg(last = true)]
+    command: Vec<OsString>,
+    /// An existing topic that is set aside for Perjury, which then creates and deletes none.
+    #[arg(long, conflicts_with_all = ["partitions", "like_topic", "replication_factor", "min_insync_replicas", "unclean_leader_election"])]
+    topic: Option<String>,
+    /// Serve live metrics for Prometheus at HOST:PORT, or at a PORT of loopback.
+    #[arg(long, value_name = "ADDRESS")]
+    metrics: Option<String>,
+    /// How long each run of a watch without an end lasts.
+    #[arg(long, value_name = "DURATION", default_value = "10m", conflicts_with_all = ["time_limit", "command"])]
+    run_length: Span,
+    /// Directory that holds the runs.
+    #[arg(long, default_value = "store", env = "PERJURY_STORE")]
+    store: PathBuf,
+    /// Name of the runs, and of a canary's topic after its prefix [default: watch].
+    #[arg(long)]
+    name: Option<String>,
+    /// Format of the report.
+    #[arg(short, long, default_value = "text")]
+    output: Output,
+    #[command(flatten)]
+    settings: Settings,
+    #[command(flatten)]
+    fail_on: FailOn,
+}
+
+fn for_watch(arg: clap::Arg) -> clap::Arg {
+    let help = match arg.get_id().as_str() {
+        "time_limit" => {
+            "How long to watch [default: until the command ends; without one, for ever]"
+        }
+        "rate" => "Records per second, over all partitions [default: 10]",
+        "send_timeout" => {
+            "How long a send may take; after that its outcome is unknown [default: 2m]"
+        }
+        "recovery_time_limit" => "How long to wait at the end for brokers that are away",
+        id if UNUSED.contains(&id) => return arg.hide(true),
+        _ => return arg,
+    };
+    arg.help(help).long_help(None)
+}
+
+pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    let clusters = Clusters::of_this_machine().map_err(|error| usage(error.to_string()))?;
+    let wanted = Wanted {
+        settings: args.settings.clone(),
+        name: args.name.clone(),
+        topic: args.topic.clone(),
+        command: args.command.clone(),
+        run_length: args.run_length.0,
+    };
+    let plan = &wanted.plan(clusters.for_author(Author::User)).map_err(usage)?;
+    // Otherwise the command would operate one cluster while another is called valid.
+    if plan.cluster.driver == "testbed" && args.settings.cluster.is_none() {
+        return Err(usage(
+            "name the cluster to watch, with -b host:port,… or --command-config FILE",
+        ));
+    }
+    let (store, this, metrics) =
+        (&stores::made(&args.store)?, &std::env::current_exe()?, Arc::new(Metrics::of(plan)));
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let Watched { finished, has_command_failed } = runtime.block_on(async {
+        let (stop, console) = (&signals::stop_of_run()?, &Meter::new(quiet));
+        super::leftovers::undo(&args.store, console);
+        if let Some(address) = &args.metrics {
+            serve(address, metrics.clone(), console).await?;
+        }
+        let watch = Watch { plan, command: &args.command, store, this, metrics, stop, console };
+        watch.run().await.map_err(|error| match error {
+            RunError::Plan(why) | RunError::Preflight(why) => usage(why),
+            error => error.into(),
+        })
+    })?;
+    let Finished { dir, report, unsaved, timings } = finished;
+    output::print(
+        args.output,
+        &report,
+        (&dir.history_path(), None),
+        &Next::of_run(dir.path(), false),
+        timings,
+    )?;
+    if let Some(why) = unsaved {
+        output::to_stderr(&format!("perjury: the report above was not saved: {why}"));
+    }
+    let failure = report.notes.first().filter(|_| has_command_failed);
+    failure.inspect(|why| output::to_stderr(&format!("failed  {why}")));
+    Ok(args
+        .fail_on
+        .code(failure.map_or(report.verdict, |_| report.verdict.and(Verdict::Unknown)), &report))
+}
+
+async fn serve(address: &str, metrics: Arc<Metrics>, console: &dyn Console) -> Result<()> {
+    let whole = address
+        .parse::<u16>()
+        .map_or_else(|_| address.to_owned(), |port| format!("127.0.0.1:{port}"));
+    let listener = tokio::net::TcpListener::bind(whole).await;
+    let listener = listener.map_err(|error| {
+        usage(format!("--metrics {address}: {error}; give a free PORT or HOST:PORT"))
+    })?;
+    console.print(&format!("metrics http://{}/metrics", listener.local_addr()?));
+    let answer = move || {
+        std::future::ready((
+            [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
+            metrics.text(),
+        ))
+    };
+    tokio::spawn(
+        axum::serve(listener, axum::Router::new().route("/metrics", axum::routing::get(answer)))
+            .into_future(),
+    );
+    Ok(())
+}

@@ -1,0 +1,172 @@
+//! A watch without an end: one run after the other, of which those in which nothing happened are deleted.
+
+use super::{Watch, Watcher};
+use crate::{CheckConfig, Console, Finished, RunError, salvage};
+use chrono::DateTime;
+use perjury_checker::{Report, Verdict};
+use perjury_store::{RunDir, RunId};
+use perjury_worker::workloads::watch::Earlier;
+use std::time::Duration;
+
+/// How many records of each partition the next run reads again, after a run that has accounted for all of its own and after any other.
+const CARRIED: (usize, usize) = (100, 10_000);
+/// How many runs are kept in which nothing happened, and how many with incidents that did no damage.
+const KEPT: [usize; 2] = [3, 50];
+/// The pause after a run that could not start or record.
+const RETRY: Duration = Duration::from_secs(10);
+
+/// The records that a run takes over from the one before.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Carried {
+    records: Earlier,
+    topic_id: Option<String>,
+}
+
+impl Carried {
+    /// Those that belong in the topic with this id: one that was created anew has lost nothing.
+    pub(super) fn in_topic(&self, id: Option<&str>) -> Option<&Earlier> {
+        (id.is_some() && self.topic_id.as_deref() == id).then_some(&self.records)
+    }
+
+    /// Those of a run; `None` if it says nothing about the topic. Damage that it has reported is not reported again.
+    fn of(dir: &RunDir, report: Option<&Report>) -> Option<Carried> {
+        if report.is_some_and(is_damaged) {
+            return Some(Carried::default());
+        }
+        let history = perjury_intake::read_run(&dir.history_path(), "the last run").ok()?;
+        let began = DateTime::parse_from_rfc3339(history.header.started.as_deref()?).ok()?;
+        let most = if report.is_some_and(|report| report.verdict == Verdict::Valid) {
+            CARRIED.0
+        } else {
+            CARRIED.1
+        };
+        let records = Earlier::of(&history, began.timestamp_millis(), most);
+        let topic_id = history.header.plan["watch"]["topic_id"].as_str().map(str::to_owned);
+        (!records.is_empty()).then_some(Carried { records, topic_id })
+    }
+}
+
+pub(super) fn is_damaged(report: &Report) -> bool {
+    report.verdict == Verdict::Invalid
+        || report.ledger.as_ref().is_some_and(|all| all.fates.lost + all.fates.duplicated > 0)
+}
+
+/// Orders runs by how much they matter.
+fn weight(report: &Report) -> (bool, bool, bool) {
+    (
+        report.verdict == Verdict::Invalid,
+        is_damaged(report),
+        report.verdict == Verdict::Unknown || !report.availability.faults.is_empty(),
+    )
+}
+
+/// Leaves out the progress of each run.
+struct Lines<'a>(&'a dyn Console);
+
+impl Console for Lines<'_> {
+    fn print(&self, text: &str) {
+        self.0.print(text);
+    }
+}
+
+/// Watches until it is stopped. Returns the last of the runs that matter most.
+pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
+    let (mut carried, mut worst) = (resume(watch)?, None::<Finished>);
+    loop {
+        let mut has_failed = true;
+        match watch.once(&Watcher::new(watch, carried.clone()), &Lines(watch.console)).await {
+            Ok(finished) => {
+                let Finished { dir, report, unsaved, .. } = &finished;
+                watch.console.print(&format!("ended   {}", report.headline));
+                has_failed = unsaved.is_some() || report.coverage.final_read == "absent";
+                carried = Carried::of(dir, Some(report)).unwrap_or(carried);
+                worst =
+                    worst.filter(|worst| weight(&worst.report) > weight(report)).or(Some(finished));
+            }
+            // A mistake in the command line should not be tried for ever.
+            Err(error) if worst.is_none() => {
+                prune(watch);
+                return Err(error);
+            }
+            Err(error) => tracing::warn!("cannot watch the cluster: {error}"),
+        }
+        prune(watch);
+        if has_failed {
+            watch.stop.early.run_until_cancelled(tokio::time::sleep(RETRY)).await;
+        }
+        if let Some(worst) = worst.take_if(|_| watch.stop.early.is_cancelled()) {
+            return Ok(worst);
+        }
+    }
+}
+
+/// Its runs in the store, the newest first.
+fn runs(watch: &Watch<'_>) -> Vec<RunDir> {
+    let entries = std::fs::read_dir(watch.store.root().join(&watch.plan.name))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let own = |entry: std::fs::DirEntry| {
+        let dir = watch
+            .store
+            .run_dir(&RunId::new(&watch.plan.name, entry.file_name().to_str()?).ok()?)
+            .ok()?;
+        let is_own = match dir.plan::<serde_json::Value>().ok()? {
+            Some(plan) => {
+                plan["watch"]["is_endless"] == true
+                    && plan["topic"]["topic"] == watch.plan.worker.topic.topic
+            }
+            // A full disk leaves such directories.
+            None => !dir.history_path().exists(),
+        };
+        (is_own && entry.file_type().ok()?.is_dir()).then_some(dir)
+    };
+    let mut all = Vec::from_iter(entries.filter_map(own));
+    all.sort_by(|one, other| other.id().time().cmp(one.id().time()));
+    all
+}
+
+/// Takes over from an earlier process, and checks the run in which that was killed.
+fn resume(watch: &Watch<'_>) -> Result<Carried, RunError> {
+    for dir in runs(watch) {
+        if dir.status().ok().flatten().is_some_and(|status| status.is_running()) {
+            return Err(RunError::Preflight(format!(
+                "{} is still watching: give this watch another --name",
+                dir.id()
+            )));
+        }
+        let is_checked = dir.report_path().exists();
+        if let Err(error) = salvage(&dir, &CheckConfig::default(), "the watch was killed") {
+            tracing::warn!(%error, "cannot check {}", dir.id());
+        }
+        // Damage that only this check has found has reached no metric yet, so the next run has to find it again.
+        let report = dir.report::<Report>().ok().flatten().filter(|_| is_checked);
+        if let Some(carried) = Carried::of(&dir, report.as_ref()) {
+            return Ok(carried);
+        }
+    }
+    Ok(Carried::default())
+}
+
+fn prune(watch: &Watch<'_>) {
+    let mut seen = [0; KEPT.len()];
+    for dir in runs(watch).into_iter().filter(|dir| !dir.is_pinned()) {
+        // On a full disk a run can save neither its report nor its end.
+        let is_empty = dir.history_path().metadata().map_or(true, |file| file.len() == 0);
+        if !is_empty && !dir.report_path().exists() {
+            let _ = salvage(&dir, &CheckConfig::default(), "its report could not be saved");
+        }
+        let goes = dir.report::<Report>().ok().flatten().map_or(is_empty, |report| {
+            let (_, is_damaged, is_eventful) = weight(&report);
+            let kind = usize::from(is_eventful);
+            seen[kind] += usize::from(!is_damaged);
+            !is_damaged && seen[kind] > KEPT[kind]
+        });
+        if goes
+            && watch.store.remove_run(dir.id()).is_err()
+            && let Err(error) = std::fs::remove_dir_all(dir.path())
+        {
+            tracing::warn!(%error, "cannot delete {}", dir.id());
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Watches a cluster while others operate it. A watch with an end is one run; one without is a series of runs on one topic.
+
+mod canary;
+mod command;
+mod incidents;
+mod metrics;
+mod topic;
+mod work;
+
+pub use metrics::Metrics;
+pub(crate) use topic::adopt_topic;
+pub(crate) use work::Watcher;
+
+use crate::execute::{Means, execute};
+use crate::{
+    CheckConfig, Clients, Console, Finished, ResolveContext, RunError, RunPlan, Settings, Span,
+    Stop,
+};
+use perjury_history::Acks;
+use perjury_store::Store;
+use perjury_worker::plan::Shape;
+use perjury_worker::workloads::watch::THREADS;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The settings of a run that mean nothing to a watch.
+pub const UNUSED: &[&str] = &[
+    "app",
+    "burst",
+    "concurrency",
+    "disarm",
+    "fail_fast",
+    "fault_duration",
+    "fault_set",
+    "i_own_this_cluster",
+    "key_dist",
+    "nemesis",
+    "nemesis_interval",
+    "network",
+    "own_clock",
+    "own_disk",
+    "poll_ratio",
+    "schedule",
+    "shape",
+    "target",
+    "transactions",
+    "upgrade_to",
+    "workload",
+];
+
+/// What the plan of a watch has beyond that of a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatchPlan {
+    /// The topic, if it outlives the run.
+    pub(crate) topic: Option<String>,
+    /// Whether the user named it, so that it is neither created nor changed.
+    is_users: bool,
+    /// Its id; empty if the cluster has no ids.
+    topic_id: Option<String>,
+    /// Whether the plan's time limit applies.
+    is_timed: bool,
+    /// Whether another run follows this one.
+    is_endless: bool,
+}
+
+/// What a user asks to watch.
+#[derive(Debug, Clone, Default)]
+pub struct Wanted {
+    /// The cluster, the clients, and the time limit if there is one.
+    pub settings: Settings,
+    /// The name of the runs.
+    pub name: Option<String>,
+    /// A topic that is set aside for it.
+    pub topic: Option<String>,
+    /// The program with whose end it ends, and its arguments. They are not stored.
+    pub command: Vec<OsString>,
+    /// How long each run lasts if it has no end.
+    pub run_length: Duration,
+}
+
+impl Wanted {
+    /// The plan of its run, or of each of them.
+    ///
+    /// # Errors
+    /// A message with the setting that cannot be used.
+    pub fn plan(&self, asked: ResolveContext<'_>) -> Result<RunPlan, String> {
+        if let Some(name) =
+            self.settings.names().iter().find(|name| UNUSED.contains(&name.as_str()))
+        {
+            return Err(format!(
+                "--{} is for `perjury run`: a watch has its own clients, and injects nothing",
+                name.replace('_', "-")
+            ));
+        }
+        let fixed = Settings {
+            rate: self.settings.rate.or(Some(10.0)),
+            time_limit: self.settings.time_limit.or(Some(Span(self.run_length))),
+            concurrency: Some(Clients::Number(THREADS)),
+            shape: Some(Shape::OneByOne),
+            workload: Some(crate::Workload::Queue),
+            nemesis: Some(vec!["none".into()]),
+            ..self.settings.clone()
+        };
+        // Java's default, since a timeout makes librdkafka's producer repeat records. A client file may set its own.
+        let patient = Settings {
+            send_timeout: fixed.send_timeout.or(Some(Span(Duration::from_secs(120)))),
+            ..fixed.clone()
+        };
+        let mut plan = patient
+            .resolve(self.name.as_deref(), 0, asked)
+            .or_else(|_| fixed.resolve(self.name.as_deref(), 0, asked))?;
+        if self.name.is_none() {
+            plan.name = plan
+                .cluster
+                .described_as
+                .as_ref()
+                .map_or("watch".into(), |name| format!("{name}-watch"));
+        }
+        let is_endless = self.command.is_empty() && self.settings.time_limit.is_none();
+        if (is_endless || self.topic.is_some())
+            && !(plan.cluster.outlives_runs() && plan.cluster.is_found())
+        {
+            return Err(
+                "name a running cluster, with -b host:port,… or --command-config FILE".into()
+            );
+        }
+        if plan.worker.client.acks == Acks::None || plan.worker.rate < 1.0 {
+            return Err(
+                "a watch needs acknowledgements: give --acks all or 1, and a --rate of at least 1"
+                    .into(),
+            );
+        }
+        let own = plan
+            .cluster
+            .topic_prefix
+            .as_ref()
+            .filter(|_| is_endless)
+            .map(|prefix| format!("{prefix}-{}", plan.name));
+        let is_timed = is_endless || self.settings.time_limit.is_some();
+        plan.watch = Some(WatchPlan {
+            topic: self.topic.clone().or(own),
+            is_users: self.topic.is_some(),
+            topic_id: None,
+            is_timed,
+            is_endless,
+        });
+        plan.name_topic("");
+        Ok(plan)
+    }
+}
+
+/// A watch that is ready to start.
+pub struct Watch<'a> {
+    /// From [`Wanted::plan`].
+    pub plan: &'a RunPlan,
+    /// [`Wanted::command`].
+    pub command: &'a [OsString],
+    /// Where its runs go.
+    pub store: &'a Store,
+    /// The running `perjury`.
+    pub this: &'a Path,
+    /// What it keeps up to date.
+    pub metrics: Arc<Metrics>,
+    /// Ends it.
+    pub stop: &'a Stop,
+    /// Hears what happens.
+    pub console: &'a dyn Console,
+}
+
+/// How a watch has ended.
+#[derive(Debug)]
+pub struct Watched {
+    /// Its run. Of several, the one that matters most.
+    pub finished: Finished,
+    /// Whether the user's command failed, or did not run to its end. The report's notes say which.
+    pub has_command_failed: bool,
+}
+
+impl Watch<'_> {
+    /// Watches until its end. It is boxed for the same reason as [`crate::run`].
+    ///
+    /// # Errors
+    /// When there is nothing to report.
+    pub fn run(&self) -> Pin<Box<dyn Future<Output = Result<Watched, RunError>> + '_>> {
+        Box::pin(async {
+            if self.plan.watch.as_ref().is_some_and(|watch| watch.is_endless) {
+                return Ok(Watched {
+                    finished: canary::run(self).await?,
+                    has_command_failed: false,
+                });
+            }
+            let watcher = Watcher::new(self, canary::Carried::default());
+            let finished = self.once(&watcher, self.console).await;
+            let failure = watcher.command.end(self.stop, self.console).await;
+            let mut finished = finished?;
+            if let Some(why) = &failure {
+                finished.report.notes.insert(0, why.clone());
+                finished.unsaved = finished.dir.write_report(&finished.report).err();
+            }
+            Ok(Watched { finished, has_command_failed: failure.is_some() })
+        })
+    }
+
+    async fn once(&self, watcher: &Watcher, console: &dyn Console) -> Result<Finished, RunError> {
+        let means = Means {
+            this: self.this,
+            check_config: &CheckConfig::default(),
+            stop: self.stop,
+            console,
+            watcher: Some(watcher),
+        };
+        let finished = execute(self.plan, self.store, None, means).await;
+        finished.inspect(|finished| self.metrics.ended(&finished.report))
+    }
+}
