@@ -257,6 +257,14 @@ impl AppPlan {
         }
     }
 
+    /// Reads its samples, as a test would.
+    ///
+    /// # Errors
+    /// Why they cannot be used.
+    pub fn check_files(&self) -> Result<(), String> {
+        crate::input::Feed::new(self).map(drop)
+    }
+
     /// The options that make this plan, as words of a command line.
     #[must_use]
     pub fn words(&self) -> Vec<String> {

@@ -378,6 +378,10 @@ impl Draft {
                     ctx.gather(&counts::LAG).fold(None, Lag::longer).map(told);
             });
         }
+        let omitted: u64 =
+            ctx.history.printed.omitted().map(|(_, [first, last])| last.abs_diff(first) + 1).sum();
+        report.counts.acknowledged += omitted;
+        report.counts.acknowledged_read += omitted;
         report.ledger = coverage.guarded("ledger", || counts::ledger(ctx));
         *allowances = coverage.guarded("ledger", || Allowances::find(ctx)).unwrap_or_default();
         let clusters =

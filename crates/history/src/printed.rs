@@ -17,6 +17,9 @@ pub const FILES: &str = "files";
 /// The header field of two [`Sides`] that are compared by id.
 pub const SIDES: &str = "sides";
 
+/// The marks around a line of a file where a text of the header quotes one, so that redaction can remove it.
+pub const QUOTATION: [char; 2] = ['“', '”'];
+
 /// What a file was taken for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -110,6 +113,9 @@ pub struct Batch {
     pub last: i64,
     /// How many records it has. Compaction leaves fewer than it has offsets.
     pub count: i64,
+    /// The first and last offsets of committed records that no file lists. The history has no sends and polls for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub omitted: Vec<[i64; 2]>,
     /// The last offset of the batch that lies right before it in its segment, if there is a gap between their offsets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<i64>,

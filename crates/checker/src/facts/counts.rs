@@ -175,9 +175,29 @@ pub(crate) fn ledger(ctx: &Context<'_>) -> Ledger {
     partitions.extend(of_windows.into_iter().map(page));
     partitions
         .sort_by_cached_key(|one| (natural(&one.key), one.key.clone(), one.fates.acknowledged));
+    let mut omitted = BTreeMap::<&str, Vec<[i64; 2]>>::new();
+    ctx.history
+        .printed
+        .omitted()
+        .for_each(|(key, range)| omitted.entry(key).or_default().push(range));
+    for page in &mut partitions {
+        add_present(page, &omitted.remove(page.key.as_str()).unwrap_or_default());
+    }
     let mut fates = Fates::default();
     partitions.iter().for_each(|one| fates += one.fates);
     Ledger { fates, partitions }
+}
+
+/// Adds records that only a dump has counted. Each range of them joins two of the page's.
+fn add_present(page: &mut PartitionLedger, ranges: &[[i64; 2]]) {
+    let records: u64 = ranges.iter().map(|[first, last]| last.abs_diff(*first) + 1).sum();
+    page.fates += Fates { acknowledged: records, present: records, ..Fates::default() };
+    let present = &mut page.offsets.present;
+    let all = (present.ranges.len() as u64 + present.more).saturating_sub(ranges.len() as u64);
+    let joined =
+        ranges.iter().map(|[first, last]| [first.saturating_sub(1), last.saturating_add(1)]);
+    *present = crate::ledger::Spans(present.ranges.iter().copied().chain(joined).collect()).into();
+    present.more = all.saturating_sub(present.ranges.len() as u64);
 }
 
 /// The change in the number of acknowledged but unread values up to each of 256 rows, spread evenly over the history.

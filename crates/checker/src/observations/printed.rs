@@ -23,6 +23,14 @@ impl Printed {
         self.remarks.iter().any(|(_, remark)| matches!(remark, Remark::AbortedRead(_)))
     }
 
+    /// The ranges of committed records that have no sends and polls, with their topic-partitions. No batch has more than 2³¹ records.
+    pub(crate) fn omitted(&self) -> impl Iterator<Item = (&str, [i64; 2])> {
+        let batches = self.dumps.iter().flatten().map(|(_, batch)| batch);
+        let all = batches
+            .flat_map(|batch| batch.omitted.iter().map(|range| (batch.key.as_str(), *range)));
+        all.filter(|(_, [first, last])| i32::try_from(last.abs_diff(*first)).is_ok())
+    }
+
     pub(super) fn read(history: &Recording<'_>) -> Printed {
         let mut printed = Printed::default();
         if !history.has_op(|op| op == Op::Remark) {

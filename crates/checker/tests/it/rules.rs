@@ -18,7 +18,7 @@ fn is_derived(name: &str) -> bool {
         // Those of applications have their histories in `perjury-effects`.
         || name.ends_with("-effect")
         // Two sides are two files, which the tests of the program give.
-        || matches!(name, "missing-record" | "repeated-record" | "reordered-record")
+        || matches!(name, "missing-record" | "repeated-record" | "reordered-record" | "aborted-record")
 }
 
 /// The rules of the catalogue.

@@ -115,6 +115,7 @@ pub(super) fn show(plan: &RunPlan) -> Result<ExitCode> {
         output::to_stderr(&format!("note    {note}"));
     }
     output::write(&serde_json::to_string_pretty(plan)?)?;
+    plan.application.iter().try_for_each(|app| app.check_files()).map_err(usage)?;
     perjury_run::check_files(&plan.cluster).map_err(|e| usage(e.to_string()))?;
     Ok(ExitCode::SUCCESS)
 }

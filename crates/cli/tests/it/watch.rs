@@ -49,7 +49,7 @@ fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
         echo "before: $(sum records_lost)" >&2; kill -TERM $pid; wait $pid
         for n in 1 2 3; do docker kill kafka-$n; done; sleep 1
         find $BROKERS/kafka-? -name 'perjury-watch-1*' -prune -exec rm -r {} +
-        for n in 1 2 3; do docker start kafka-$n; done
+        for n in 1 2 3; do docker start kafka-$n 3>&-; done
         soon 'perjury doctor -b $BOOTSTRAP --no-start' >&2
         exec >&3
         canary --run-length 3s; soon 'grep -q "^ended   INVALID" log'

@@ -3,6 +3,9 @@
 use perjury_history::{History, KeyId, Kind, MopRef, ValueId};
 use std::collections::{BTreeMap, HashMap};
 
+/// How many ids of each side the report shows.
+pub(super) const SHOWN: usize = 3;
+
 /// A record of either side.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Item {
@@ -25,11 +28,21 @@ pub(super) struct Fate {
     pub(super) is_last: bool,
 }
 
+impl Fate {
+    fn of(sent: Item, arrival: Option<Item>) -> Fate {
+        Fate { sent, arrival, repetition: None, swapped_with: None, is_last: false }
+    }
+}
+
 /// The records of both sides.
 #[derive(Debug, Default)]
 pub(super) struct Matching {
     pub(super) fates: Vec<Fate>,
+    /// The records that arrived although they were only sent in aborted transactions.
+    pub(super) aborted: Vec<Fate>,
     pub(super) received: u64,
+    /// The first arrivals.
+    pub(super) firsts: Vec<Item>,
     /// The arrivals of ids that nobody sent.
     pub(super) strangers: Vec<Item>,
 }
@@ -47,17 +60,17 @@ struct Occurrences {
 impl Matching {
     pub(super) fn of(history: &History) -> Matching {
         let mut ids: HashMap<ValueId, Occurrences> = HashMap::new();
-        let (mut sent, mut matching) = (Vec::new(), Matching::default());
+        let (mut sent, mut aborted, mut matching) = (Vec::new(), Vec::new(), Matching::default());
         for (row, mop) in
             (0..history.len()).flat_map(|row| history.mops(row).map(move |mop| (row, mop)))
         {
             let MopRef::Send { key, value: id, offset, .. } = mop else { continue };
             let own = ids.entry(id).or_default();
-            if history.kind(row) == Kind::Ok {
-                own.sent += 1;
-                sent.push(Item { row, key, offset, id });
-            } else {
-                own.tried += 1;
+            own.sent += usize::from(history.kind(row) == Kind::Ok);
+            match history.kind(row) {
+                Kind::Ok => sent.push(Item { row, key, offset, id }),
+                Kind::Fail => aborted.push(Item { row, key, offset, id }),
+                _ => own.tried += 1,
             }
         }
         for (row, group) in
@@ -67,8 +80,14 @@ impl Matching {
                 let list =
                     ids.get_mut(&id).map_or(&mut matching.strangers, |own| &mut own.arrivals);
                 list.push(Item { row, key: group.key, offset, id });
+                matching.firsts.extend(list.last().filter(|_| matching.received < SHOWN as u64));
                 matching.received += 1;
             }
+        }
+        for sent in aborted {
+            let own = ids.get_mut(&sent.id).filter(|own| own.sent + own.tried == 0);
+            let arrival = own.and_then(|own| own.arrivals.pop());
+            matching.aborted.extend(arrival.map(|_| Fate::of(sent, arrival)));
         }
         // The records that went from one partition to another, in the order of their sends.
         let mut routes: BTreeMap<(KeyId, KeyId), Vec<(usize, Item)>> = BTreeMap::new();
@@ -82,13 +101,7 @@ impl Matching {
             if let Some(arrival) = arrival.filter(|_| allowed == 1) {
                 routes.entry((sent.key, arrival.key)).or_default().push((at, arrival));
             }
-            matching.fates.push(Fate {
-                sent,
-                arrival,
-                repetition,
-                swapped_with: None,
-                is_last: false,
-            });
+            matching.fates.push(Fate { repetition, ..Fate::of(sent, arrival) });
         }
         for (at, other) in routes.values().flat_map(|route| out_of_order(route)) {
             matching.fates[at].swapped_with = Some(other);

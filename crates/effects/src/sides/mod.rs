@@ -2,12 +2,12 @@
 
 mod matching;
 
-use matching::{Fate, Item, Matching};
+use matching::{Fate, Item, Matching, SHOWN};
 use perjury_history::formats::OPEN;
 use perjury_history::printed::Sides;
-use perjury_history::{Claim, Claims, History};
+use perjury_history::{Claim, Claims, History, Kind};
 use perjury_report::catalogue::files::{
-    MISSING_RECORD, REORDERED_RECORD, REPEATED_RECORD, SIDES_MODEL,
+    ABORTED_RECORD, MISSING_RECORD, REORDERED_RECORD, REPEATED_RECORD, SIDES_MODEL,
 };
 use perjury_report::catalogue::{Entry, Rules};
 use perjury_report::ledger::{
@@ -42,9 +42,10 @@ pub fn check_sides(
     report.contract.name = name(promised);
     report.reason_details = questions(history);
     report.notes.extend(rules.note());
-    let kinds: [(&Entry, bool, Tell); 3] = [
+    let kinds: [(&Entry, bool, Tell); 4] = [
         (&MISSING_RECORD, promised.at_least_once, missing),
         (&REPEATED_RECORD, promised.at_most_once, repeated),
+        (&ABORTED_RECORD, promised.at_least_once && promised.at_most_once, aborted),
         (&REORDERED_RECORD, promised.order, reordered),
     ];
     for (entry, is_promised, tell) in
@@ -109,6 +110,13 @@ fn repeated(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>
     ))
 }
 
+fn aborted(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
+    let arrival = fate
+        .arrival
+        .filter(|_| sides.is_comparable && sides.history.kind(fate.sent.row) == Kind::Fail)?;
+    Some((format!("was aborted, and arrived {}", sides.place(arrival)), None))
+}
+
 fn reordered(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
     let (own, other) = fate.arrival.zip(fate.swapped_with)?;
     let (arrived, sent) =
@@ -156,7 +164,7 @@ impl<'h> Comparison<'h> {
         max: usize,
     ) -> Anomaly {
         let (mut examples, mut places) = (Vec::new(), BTreeMap::<_, (u64, Spans)>::new());
-        for fate @ Fate { sent, .. } in &self.matching.fates {
+        for fate @ Fate { sent, .. } in self.matching.fates.iter().chain(&self.matching.aborted) {
             let Some((what, other)) = tell(self, fate) else { continue };
             let (count, offsets) = places.entry(sent.key).or_default();
             *count += 1;
@@ -286,6 +294,15 @@ impl<'h> Comparison<'h> {
             let note = "Only the last records are missing. If the receiving side had not caught up, say so with --assume no-ended.";
             report.notes.push(note.into());
         }
+        let sent = Vec::from_iter(all.iter().take(SHOWN).map(|fate| self.id(fate.sent)));
+        let received = Vec::from_iter(self.matching.firsts.iter().map(|item| self.id(*item)));
+        if !sent.is_empty() && !received.is_empty() {
+            report.notes.push(format!(
+                "The first ids sent: {}. The first received: {}.",
+                sent.join(", "),
+                received.join(", ")
+            ));
+        }
     }
 
     fn conclude(&self, ledger: Ledger, rules: &Rules, report: &mut Report) {
@@ -299,6 +316,10 @@ impl<'h> Comparison<'h> {
         let damage = [
             (fates.lost, "missing"),
             (fates.duplicated, "repeated"),
+            (
+                report.anomalies.get(ABORTED_RECORD.name).map_or(0, |all| all.count),
+                "received from aborted transactions",
+            ),
             (fates.reordered, "reordered"),
             (fates.undetermined, "undetermined"),
         ];

@@ -5,6 +5,7 @@ use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use perjury_checker::Options;
 use perjury_history::claims::CLAIMS;
 use perjury_history::formats::SOURCE;
+use perjury_history::printed::QUOTATION;
 use perjury_history::{Event, FileFormat, Header, Mop, OpError, Payload, Process};
 use perjury_secrets::Secrets;
 use regex::Regex;
@@ -19,6 +20,23 @@ pub(crate) const WORD_CHARS_MIN: usize = 3;
 static PATH: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r#"(^|[\s"'=(\[,:])(?:/[A-Za-z0-9._@+~-]+)+/([A-Za-z0-9._@+~-]+)"#).ok()
 });
+
+/// Removes the lines of files that these texts quote. They were not understood, so no dictionary has their words.
+fn unquote(value: &mut Value) {
+    let [open, close] = QUOTATION;
+    match value {
+        Value::String(text) => {
+            if let Some((from, to)) =
+                text.find(open).zip(text.rfind(close)).filter(|(from, to)| from < to)
+            {
+                text.replace_range(from + open.len_utf8()..to, "…");
+            }
+        }
+        Value::Array(all) => all.iter_mut().for_each(unquote),
+        Value::Object(all) => all.values_mut().for_each(unquote),
+        _ => {}
+    }
+}
 
 /// Cleans whatever goes into a bundle.
 #[derive(Debug)]
@@ -141,6 +159,9 @@ impl Cleaner {
         let mut config = header.config.clone();
         config.sources.values_mut().for_each(|source| *source = self.text(source));
         let mut other = fields(&header.other);
+        if !self.dictionary.redaction.is_none() {
+            other.values_mut().for_each(unquote);
+        }
         if let Some(claims) = header.other.get(CLAIMS) {
             other.insert(CLAIMS.into(), claims.clone());
         }

@@ -82,7 +82,12 @@ const TOKENS: &[&str] = &[
 ];
 
 fn mutate(rng: &mut ChaCha8Rng) -> Vec<u8> {
-    let mut text = SEEDS.choose(rng).expect("seeds").as_bytes().to_vec();
+    let text = SEEDS.choose(rng).expect("seeds");
+    damaged(rng, text)
+}
+
+pub(crate) fn damaged(rng: &mut ChaCha8Rng, text: &str) -> Vec<u8> {
+    let mut text = text.as_bytes().to_vec();
     if rng.random_bool(0.05) {
         let depth = rng.random_range(1..5000);
         let bracket =

@@ -10,4 +10,6 @@ mod kafka_tools;
 mod malformed;
 mod notes;
 mod parquet;
+mod printers;
 mod schema;
+mod sides;

@@ -191,6 +191,22 @@ pub const REPEATED_RECORD: Entry = Entry {
     source: DELIVERY,
 };
 
+/// An id that was received although its transaction was aborted.
+pub const ABORTED_RECORD: Entry = Entry {
+    name: "aborted-record",
+    counted: ("aborted record received", "aborted records received"),
+    title: "a record of an aborted transaction arrived",
+    origin: Origin::Perjury,
+    clause: Clause::Transfer,
+    meaning: "The receiving side has an id that a dump of the sending side shows only in aborted transactions.",
+    impact: "Whoever uses the receiving side acts on a write that was taken back.",
+    how: "Perjury takes the outcome of each transaction from its marker. If the id was committed too, a further arrival is a repetition.",
+    causes: &["a mirror or a sink that reads with read_uncommitted"],
+    advice: "Set isolation.level=read_committed for the consumer of the mirror or the sink.",
+    legal_if: "any promise but exactly-once",
+    source: DELIVERY,
+};
+
 /// An id that was received out of order.
 pub const REORDERED_RECORD: Entry = Entry {
     name: "reordered-record",

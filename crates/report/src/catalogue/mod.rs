@@ -139,6 +139,7 @@ pub fn all() -> impl Iterator<Item = &'static Entry> {
         .chain(last)
         .chain(applications::EFFECTS)
         .chain(files::OF_SIDES)
+        .chain([&files::ABORTED_RECORD])
 }
 
 /// The anomaly of this name.

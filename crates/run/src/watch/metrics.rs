@@ -168,6 +168,9 @@ impl Metrics {
             self.up
                 .get_or_create(&broker(node.0))
                 .set(i64::from(listed.contains(node) && !is_away(node.0)));
+            for latencies in [&self.produce, &self.end_to_end] {
+                drop(latencies.get_or_create(&broker(node.0)));
+            }
             for counter in self.damaged.iter().chain([&self.acknowledged, &self.failed]) {
                 counter.get_or_create(&broker(node.0)).inc_by(0);
             }

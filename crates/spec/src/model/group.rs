@@ -98,7 +98,7 @@ pub static PENDING_OFFSETS: Move = Move {
 /// Where [`Topic::offsets_expire`](crate::trace::Topic::offsets_expire).
 pub static OFFSETS_EXPIRE: Move = Move {
     name: "offsets-expire",
-    what: "The offsets of a group without members expire, after seven days by default, and go when the group is deleted",
+    what: "A group's offsets expire once it has no members or no longer subscribes to the topic, after seven days by default, and go when the group is deleted",
     ground: Ground::Source("Kafka broker configuration, offsets.retention.minutes"),
 };
 

@@ -1,5 +1,6 @@
 //! The files that people have: what tools and applications print, dumps, tables, and lists of ids.
 
+mod doubts;
 mod formats;
 mod real;
 mod roles;

@@ -50,6 +50,16 @@ fn a_list_is_the_same_however_it_was_saved_or_the_message_says_why_not() {
     for sent in [
         "\u{feff}1\r\n2\r\n",
         "ID\n1\n2",
+        "1\r2\r",
+        "Export\nid\n1\n2\n",
+        " no \n----\n  1\n  2\n(2 rows)\n",
+        "[1,\n2]",
+        "1|x\n2|x\n",
+        "1\n2\nProcessed a total of 2 messages\n",
+        "id,at: UTC\n1,x\nat: UTC,id\ny,2\n",
+        "id\tsize\n1\t\"big\n2\t15\"\n",
+        "+----+\n| id |\n+----+\n| 1  |\n| 2  |\n+----+\n2 rows in set (0.01 sec)\n",
+        "Partition:0 | Offset:0 | 1\nPartition:0 | Offset:1 | 2\n",
         "Sent today\n\nId;Note\n1;x\n2;y\n",
         "1.0\n2.0\n",
         "\"1\"\n\"2\"\n",
@@ -63,7 +73,6 @@ fn a_list_is_the_same_however_it_was_saved_or_the_message_says_why_not() {
     assert_eq!(titled.result(&format!("{BOTH} --id number")), "valid");
     assert_eq!(titled.result(&format!("{BOTH} --sent-id line")), "missing-record");
     desk("id,sum\n1,5\nTotal,5\n", "1\n").refuses(BOTH, "or a total");
-    desk("1\r2\r", "1\n").refuses(BOTH, "carriage returns");
     desk("007\n12\n", "7\n12\n").refuses(BOTH, "another spelling");
     desk("1\n", "").refuses(BOTH, "got.csv: it has no records");
     titled.refuses("--sent sent.txt", "--received");
@@ -87,9 +96,13 @@ fn an_id_may_be_a_key_a_field_a_column_or_a_group() {
 #[test]
 fn a_mirror_owes_the_committed_records_of_a_dump_in_their_order() {
     let desk = Desk::of_corpus("valid/transactions-in-a-dump");
-    for (values, result) in
-        [("ace", "valid"), ("cae", "reordered-record"), ("ae", "missing-record")]
-    {
+    for (values, result) in [
+        ("ace", "valid"),
+        ("cae", "reordered-record"),
+        ("ae", "missing-record"),
+        ("ce", "?not-read-from-the-beginning"),
+        ("abce", "aborted-record"),
+    ] {
         let record = |(at, value)| {
             format!("| offset: 4{at} keySize: -1 valueSize: 1 headerKeys: [] payload: {value}\n")
         };

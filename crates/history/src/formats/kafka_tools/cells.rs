@@ -51,6 +51,8 @@ impl<'a> Cells<'a> {
         seen.size = self.number(Field::Size)?.and_then(|size| usize::try_from(size).ok());
         let Some(value) = self.get(Field::Value) else { return Ok(seen) };
         let fidelity = match seen.size {
+            // Exports may replace separators within a value.
+            Some(size) if size == value.len() && by == Printer::Table => fidelity,
             Some(size) if size == value.len() => Fidelity::Likely,
             Some(_) => Fidelity::Rendered,
             None => fidelity,

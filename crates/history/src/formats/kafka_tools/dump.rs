@@ -41,6 +41,10 @@ pub(super) struct Listed {
     /// Whether its marker is COMMIT, if the dump shows the marker.
     pub(super) commits: Option<bool>,
     pub(super) is_corrupt: bool,
+    /// Whether its line ends before it says what kind of batch it is.
+    pub(super) is_cut: bool,
+    /// Whether it is a record whose batch has no line.
+    is_bare: bool,
     pub(super) begins_segment: bool,
     /// Whether its position shows that the lines before it were filtered out.
     pub(super) follows_cut: bool,
@@ -75,7 +79,13 @@ pub(super) fn parse(line: &str) -> Option<Line> {
     }
     if line.starts_with("baseOffset: ") {
         let (first, last) = (after(line, "baseOffset: ")?, after(line, " lastOffset: ")?);
-        return (0..=last).contains(&first).then(|| Line::Batch(batch(line, first, last)));
+        // The last field of a line that was wrapped or cut may have lost its end.
+        let is_whole = line.contains(" isvalid: ");
+        let about = line.rsplit_once(' ').filter(|_| !is_whole).map_or(line, |(about, _)| about);
+        let is_cut = !is_whole && !about.contains(" isControl: ");
+        return (0..=last)
+            .contains(&first)
+            .then(|| Line::Batch(Listed { is_cut, ..batch(about, first, last) }));
     }
     record(line.trim_start_matches("| ")).map(Line::Record)
 }
@@ -127,9 +137,12 @@ fn record(line: &str) -> Option<Listed> {
     let size = number(&[" valueSize: ", " valuesize: ", " payloadsize: "]);
     // Index dumps and client messages have offsets too.
     key_size.or(size)?;
-    let mut listed = batch(about, offset, offset);
+    let mut listed =
+        Listed { is_bare: !about.contains(" isvalid: "), ..batch(about, offset, offset) };
     if let (_, Some(marker)) = split(about, " endTxnMarker: ") {
-        (listed.batch.control, listed.commits) = (true, Some(marker.starts_with("COMMIT")));
+        let commits = marker.starts_with("COMMIT");
+        (listed.batch.control, listed.commits) =
+            (true, (commits || marker.starts_with("ABORT")).then_some(commits));
         return Some(listed);
     }
     let mut seen = Seen::at(0.into(), offset, Printer::Dump);
@@ -189,6 +202,11 @@ impl Listing {
     fn push(&mut self, mut next: Listed) {
         next.begins_segment = std::mem::take(&mut self.begins_segment);
         let before = self.batches.last().filter(|last| last.batch.last < next.batch.first - 1);
+        next.follows_cut = next.is_bare && before.is_some() && !next.begins_segment;
+        // Only producers with sequence numbers have transactions.
+        next.records
+            .iter_mut()
+            .for_each(|seen| seen.may_be_aborted = next.is_bare && next.batch.sequence.is_some());
         if let Some(last) = before.filter(|_| !next.begins_segment)
             && let Some(((at, size), (own, _))) = last.bytes.zip(next.bytes)
         {

@@ -3,20 +3,22 @@
 use super::cells::{Cells, NO_OFFSET};
 use super::ids::Id;
 use super::line::{self, Entry, Printed};
+use super::messages::{self, Unexplained};
 use super::pattern::Pattern;
-use super::seen::{Fidelity, Printer, Seen, named};
+use super::seen::{Fidelity, Place, Printer, Seen, named};
 use super::source::Source;
 use super::spliced::Spliced;
 use super::spread::Spread;
 use super::stream::Streams;
 use super::table::Table;
-use super::{Logs, Row, dump, prefix};
+use super::tail::{Tail, open_record};
+use super::{Logs, Row, dump, prefix, whole};
 use crate::formats::accounts::Counted;
-use crate::formats::reading::{Column, Field, Reading, Role};
+use crate::formats::reading::{Field, Reading, Role};
 use crate::formats::{BYTE_ORDER_MARK, text_log};
 use crate::jsonl::ReadOptions;
 use crate::lines::{Lines, plain};
-use crate::read_error::{Fault, ReadError, ReadErrorKind};
+use crate::read_error::{Fault, ReadError, ReadErrorKind, excerpt};
 use std::collections::BTreeSet;
 use std::io::BufRead;
 
@@ -28,13 +30,17 @@ const UNLISTED_MAX: u64 = 5_000_000;
 /// The reader of the files of one run, or of one side.
 pub(super) struct Files<'a> {
     pub(super) logs: Logs,
-    reading: &'a Reading,
-    options: &'a ReadOptions,
+    pub(super) reading: &'a Reading,
+    pub(super) options: &'a ReadOptions,
     /// What identifies a record of a side. It takes the place of the value.
     id: Option<&'a Id>,
     /// The positions of the patterns, columns and roles that applied to something.
     pub(super) applied: [BTreeSet<usize>; 3],
     unlisted: u64,
+    /// The last record with the number of its line, if its value may go on.
+    tail: Option<(u64, Tail)>,
+    /// Whether an earlier value had several lines.
+    has_tails: bool,
 }
 
 impl<'a> Files<'a> {
@@ -43,10 +49,19 @@ impl<'a> Files<'a> {
             sources: vec![Source { name: "the dumps".into(), ..Source::default() }],
             ..Logs::default()
         };
-        Files { logs, reading, options, id, applied: Default::default(), unlisted: 0 }
+        Files {
+            logs,
+            reading,
+            options,
+            id,
+            applied: Default::default(),
+            unlisted: 0,
+            tail: None,
+            has_tails: false,
+        }
     }
 
-    fn source(&mut self, name: &str, paths: &[&str]) -> usize {
+    pub(super) fn source(&mut self, name: &str, paths: &[&str]) -> usize {
         let roles = self.reading.roles.iter().enumerate();
         let own = roles.filter(|(_, one)| one.file.is_none() || paths.iter().any(|p| one.names(p)));
         self.applied[2].extend(own.map(|(at, _)| at));
@@ -73,10 +88,16 @@ impl<'a> Files<'a> {
             return Ok(true);
         }
         let mut streams = Streams::new(own);
-        if let Some(table) = self.header(counted.fill_buf().map_err(io)?) {
-            self.table(&table, path, &mut counted, &mut streams)?;
+        if self.id.is_none()
+            && let Some(table) = Table::find(
+                counted.fill_buf().map_err(io)?,
+                &self.reading.columns,
+                &[Field::Offset],
+            )
+        {
+            self.table(table, path, &mut counted, &mut streams)?;
             self.logs.sources[own].lines = counted.count();
-            return Ok(self.logs.rows.len() > begin || self.id.is_some());
+            return Ok(self.logs.rows.len() > begin);
         }
         let first = counted.fill_buf().map_err(io)?.trim_ascii_end();
         if !first.contains(&b'\n') && first.contains(&b'\r') {
@@ -120,36 +141,48 @@ impl<'a> Files<'a> {
         Err(ReadErrorKind::open(what, "Correct the option, or leave it out").of_file(files))
     }
 
-    fn header(&self, first: &[u8]) -> Option<Table> {
-        let Some(id) = self.id else {
-            return Table::find(first, &self.reading.columns, &[Field::Offset]);
-        };
-        let own = Column { field: Field::Id, name: id.column()?.into() };
-        let columns = [&self.reading.columns[..], &[own]].concat();
-        Table::find(first, &columns, &[Field::Id, Field::Value, Field::Offset])
+    /// Notes which of the user's columns a table has.
+    pub(super) fn apply_columns(&mut self, table: &Table) {
+        let columns = self.reading.columns.iter().enumerate();
+        let found = columns.filter(|(_, one)| one.name.is_empty() || table.has_column(&one.name));
+        self.applied[1].extend(found.map(|(at, _)| at));
     }
 
     fn table(
         &mut self,
-        table: &Table,
+        table: Table,
         path: &str,
         source: &mut dyn BufRead,
         streams: &mut Streams,
     ) -> Result<(), ReadError> {
-        let columns = self.reading.columns.iter().enumerate();
-        let found = columns.filter(|(_, one)| one.name.is_empty() || table.has_column(&one.name));
-        self.applied[1].extend(found.map(|(at, _)| at));
-        let mut records: Vec<Seen> = Vec::new();
-        let used = table.read(path, source, &mut |cells| {
-            let record = self.record(cells, Printer::Table, Fidelity::Unsure)?;
+        self.apply_columns(&table);
+        let (bytes, mut records) =
+            (whole::read(source, path, self.options.line_bytes_max)?, Vec::<Seen>::new());
+        let tally = table.read(path, &String::from_utf8_lossy(&bytes), &mut |cells, _| {
+            let record = self.record(
+                &Cells(cells.0.map(|cell| cell.map(str::trim))),
+                Printer::Table,
+                Fidelity::Unsure,
+            )?;
             Ok(record.map(|record| records.push(record)).is_some())
         })?;
         // The order of a table's rows is whatever its query or its user chose.
         records.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
         let source = &mut self.logs.sources[streams.source];
-        source.lines_used = used;
+        source.lines_used = tally.used;
         source.printers.insert(Printer::Table);
+        let mut last: Option<Place> = None;
         for record in records {
+            // An unexplained row may belong in any gap.
+            let is_gap = last
+                .replace(record.place())
+                .is_some_and(|(key, at)| key == record.key && record.offset - 1 > at);
+            let source = &mut self.logs.sources[streams.source];
+            let line =
+                tally.unexplained.first().filter(|_| is_gap || source.unexplained.is_empty());
+            source.unexplained.extend(
+                line.map(|one| Unexplained { text: excerpt(&one.text).to_string(), ..*one }),
+            );
             self.logs.add(streams, Printed::by(String::new(), Entry::Read(record)), false);
         }
         Ok(())
@@ -166,7 +199,7 @@ impl<'a> Files<'a> {
         match (self.id, cells.0[Field::Id as usize]) {
             (None, _) if seen.offset <= NO_OFFSET => return Ok(None),
             (Some(_), Some(_)) => {
-                let named = |id: &str| Seen { value: id.trim().into(), fidelity, ..seen };
+                let named = |id: &str| Seen { value: id.into(), fidelity, ..seen };
                 return Ok(cells.get(Field::Id).map(named));
             }
             _ => self.name(&mut seen)?,
@@ -203,8 +236,13 @@ impl<'a> Files<'a> {
             let is_cut = spliced.waiting() > 0;
             let bytes = spliced.join(line.bytes);
             // Messages and values may be in any encoding.
-            let text = String::from_utf8_lossy(bytes);
+            let text = if self.id.is_some() {
+                whole::decoded(bytes)
+            } else {
+                String::from_utf8_lossy(bytes)
+            };
             if let Some(name) = prefix::heading(&text) {
+                self.end_tail(path, streams, true)?;
                 self.logs.sources[streams.source].has_headings = true;
                 streams.turn_to(name, || self.source(name, &[path, name]));
                 continue;
@@ -212,17 +250,34 @@ impl<'a> Files<'a> {
             let own = &mut self.logs.sources[streams.source];
             own.lines += 1;
             waiting += 1;
-            let Some(text) = spread.join(&text).filter(|_| own.role != Some(Role::Unused)) else {
+            if own.role == Some(Role::Unused) {
                 continue;
+            }
+            let whole = if self.tail.is_some() && text.starts_with([' ', '\t']) {
+                Some(&*text)
+            } else {
+                spread.join(&text)
             };
+            let parsed = whole.map(|text| {
+                self.parse(text).map(|all| (all.is_empty().then(|| text.to_owned()), all))
+            });
+            if let Some(cut) = spread.cut.take() {
+                self.pass(streams, number + 1 - std::mem::replace(&mut waiting, 1), &cut);
+            }
+            let Some(parsed) = parsed else { continue };
             let joined = std::mem::take(&mut waiting);
-            match self.parse(text) {
-                Ok(all) if all.is_empty() => self.pass(streams.source, text),
-                Ok(all) => {
-                    let is_object = text.starts_with('{');
-                    self.logs.sources[streams.source].lines_used +=
-                        if is_object { joined } else { 1 };
-                    all.into_iter().for_each(|printed| self.logs.add(streams, printed, is_cut));
+            match parsed {
+                Ok((Some(text), _)) => {
+                    if messages::is_of_tool(&text) {
+                        self.end_tail(path, streams, false)?;
+                    }
+                    self.pass(streams, number, &text);
+                }
+                Ok((None, all)) => {
+                    self.end_tail(path, streams, false)?;
+                    self.logs.sources[streams.source].lines_used += joined;
+                    all.into_iter()
+                        .for_each(|printed| self.add(streams, (number, printed), is_cut));
                 }
                 Err(_) if !line.ended && !self.logs.rows.is_empty() => {
                     self.logs.torn += bytes.len() as u64;
@@ -234,21 +289,46 @@ impl<'a> Files<'a> {
             }
         }
         self.logs.torn += spliced.waiting() as u64;
-        Ok(())
+        spread.unfinished().inspect(|cut| self.pass(streams, lines.number, cut));
+        self.end_tail(path, streams, true)
     }
 
-    /// Notes a line that says nothing that is understood.
-    fn pass(&mut self, source: usize, line: &str) {
-        let line = line.trim_end();
-        if line.is_empty() || super::spliced::is_message(line.as_bytes()) {
-            return;
+    /// Adds what the line of this number says. A record whose value may go on waits for the next lines.
+    fn add(&mut self, streams: &mut Streams, (line, mut printed): (u64, Printed), is_cut: bool) {
+        match open_record(&mut printed.said) {
+            Some(_) => self.tail = Some((line, Tail { printed, is_cut, lines: Vec::new() })),
+            None => self.logs.add(streams, printed, is_cut),
         }
-        let others = &mut self.logs.sources[source].others;
-        if self.id.is_some() {
-            others.push(line.into());
-        } else if others.len() < SAMPLE_MAX {
-            others.push(plain(line).chars().take(SAMPLE_MAX).collect());
+    }
+
+    /// Notes a line that says nothing by itself.
+    fn pass(&mut self, streams: &Streams, line: u64, text: &str) {
+        match &mut self.tail {
+            Some((_, tail)) => {
+                tail.lines.push(Unexplained { line, text: text.trim_end_matches('\r').into() })
+            }
+            None => self.logs.sources[streams.source].pass(line, text, self.id.is_some()),
         }
+    }
+
+    /// Adds the record that was waiting. On a side its value takes the lines after it, since an id that took too much matches nothing, and
+    /// is asked about. What ends a file is more often a prompt.
+    fn end_tail(
+        &mut self,
+        path: &str,
+        streams: &mut Streams,
+        is_last: bool,
+    ) -> Result<(), ReadError> {
+        let Some((line, mut tail)) = self.tail.take() else { return Ok(()) };
+        let joined = tail.join(
+            self.id.is_some_and(|id| !matches!(id, Id::Field(_))) && (self.has_tails || !is_last),
+        );
+        self.has_tails |= joined > 0;
+        self.logs.sources[streams.source].lines_used += joined as u64;
+        self.name_all(&mut tail.printed.said).map_err(|fault| fault.in_line(path, line, b""))?;
+        self.logs.add(streams, tail.printed, tail.is_cut);
+        tail.lines.iter().for_each(|one| self.pass(streams, one.line, &one.text));
+        Ok(())
     }
 
     /// What a line says. Placeholders that fit all of it come before the known tools, and any other pattern after them.
@@ -267,7 +347,11 @@ impl<'a> Files<'a> {
         let mut matched = patterns.clone().find_map(whole);
         if matched.is_none() {
             line::parse(line, &mut |printed| all.push(printed))?;
-            all.iter_mut().try_for_each(|printed| self.name_all(&mut printed.said))?;
+            for Printed { said, .. } in &mut all {
+                if open_record(said).is_none() {
+                    self.name_all(said)?;
+                }
+            }
             matched = patterns.filter(|_| all.is_empty()).find_map(part);
         }
         if let Some((at, from, cells, by, fidelity)) = matched {

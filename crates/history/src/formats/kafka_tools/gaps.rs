@@ -3,7 +3,8 @@
 //! One of Kafka's tools prints all that it receives, so a record that it went past was not served. An application's log proves no such
 //! thing. If another file shows that the broker has the record, either kind of reader skipped it.
 
-use super::seen::{NULL, Printer, Seen};
+use super::messages::Unexplained;
+use super::seen::{NULL, Place, Printer, Seen};
 use super::source::Source;
 use super::{Act, Logs, Row};
 use crate::event::Scalar;
@@ -94,7 +95,7 @@ fn known(logs: &Logs) -> Known {
         }
         // Compaction removes a tombstone although no later record has its key.
         for seen in row.records().iter().filter(|seen| seen.value != tombstone) {
-            add(&seen.key, seen.offset, true, seen.by == Printer::Dump);
+            add(&seen.key, seen.offset, true, seen.by == Printer::Dump && !seen.may_be_aborted);
         }
     }
     known
@@ -113,6 +114,25 @@ fn unsought(
         exact.or(seeks.contains(&None).then_some(next))
     });
     targets.max().unwrap_or(before + 1)..next
+}
+
+/// Asks about an unexplained line that stands where a reader lacks records of other files.
+pub(super) fn note_holes(logs: &mut Logs) {
+    if logs.sources.iter().all(|source| source.holes.is_empty()) {
+        return;
+    }
+    let known = known(logs);
+    let question = logs
+        .sources
+        .iter()
+        .filter(|source| source.role != Some(Role::Partial))
+        .find_map(|source| {
+            let hides = |((key, next), (before, line)): (&Place, &(i64, usize))| {
+                known.get(key)?.range(before + 1..*next).next().map(|_| *line)
+            };
+            Some(source.unexplained[source.holes.iter().find_map(hides)?].question(&source.name))
+        });
+    question.into_iter().for_each(|question| logs.ask(Unexplained::CODE, question));
 }
 
 /// Notes the records that readers went past although other files have them.
@@ -135,7 +155,10 @@ pub(super) fn note_passages(logs: &mut Logs) {
             });
             let pairs = offsets.iter().copied().zip(offsets.iter().copied().skip(1));
             for (before, next) in pairs.filter(|(before, next)| next - 1 > *before) {
-                if !own.is_complete && own.resumed.contains(&(key.clone(), next)) {
+                let place = (key.clone(), next);
+                let is_hole =
+                    own.sources.iter().any(|at| logs.sources[*at].holes.contains_key(&place));
+                if is_hole || (!own.is_complete && own.resumed.contains(&place)) {
                     continue;
                 }
                 // Another member of its group would not have received the records around the gap too.

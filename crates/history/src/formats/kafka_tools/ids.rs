@@ -2,8 +2,7 @@
 
 use super::seen::{Fidelity, NULL, Printer, SOME_KEY, Seen};
 use crate::event::Scalar;
-use crate::read_error::{Fault, ReadErrorKind, excerpt};
-use serde_json::Value;
+use crate::read_error::{Fault, ReadErrorKind};
 
 /// Where a record has its id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -45,29 +44,26 @@ impl Id {
         }
     }
 
-    /// The id of a record.
+    /// The id of a record. That of a console consumer keeps all its columns unless a field is named.
     pub(super) fn of(&self, seen: &Seen) -> Result<Scalar, Fault> {
-        let text = seen.value.to_string();
-        let (record_key, value) =
-            match text.rsplit_once('\t').filter(|_| seen.by == Printer::Console) {
-                Some((before, value)) => (before.rsplit('\t').next(), value),
-                None => (seen.record_key.as_deref(), &*text),
-            };
         let is_part = seen.by == Printer::Dump && seen.fidelity == Fidelity::Unsure;
         let (id, what) = match self {
+            Id::Key if seen.keys().next().is_some() => (Some(seen.value.clone()), String::new()),
             Id::Key => (
-                record_key.filter(|key| !["", NULL, SOME_KEY].contains(key)).map(Into::into),
+                seen.record_key
+                    .as_deref()
+                    .filter(|key| !["", NULL, SOME_KEY].contains(key))
+                    .map(Into::into),
                 "no key".into(),
             ),
-            // A tombstone has no fields, and is compared as such.
-            Id::Field(_) if value == NULL => (Some(NULL.into()), String::new()),
-            Id::Field(name) => {
-                (field(value, name), format!("no column and no JSON field {name:?}"))
-            }
+            Id::Field(name) => (
+                field(seen.values(), name).map(Into::into),
+                format!("no column and no JSON field {name:?}"),
+            ),
             _ if seen.fidelity >= Fidelity::Rendered || is_part => {
                 (None, "no value that is printed whole".into())
             }
-            _ => (Some(value.trim().into()), String::new()),
+            _ => (Some(seen.value.clone()), String::new()),
         };
         id.ok_or_else(|| {
             let advice = "Say what identifies it with --id value, key, or the name of a column or field; --sent-id and --received-id say it for \
@@ -75,29 +71,11 @@ impl Id {
             Fault { at: 0, kind: ReadErrorKind::open(format!("the record has {what}"), advice) }
         })
     }
-
-    /// The id in a line of a list. A list of JSON objects has it in a field.
-    pub(super) fn in_line(&self, line: &str) -> Result<Scalar, ReadErrorKind> {
-        let line = line.trim_start_matches('\u{feff}').trim();
-        match self {
-            Id::Field(name) if line.starts_with('{') => field(line, name).ok_or_else(|| {
-                let what = format!("{:?} has no JSON field {name:?}", excerpt(line).to_string());
-                ReadErrorKind::open(
-                    what,
-                    "Name the field with --id, or for one side with --sent-id or --received-id",
-                )
-            }),
-            _ => Ok(line.into()),
-        }
-    }
 }
 
-fn field(json: &str, path: &str) -> Option<Scalar> {
-    let object: Value = serde_json::from_str(json).ok()?;
-    let nested = || path.split('.').try_fold(&object, |value, name| value.get(name));
-    match object.get(path).or_else(nested)? {
-        Value::Null => None,
-        Value::String(text) => Some(text.trim().into()),
-        other => Some(other.to_string().into()),
-    }
+/// The field in the first of these texts that has it. A tombstone has no fields, and is compared as such.
+pub(super) fn field<'a>(mut values: impl Iterator<Item = &'a str>, name: &str) -> Option<String> {
+    values.find_map(|value| {
+        if value.trim() == NULL { Some(NULL.into()) } else { super::json::field(value, name) }
+    })
 }

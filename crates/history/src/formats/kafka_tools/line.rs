@@ -14,7 +14,7 @@
 use super::cells::NO_OFFSET;
 use super::client::OBJECT;
 use super::seen::{Fidelity, NULL, Printer, Seen};
-use super::{dump, prefix, text};
+use super::{dump, json, prefix, text};
 use crate::event::{OpError, Scalar};
 use crate::lines::plain;
 use crate::read_error::Fault;
@@ -120,9 +120,9 @@ struct Fields {
     #[serde(default, deserialize_with = "whole")]
     offset: Option<i64>,
     #[serde(default, deserialize_with = "present")]
-    value: Option<Value>,
+    value: Option<Shown>,
     #[serde(default, deserialize_with = "present")]
-    payload: Option<Value>,
+    payload: Option<Shown>,
     tstype: Option<IgnoredAny>,
     count: Option<Value>,
     #[serde(rename = "ackTypeCounts")]
@@ -139,9 +139,22 @@ struct Fields {
     success: Value,
 }
 
+/// A record's value in an object.
+#[derive(Debug)]
+enum Shown {
+    Null,
+    Text(String),
+    Decoded(String),
+}
+
 /// A field that is there, also if it is null.
-fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
-    Value::deserialize(deserializer).map(Some)
+fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Shown>, D::Error> {
+    let value = <&serde_json::value::RawValue>::deserialize(deserializer)?;
+    Ok(Some(match value.get() {
+        NULL => Shown::Null,
+        other if other.starts_with(['{', '[', 't', 'f']) => Shown::Decoded(json::text(value)),
+        _ => Shown::Text(json::text(value)),
+    }))
 }
 
 /// A whole number, also as `7.0` or `"7"`.
@@ -382,14 +395,13 @@ impl Fields {
 
     /// The record of a verifiable client. A value that is there and null is a tombstone.
     fn seen(&self, name: &str, key: Scalar, offset: i64, by: Printer) -> Result<Seen, Fault> {
-        match &self.value {
-            Some(value @ (Value::String(_) | Value::Number(_) | Value::Null)) => {
-                let record_key = self.record_key.as_deref().map(Into::into);
-                let seen = Seen { record_key, ..Seen::at(key, offset, by) };
-                Ok(seen.showing(&text_of(value), Fidelity::Bytes))
-            }
-            _ => Err(Fault::field(0, format!("{name} has no value"))),
-        }
+        let value = match &self.value {
+            Some(Shown::Text(text)) => text,
+            Some(Shown::Null) => NULL,
+            _ => return Err(Fault::field(0, format!("{name} has no value"))),
+        };
+        let record_key = self.record_key.as_deref().map(Into::into);
+        Ok(Seen { record_key, ..Seen::at(key, offset, by) }.showing(value, Fidelity::Bytes))
     }
 
     /// The record of kcat, rpk or an application. rpk leaves out a value that is empty or that it was told not to print.
@@ -406,14 +418,12 @@ impl Fields {
         let record_key = self.record_key.as_deref().map(Into::into);
         let seen = Seen { record_key, ..Seen::at(self.key(object)?, offset, by) };
         Ok(Some(Entry::Read(match self.payload.as_ref().or(self.value.as_ref()) {
-            Some(Value::Null) if by == Printer::Kcat => seen.showing(NULL, Fidelity::Bytes),
-            None | Some(Value::Null) => seen,
-            Some(value @ (Value::String(_) | Value::Number(_))) if is_of_tool => {
-                seen.showing(&text_of(value), Fidelity::Bytes)
-            }
+            Some(Shown::Null) if by == Printer::Kcat => seen.showing(NULL, Fidelity::Bytes),
+            None | Some(Shown::Null) => seen,
+            Some(Shown::Text(text)) if is_of_tool => seen.showing(text, Fidelity::Bytes),
             // kcat decodes Avro into objects.
-            Some(value) if is_of_tool => seen.showing(&text_of(value), Fidelity::Binary),
-            Some(value) => seen.showing(&text_of(value), Fidelity::Unsure),
+            Some(Shown::Decoded(text)) if is_of_tool => seen.showing(text, Fidelity::Binary),
+            Some(Shown::Text(text) | Shown::Decoded(text)) => seen.showing(text, Fidelity::Unsure),
         })))
     }
 

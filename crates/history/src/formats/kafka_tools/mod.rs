@@ -19,12 +19,15 @@ mod dump;
 mod files;
 mod gaps;
 mod ids;
+mod json;
 mod line;
+mod messages;
 mod open;
 mod pattern;
 mod prefix;
 mod readers;
 mod records;
+mod rows;
 mod seen;
 mod sides;
 mod source;
@@ -33,8 +36,10 @@ mod spread;
 mod stored;
 mod stream;
 mod table;
+mod tail;
 mod text;
 mod values;
+mod whole;
 
 pub use ids::Id;
 pub(super) use line::is_printed;
@@ -46,7 +51,7 @@ use super::Sources;
 use super::accounts::short_names;
 use super::reading::{Field, Reading};
 use crate::columns::History;
-use crate::event::{OpError, Scalar};
+use crate::event::{Kind, OpError, Scalar};
 use crate::jsonl::ReadOptions;
 use crate::printed::{FileAccount, Remark};
 use crate::read_error::{ReadError, ReadErrorKind};
@@ -113,6 +118,8 @@ struct Logs {
     stored: FxHashSet<Place>,
     /// Those among them that repeat the producer, sequence number and value of the record at an earlier offset.
     copies: FxHashMap<Place, i64>,
+    /// The records in dumps whose transactions were aborted or are open, as sends that failed or have no outcome.
+    uncommitted: Vec<(Seen, Kind)>,
     /// Records in batches whose checksum is wrong.
     corrupt: BTreeSet<(Scalar, i64)>,
     /// The record keys of acknowledged records, by their places.

@@ -8,6 +8,7 @@ use super::line::{NO_PARTITION, UNNAMED};
 use super::seen::{Fidelity, Printer, Seen, named};
 use super::{Act, Logs};
 use crate::event::Scalar;
+use crate::formats::reading::Role;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,7 @@ pub(super) fn topic(key: &Scalar) -> Option<&str> {
     Some(parts(key)?.0)
 }
 
-fn is_unnamed(key: &Scalar) -> bool {
+pub(super) fn is_unnamed(key: &Scalar) -> bool {
     topic(key) == Some(UNNAMED)
 }
 
@@ -71,12 +72,12 @@ impl Home {
     }
 
     fn value(&self, seen: &Seen) -> Scalar {
-        let (Scalar::Str(text), Printer::Console) = (&seen.value, seen.by) else {
+        let (Scalar::Str(_), Printer::Console) = (&seen.value, seen.by) else {
             return seen.value.clone();
         };
         let value = match self.column {
-            Column::At(n) => text.splitn(n + 1, '\t').nth(n),
-            _ => text.rsplit('\t').next(),
+            Column::At(n) => seen.values().nth(n),
+            _ => seen.values().next_back().and_then(|rest| rest.rsplit('\t').next()),
         };
         named(value.unwrap_or_default())
     }
@@ -129,7 +130,8 @@ pub(super) fn name_places(logs: &mut Logs) {
     let home = |(process, (key, shown)): (u32, (Scalar, Vec<Seen>))| {
         (process, find(&key, &shown, &others, &known))
     };
-    let homes: BTreeMap<u32, Option<Home>> = readers.into_iter().map(home).collect();
+    let mut homes: BTreeMap<u32, Option<Home>> = readers.into_iter().map(home).collect();
+    homes.extend(of_several_logs(logs, &homes, &known).into_iter().map(|process| (process, None)));
     let mut lost = homes.values().filter(|home| home.is_none()).count();
     logs.rows.retain_mut(|row| match homes.get(&row.process) {
         Some(home) => home.as_ref().map(|home| home.complete(&mut row.act)).is_some(),
@@ -149,8 +151,51 @@ pub(super) fn name_places(logs: &mut Logs) {
     });
     if lost > 0 {
         logs.ask("partition-not-named", format!(
-            "{lost} of the consumers do not print the topic and partition of their records, and these cannot be inferred. Give a console \
-             consumer --property print.partition=true, and kafka-dump-log the whole path."));
+            "For {lost} of the consumers, the topic and partition of the records are not printed and cannot be inferred. Give a console \
+             consumer one topic and --property print.partition=true, and kafka-dump-log the whole path."));
+    }
+}
+
+/// The readers that contradict themselves or one another at more offsets than they agree on: they printed several logs.
+fn of_several_logs(logs: &Logs, homes: &BTreeMap<u32, Option<Home>>, known: &Known) -> Vec<u32> {
+    let (mut values, mut balances) = (FxHashMap::default(), BTreeMap::<u32, i64>::new());
+    for row in logs.rows.iter().filter(|row| logs.source(row.process).role != Some(Role::Topic)) {
+        let Some(Some(home)) = homes.get(&row.process) else { continue };
+        for seen in row.records().iter().filter(|seen| seen.fidelity <= Fidelity::Likely) {
+            let (key, value) = (home.key(&seen.key), home.value(seen));
+            // Where other files name the log, each reader was matched with those.
+            let own = known.contains_key(&key).then_some(row.process);
+            if let Some(before) = values.insert((own, key, seen.offset), value.clone()) {
+                *balances.entry(row.process).or_default() += if before == value { 1 } else { -1 };
+            }
+        }
+    }
+    balances.into_iter().filter(|(_, balance)| *balance < 0).map(|(process, _)| process).collect()
+}
+
+/// Asks about dumps whose folders name different partitions although they share a batch: segments were copied to folders such as `broker-1`.
+pub(super) fn doubt_folders(logs: &mut Logs) {
+    let mut batches = FxHashMap::default();
+    // A producer may write the same batch to several partitions. Then a client names them, or the user vouches for them.
+    let named: BTreeSet<Scalar> =
+        logs.rows.iter_mut().flat_map(|row| keys(&mut row.act)).map(|key| key.clone()).collect();
+    let mut listings = logs.listings.iter().filter(|one| {
+        !named.contains(&one.key)
+            && !is_unnamed(&one.key)
+            && logs.sources[one.source].role.is_none()
+    });
+    let copy = listings.find_map(|listing| {
+        let mut own = listing.batches.iter().filter(|listed| !listed.batch.control);
+        own.find_map(|listed| {
+            let other = batches
+                .insert((listed.batch.first, listed.batch.timestamp, listed.crc?), &listing.key)?;
+            (*other != listing.key).then(|| format!("{other} and {}", listing.key))
+        })
+    });
+    if let Some(both) = copy {
+        logs.ask("partition-not-named", format!(
+            "The folders {both} hold the same batch, so they may be replicas of one partition. Dump segments in folders that are named \
+             TOPIC-PARTITION; if these are, say --role FILE=topic."));
     }
 }
 

@@ -22,11 +22,13 @@ pub(super) fn history(mut logs: Logs, reading: &Reading) -> History {
     leave_out_repeated(&mut logs.rows);
     in_order_of_time(&mut logs.rows);
     logs.listings = dump::joined(std::mem::take(&mut logs.listings));
+    readers::doubt_folders(&mut logs);
     readers::name_places(&mut logs);
     let has_dumps = !logs.listings.is_empty();
     stored::settle(&mut logs);
     values::resolve(&mut logs, reading.whole_values);
     values::turn_into_sends(&mut logs);
+    gaps::note_holes(&mut logs);
     gaps::note_passages(&mut logs);
     let sends = Sends::name(&mut logs.rows);
     if !has_dumps && !logs.rows.iter().any(|row| matches!(row.act, Act::Send { .. })) {

@@ -59,6 +59,10 @@ pub(super) struct Seen {
     pub(super) size: Option<usize>,
     /// Whether it has a delivery count, as only share groups keep one.
     pub(super) is_shared: bool,
+    /// Whether a dump lacks the line of its batch, which would say if it belongs to a transaction.
+    pub(super) may_be_aborted: bool,
+    /// Where a console consumer's text has its first two separators, and their lengths. They may end headers and a key, or be in the value.
+    pub(super) separators: [Option<(u16, u8)>; 2],
     pub(super) by: Printer,
     pub(super) fidelity: Fidelity,
 }
@@ -67,7 +71,18 @@ impl Seen {
     /// A record without a value.
     pub(super) fn at(key: Scalar, offset: i64, by: Printer) -> Seen {
         let (value, fidelity) = ("".into(), Fidelity::Missing);
-        Seen { key, offset, value, record_key: None, size: None, is_shared: false, by, fidelity }
+        Seen {
+            key,
+            offset,
+            value,
+            record_key: None,
+            size: None,
+            is_shared: false,
+            may_be_aborted: false,
+            separators: [None; 2],
+            by,
+            fidelity,
+        }
     }
 
     /// The same record with a value.
@@ -80,6 +95,30 @@ impl Seen {
             _ => Fidelity::Rendered,
         };
         Seen { value: text.into(), size, fidelity, ..self }
+    }
+
+    fn text(&self) -> &str {
+        if let Scalar::Str(text) = &self.value { text } else { "" }
+    }
+
+    fn columns(&self) -> impl DoubleEndedIterator<Item = usize> {
+        [0].into_iter().chain(
+            self.separators
+                .into_iter()
+                .flatten()
+                .map(|(at, length)| usize::from(at) + usize::from(length)),
+        )
+    }
+
+    /// What may be the value: all of the text, and what follows each separator.
+    pub(super) fn values(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.columns().map(|at| self.text().get(at..).unwrap_or_default())
+    }
+
+    /// What may be the key: the column before each separator.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
+        let ends = self.separators.into_iter().flatten();
+        self.columns().zip(ends).filter_map(|(from, (to, _))| self.text().get(from..to.into()))
     }
 
     pub(super) fn place(&self) -> Place {

@@ -1,8 +1,10 @@
 //! What is known of a file, or of the part of one below a heading: who printed it, and what its records can prove.
 
+use super::files::SAMPLE_MAX;
 use super::line::Entry;
+use super::messages::{self, Unexplained};
 use super::pattern::{Pattern, suggested};
-use super::seen::Printer;
+use super::seen::{Place, Printer};
 use crate::config::{IsolationLevel, SubVia};
 use crate::event::Scalar;
 use crate::formats::reading::{Field, Reading, Role};
@@ -25,8 +27,18 @@ pub(super) struct Source {
     pub(super) lines_used: u64,
     /// Whether parts of it are sources of their own.
     pub(super) has_headings: bool,
-    /// Lines that are neither used nor messages of kcat: the first ones, or on a side, where they may be a list, all.
+    /// The first lines that are neither used nor messages of kcat.
     pub(super) others: Vec<String>,
+    /// The lines that may stand for records. On a side, also those before its first record.
+    pub(super) unexplained: Vec<Unexplained>,
+    /// How many of them come before that.
+    pub(super) titles: usize,
+    /// The records that follow a gap with such a line, each with the offset before the gap and the line's position in `unexplained`.
+    pub(super) holes: BTreeMap<Place, (i64, usize)>,
+    /// Whether the last line was a message, which indented lines continue.
+    pub(super) is_in_message: bool,
+    /// The partitions that the folders of its dumps name.
+    pub(super) dumped: BTreeSet<String>,
     /// Whether it has kcat's messages, which would report a group.
     pub(super) has_kcats_messages: bool,
     /// How many rebalances it reports.
@@ -57,6 +69,7 @@ impl Source {
 
     /// Notes what a line shows about the file.
     pub(super) fn note(&mut self, said: &Entry) {
+        self.is_in_message = false;
         match said {
             Entry::Read(seen) | Entry::Acknowledged(seen) | Entry::GivenUp(seen, _) => {
                 self.printers.insert(seen.by);
@@ -82,6 +95,40 @@ impl Source {
         if self.printers.contains(&Printer::ShareConsumer) {
             self.printers.remove(&Printer::Consumer);
         }
+    }
+
+    /// Notes a line that says nothing that is checked.
+    pub(super) fn pass(&mut self, line: u64, text: &str, is_of_side: bool) {
+        let text = crate::lines::plain(text);
+        let text = text.trim_end();
+        // The brackets of an array of records.
+        if ["", "[", "]"].contains(&text) {
+            return;
+        }
+        let begin = || String::from_iter(text.chars().take(SAMPLE_MAX));
+        if self.others.len() < SAMPLE_MAX && !super::spliced::is_message(text.as_bytes()) {
+            self.others.push(begin());
+        }
+        self.is_in_message =
+            messages::is_logged(text) || (self.is_in_message && text.starts_with('\t'));
+        // An application prints what it likes, and the positions in a dump show what it lacks.
+        let is_expected = |by: &Printer| {
+            *by == Printer::Dump || (self.is_application(*by) && !messages::is_ellipsis(text))
+        };
+        if !self.is_in_message && (is_of_side || !self.printers.iter().all(is_expected)) {
+            self.titles += usize::from(self.printers.is_empty());
+            self.unexplained.push(Unexplained { line, text: begin() });
+        }
+    }
+
+    /// What its account says of its unexplained lines.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let first = self.unexplained.first()?;
+        Some(format!(
+            "may be incomplete, since nothing explains line {}, {}",
+            first.line,
+            first.quoted()
+        ))
     }
 
     /// Whether it seems to have records, and none was understood.
@@ -159,7 +206,9 @@ impl Source {
         }
         claims.extend((!self.seeks.is_empty()).then_some("shows seeks"));
         claims.extend((self.rebalances > 0).then_some("shows rebalances"));
-        let claims = claims.into_iter().map(str::to_owned).collect();
+        let mut claims = Vec::from_iter(claims.into_iter().map(str::to_owned).chain(self.doubt()));
+        let more = if self.dumped.len() > 1 { " among others" } else { "" };
+        claims.extend(self.dumped.first().map(|key| format!("is of partition {key}{more}")));
         let (name, lines, lines_used) = (self.name.clone(), self.lines, self.lines_used);
         FileAccount { name, taken_for, lines, lines_used, claims }
     }
@@ -167,6 +216,7 @@ impl Source {
     fn claim(&self, by: Printer) -> &'static str {
         match (&self.role, by) {
             (Some(Role::Producer), _) | (_, Printer::Producer) => "shows what was acknowledged",
+            _ if !self.unexplained.is_empty() => "shows records",
             (Some(Role::Topic), _) => "shows what the topic holds",
             (_, Printer::Dump) => "shows what a replica stored",
             (Some(Role::Group(_)), _) => "has all that a member of the stated group received",

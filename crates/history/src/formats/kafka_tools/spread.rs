@@ -15,9 +15,16 @@ pub(super) struct Spread {
     text: String,
     /// How far its first line is indented, and so its last one.
     indent: Option<usize>,
+    /// An object that was cut off.
+    pub(super) cut: Option<String>,
 }
 
 impl Spread {
+    /// The object in progress.
+    pub(super) fn unfinished(&self) -> Option<String> {
+        self.indent.map(|_| self.text.clone())
+    }
+
     /// Consumes a line. Returns the object once it is complete, and immediately any line that belongs to none.
     pub(super) fn join<'a>(&'a mut self, line: &'a str) -> Option<&'a str> {
         let text = line.trim();
@@ -34,6 +41,7 @@ impl Spread {
             }
             // The object in progress was cut off.
             _ => {
+                self.cut = self.unfinished();
                 self.text.clear();
                 self.indent = (text == "{").then_some(indent);
                 self.text.push_str(text);

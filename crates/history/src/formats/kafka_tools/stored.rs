@@ -4,20 +4,26 @@
 //! later leader epoch counts, and where clients saw something else, a dump counts only up to the last record on which they agree.
 
 use super::dump::{Listed, Listing};
+use super::readers::is_unnamed;
 use super::seen::{Fidelity, Printer, SOME_KEY, Seen};
 use super::source::NOBODY;
 use super::{Act, Logs, Row};
 use crate::config::IsolationLevel;
-use crate::event::Scalar;
+use crate::event::{Kind, Scalar};
 use crate::formats::reading::Role;
 use crate::printed::{Batch, HiddenRead, Remark};
 use indexmap::IndexSet;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The length of a transaction marker's value: a version and the coordinator's epoch.
 const MARKER_BYTES: usize = 6;
+
+/// A batch that counts more records without listing them gets only those into the history that other files concern.
+const COUNTED_MAX: u64 = 8;
+/// How many of such records within the gaps of readers get there.
+const BETWEEN_MAX: usize = 200_000;
 
 /// What an offset is to a consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,25 +84,75 @@ pub(super) fn settle(logs: &mut Logs) {
     number(&mut listings, logs);
     let mut replicas: BTreeMap<&Scalar, Vec<&Listing>> = BTreeMap::new();
     listings.iter().for_each(|one| replicas.entry(&one.key).or_default().push(one));
-    let mut all: BTreeMap<&Scalar, Log<'_>> =
-        replicas.into_iter().map(|(key, replicas)| (key, merged(replicas, logs))).collect();
-    if all.is_empty() {
+    if replicas.is_empty() {
         return;
     }
+    let mut concerned = concerned(&listings, logs);
+    let merge =
+        |(key, replicas)| (key, merged(replicas, &concerned.remove(key).unwrap_or_default(), logs));
+    let mut all: BTreeMap<&Scalar, Log<'_>> = replicas.into_iter().map(merge).collect();
     cut_stale_ends(&mut all, logs);
     all.values_mut().for_each(decide);
     take_out_hidden(&all, logs);
     for (key, log) in &all {
         read(key, log, logs);
     }
-    let batches = listings.into_iter().flat_map(|listing| listing.batches);
-    logs.remarks.extend(batches.map(|listed| (None, Remark::DumpedBatch(listed.batch))));
+    let mut omitted = omitted(&all);
+    for Listed { mut batch, .. } in listings.into_iter().flat_map(|listing| listing.batches) {
+        batch.omitted = omitted.remove(&(batch.replica, batch.first)).unwrap_or_default();
+        logs.remarks.push((None, Remark::DumpedBatch(batch)));
+    }
+}
+
+/// The offsets that clients name, with those beside and between them, in the partitions whose dumps only count records.
+fn concerned(listings: &[Listing], logs: &Logs) -> BTreeMap<Scalar, BTreeSet<i64>> {
+    let counting = listings
+        .iter()
+        .filter(|one| one.batches.iter().any(|listed| listed.unlisted() > COUNTED_MAX));
+    let mut all = BTreeMap::from_iter(counting.map(|one| (one.key.clone(), BTreeSet::new())));
+    for row in &logs.rows {
+        let sent = if let Act::Send { key, offset: Some(offset), .. } = &row.act {
+            Some((key, *offset))
+        } else {
+            None
+        };
+        for (key, offset) in row.records().iter().map(|seen| (&seen.key, seen.offset)).chain(sent) {
+            all.get_mut(key)
+                .into_iter()
+                .for_each(|own| own.extend([-1, 0, 1].map(|by| offset.saturating_add(by))));
+        }
+    }
+    let mut left = BETWEEN_MAX;
+    for own in all.values_mut() {
+        let gaps = own.iter().zip(own.iter().skip(1)).flat_map(|(before, next)| before + 1..*next);
+        let between = Vec::from_iter(gaps.take(left));
+        left -= between.len();
+        own.extend(between);
+    }
+    all
+}
+
+/// The committed records that the logs leave out, by the replica and the first offset of their batch.
+fn omitted(all: &BTreeMap<&Scalar, Log<'_>>) -> BTreeMap<(usize, i64), Vec<[i64; 2]>> {
+    let mut omitted = BTreeMap::<_, Vec<_>>::new();
+    for (before, (next, stored)) in all.values().flat_map(|log| log.keys().zip(log.iter().skip(1)))
+    {
+        let Batch { replica, first, last, count, .. } = stored.listed.batch;
+        if stored.state == State::Committed
+            && count > last - first
+            && (first..next - 1).contains(before)
+        {
+            omitted.entry((replica, first)).or_default().push([before + 1, next - 1]);
+        }
+    }
+    omitted
 }
 
 /// Completes the batches. Contents become numbers, because a redacted history must not reveal a hash of values.
-fn number(listings: &mut [Listing], logs: &Logs) {
+fn number(listings: &mut [Listing], logs: &mut Logs) {
     let (mut contents, mut checksums) = (IndexSet::new(), IndexSet::new());
     for (replica, listing) in listings.iter_mut().enumerate() {
+        logs.sources[listing.source].dumped.insert(listing.key.to_string());
         let name = &logs.sources[listing.source].name;
         let file = match listing.folder.as_str() {
             "" => name.clone(),
@@ -116,7 +172,11 @@ fn number(listings: &mut [Listing], logs: &Logs) {
 }
 
 /// What one dump has, up to where its offsets go back.
-fn stored(listing: &Listing, rank: (bool, Option<i64>)) -> Vec<(i64, Stored<'_>)> {
+fn stored<'a>(
+    listing: &'a Listing,
+    rank: (bool, Option<i64>),
+    concerned: &BTreeSet<i64>,
+) -> Vec<(i64, Stored<'a>)> {
     let (mut all, mut before, mut follows) = (Vec::new(), None::<&Batch>, false);
     for listed @ Listed { batch, records, .. } in &listing.batches {
         if before.is_some_and(|before| batch.first <= before.last) {
@@ -128,7 +188,14 @@ fn stored(listing: &Listing, rank: (bool, Option<i64>)) -> Vec<(i64, Stored<'_>)
         let offsets: Vec<i64> = match listed.unlisted() {
             0 if !batch.control => records.clone().map(|record| record.offset).collect(),
             0 => vec![batch.first],
-            _ => (batch.first..=batch.last).collect(),
+            1..=COUNTED_MAX => (batch.first..=batch.last).collect(),
+            _ => {
+                let own =
+                    records.clone().map(|record| record.offset).chain([batch.first, batch.last]);
+                BTreeSet::from_iter(own.chain(concerned.range(batch.first..=batch.last).copied()))
+                    .into_iter()
+                    .collect()
+            }
         };
         for offset in offsets {
             let record = records.next_if(|record| record.offset == offset);
@@ -142,7 +209,7 @@ fn stored(listing: &Listing, rank: (bool, Option<i64>)) -> Vec<(i64, Stored<'_>)
 }
 
 /// The log that the dumps of one partition show together.
-fn merged<'a>(replicas: Vec<&'a Listing>, logs: &mut Logs) -> Log<'a> {
+fn merged<'a>(replicas: Vec<&'a Listing>, concerned: &BTreeSet<i64>, logs: &mut Logs) -> Log<'a> {
     let ranked = |listing: &'a Listing| {
         let epoch = listing.batches.last().and_then(|last| last.batch.leader_epoch);
         ((logs.sources[listing.source].role == Some(Role::Topic), epoch), listing)
@@ -152,7 +219,7 @@ fn merged<'a>(replicas: Vec<&'a Listing>, logs: &mut Logs) -> Log<'a> {
     let (mut log, mut end) = (Log::new(), i64::MAX);
     for (rank, listing) in replicas {
         let mut has_agreed = false;
-        for (offset, mut own) in stored(listing, rank) {
+        for (offset, mut own) in stored(listing, rank, concerned) {
             // An older log has nothing to add at the end of a newer one: what it has there was truncated.
             let is_stale =
                 log.last_key_value().is_some_and(|(at, last)| *at < offset && last.rank > rank);
@@ -165,7 +232,7 @@ fn merged<'a>(replicas: Vec<&'a Listing>, logs: &mut Logs) -> Log<'a> {
                         logs.ask("lists-differ", format!(
                             "The dumps of {} differ from offset {offset} on: they come from replicas that were not in sync, or from several \
                              topics. Name the leader's with --role FILE=topic, or compare two topics with --sent and --received.",
-                            listing.key));
+                            if is_unnamed(&listing.key) { "one partition".into() } else { listing.key.to_string() }));
                     }
                     if order.is_ge() {
                         log.split_off(&offset);
@@ -238,11 +305,14 @@ fn cut_stale_ends(all: &mut BTreeMap<&Scalar, Log<'_>>, logs: &mut Logs) {
 
 /// Gives each record of a transaction the outcome of its producer's next marker.
 fn decide(log: &mut Log<'_>) {
-    let (mut outcomes, mut otherwise) = (FxHashMap::default(), State::Open);
+    let (mut outcomes, mut otherwise, mut is_filtered) = (FxHashMap::default(), State::Open, false);
     for (offset, stored) in log.iter_mut().rev() {
         let Listed { batch, commits, .. } = stored.listed;
         let producer = batch.producer.map(|(id, _)| id);
         let may_be_compacted = stored.record.is_none() && batch.count <= batch.last - batch.first;
+        let is_unsaid = stored.listed.is_cut
+            || (is_filtered && stored.record.is_some_and(|record| record.may_be_aborted));
+        is_filtered |= stored.listed.follows_cut;
         if batch.control {
             stored.state = State::Marker;
             match (commits, producer) {
@@ -253,7 +323,7 @@ fn decide(log: &mut Log<'_>) {
                 (Some(false), _) => outcomes.insert(producer, State::Aborted(*offset)),
                 (None, _) => outcomes.insert(producer, State::Undecided),
             };
-        } else if may_be_compacted || outcomes.contains_key(&None) {
+        } else if may_be_compacted || is_unsaid || outcomes.contains_key(&None) {
             stored.state = State::Undecided;
         } else if batch.transactional {
             stored.state = outcomes.get(&producer).copied().unwrap_or(otherwise);
@@ -309,9 +379,10 @@ fn take_out_hidden(all: &BTreeMap<&Scalar, Log<'_>>, logs: &mut Logs) {
 /// Adds the committed records of a log as a reader's polls, one for each segment.
 fn read(key: &Scalar, log: &Log<'_>, logs: &mut Logs) {
     if log.values().any(|stored| stored.state == State::Undecided) {
+        let dump = if is_unnamed(key) { "A dump".into() } else { format!("The dump of {key}") };
         logs.ask("dump-incomplete", format!(
-            "The dump of {key} does not show which of its offsets hold committed records. Dump all segments with --deep-iteration or \
-             --print-data-log, and keep every line."));
+            "{dump} does not show which of its offsets hold committed records. Dump all segments with --deep-iteration or \
+             --print-data-log, and keep every line whole."));
     }
     let mut originals: FxHashMap<((i64, i64), i64, &Scalar), i64> = FxHashMap::default();
     let (mut process, mut is_polling) = (0, false);
@@ -322,6 +393,11 @@ fn read(key: &Scalar, log: &Log<'_>, logs: &mut Logs) {
         }
         is_polling &= stored.is_inside && !(*begins_segment && offset == batch.first);
         if stored.state != State::Committed {
+            let kind =
+                if matches!(stored.state, State::Aborted(_)) { Kind::Fail } else { Kind::Info };
+            logs.uncommitted.extend(
+                stored.record.map(|record| (Seen { key: key.clone(), ..record.clone() }, kind)),
+            );
             continue;
         }
         let seen = match stored.record {

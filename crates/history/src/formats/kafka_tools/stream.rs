@@ -52,6 +52,8 @@ struct Stream {
     uncounted: Vec<(u32, Place)>,
     /// The numbers of rebalances and of other moves in its source at its last record.
     moves: (u64, u64),
+    /// The last offset of each topic-partition, and how many lines of its source were unexplained then.
+    explained: FxHashMap<Scalar, (i64, usize)>,
     /// The dump that it is printing.
     listing: Option<usize>,
     /// Whether a client began and has not printed anything else yet.
@@ -257,10 +259,20 @@ impl Logs {
         stream.listed.extend(stream.assigned.get(&seen.key).cloned());
         stream.separate(Side::Reads, &seen.key, seen.offset);
         // A client library logs under another name than its application, so its messages count for all of the file.
-        let source = &self.sources[at.source];
+        let source = &mut self.sources[at.source];
         let now = (source.rebalances, source.moves);
         let before = std::mem::replace(&mut stream.moves, now);
         if before != now && source.is_application(seen.by) {
+            (stream.consumer, polling) = (None, None);
+        }
+        // An unexplained line may stand for records, or for a rebalance.
+        if let Some((before, lines)) =
+            stream.explained.insert(seen.key.clone(), (seen.offset, source.unexplained.len()))
+            && lines < source.unexplained.len()
+            && before.saturating_add(1) != seen.offset
+        {
+            source.holes.extend((before < seen.offset).then(|| (seen.place(), (before, lines))));
+            stream.commits.forget(&seen.key);
             (stream.consumer, polling) = (None, None);
         }
         let process = self.consumer(stream, at);

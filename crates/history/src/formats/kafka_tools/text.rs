@@ -21,8 +21,8 @@ const FIELDS: [&str; 7] = [
 pub(super) const END: &str = "% Reached end of topic ";
 /// How a record begins in the format that the help of kcat shows.
 pub(super) const RECORD: &str = "Topic ";
-/// The possible field separators of a console consumer; a tab by default (`key.separator`).
-const SEPARATORS: [char; 6] = ['\t', '|', ',', ';', ':', ' '];
+/// What a console consumer's `key.separator` may consist of. It is a tab by default, which a terminal turns into spaces.
+const SEPARATORS: [char; 9] = ['\t', '|', ',', ';', ':', ' ', '-', '=', '>'];
 
 /// What the line says, and where in it that begins.
 pub(super) fn parse(line: &str) -> Option<(usize, Entry)> {
@@ -76,28 +76,40 @@ fn formatted(text: &str) -> Option<Entry> {
 
 /// A record as a console consumer prints it with its offset. Which of the following columns is the value is not known here.
 fn console(line: &str) -> Option<Entry> {
-    let (mut partition, mut offset, mut separator) = (NO_PARTITION, None, '\t');
+    let (mut partition, mut offset, mut separator) = (NO_PARTITION, None, None);
     let (mut rest, mut is_shared) = (Some(line), false);
     while let Some(text) = rest
         && let Some(name) = FIELDS.iter().find(|name| text.starts_with(**name))
     {
         // A record may have neither a count of deliveries nor an epoch.
         let field = text[name.len()..].trim_start_matches("NOT_PRESENT");
-        let end = field.find(|c: char| !c.is_ascii_digit() && c != '-').unwrap_or(field.len());
+        let end = field.len()
+            - field
+                .strip_prefix('-')
+                .unwrap_or(field)
+                .trim_start_matches(|c: char| c.is_ascii_digit())
+                .len();
         match *name {
             "Partition:" => partition = field[..end].parse().ok()?,
             "Offset:" => offset = Some(field[..end].parse().ok()?),
             "Delivery:" => is_shared = end > 0,
             _ => {}
         }
-        let mut behind = field[end..].trim_end_matches('\r').chars();
-        rest = match behind.next() {
-            Some(c) if SEPARATORS.contains(&c) => {
-                separator = c;
-                Some(behind.as_str())
-            }
-            Some(_) => return None,
-            None => None,
+        let behind = field[end..].trim_end_matches('\r');
+        let next = behind.trim_start_matches(SEPARATORS);
+        rest = if behind.is_empty() {
+            None
+        } else if FIELDS.iter().any(|name| next.starts_with(name)) && next.len() < behind.len() {
+            separator = Some(&behind[..behind.len() - next.len()]);
+            Some(next)
+        } else {
+            // Without a second field, the separator may run into the value.
+            let padded =
+                behind.get(..3).filter(|three| three.starts_with(' ') && three.ends_with(' '));
+            let is_one = |text: &&str| text.trim_matches(SEPARATORS).is_empty();
+            separator = separator.or(padded.filter(is_one)).or(behind.get(..1).filter(is_one));
+            let (_, length) = separated(behind, separator?).filter(|(at, _)| *at == 0)?;
+            Some(&behind[length..])
         };
     }
     let (key, offset) = (key(UNNAMED, partition), offset?);
@@ -106,6 +118,23 @@ fn console(line: &str) -> Option<Entry> {
         return Some(Entry::Counted(Printer::Console, vec![(key, offset, offset, 1)]));
     };
     // At most headers and a key come before the value, which may hold the separator as well.
-    let seen = Seen { is_shared, ..Seen::at(key, offset, Printer::Console) };
-    Some(Entry::Read(seen.showing(&columns.replacen(separator, "\t", 2), Fidelity::Bytes)))
+    let (separator, mut from) = (separator?, 0);
+    let separators = [(); 2].map(|()| {
+        let (at, length) = separated(&columns[from..], separator)?;
+        from += at + length;
+        u16::try_from(from - length).ok().zip(u8::try_from(length).ok())
+    });
+    let fidelity =
+        if separator.trim_matches(' ').is_empty() { Fidelity::Unsure } else { Fidelity::Bytes };
+    let seen = Seen { is_shared, separators, ..Seen::at(key, offset, Printer::Console) };
+    Some(Entry::Read(seen.showing(columns, fidelity)))
+}
+
+/// Where the text has this separator first, and its length there. Spaces stand for any number of them.
+fn separated(text: &str, separator: &str) -> Option<(usize, usize)> {
+    if !separator.trim_matches(' ').is_empty() {
+        return Some((text.find(separator)?, separator.len()));
+    }
+    let at = text.find(' ')?;
+    Some((at, text[at..].bytes().take_while(|byte| *byte == b' ').count()))
 }

@@ -1,0 +1,319 @@
+//! Reads the files of one side. Each has one format: JSON values, a table, a program's output, or else a list.
+
+use super::list::List;
+use super::{Item, Side};
+use crate::event::{F, Kind, Scalar};
+use crate::formats::Sources;
+use crate::formats::kafka_tools::cells::NO_OFFSET;
+use crate::formats::kafka_tools::files::Files;
+use crate::formats::kafka_tools::ids::Id;
+use crate::formats::kafka_tools::line::{NO_PARTITION, UNNAMED, key};
+use crate::formats::kafka_tools::seen::{Fidelity, NULL, Printer, Seen};
+use crate::formats::kafka_tools::source::{NOBODY, Source};
+use crate::formats::kafka_tools::table::Table;
+use crate::formats::kafka_tools::{Act, Logs, dump, messages, stored, whole};
+use crate::formats::reading::{Column, Field, Role};
+use crate::read_error::{ReadError, ReadErrorKind};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+/// How many lines at either end of a list may be a title or a total.
+const MARGIN: usize = 3;
+
+struct Reader<'a, 'f> {
+    files: &'a mut Files<'f>,
+    id: &'a Id,
+    is_sending: bool,
+    side: Side,
+    /// The records at offsets so far.
+    known: FxHashSet<(Scalar, i64, String)>,
+}
+
+pub(super) fn side(
+    files: &mut Files<'_>,
+    sources: &mut Sources<'_>,
+    names: &[&str],
+    id: &Id,
+    f: F,
+) -> Result<Side, ReadError> {
+    let mut reader = Reader {
+        files,
+        id,
+        is_sending: f == F::Send,
+        side: Side::default(),
+        known: FxHashSet::default(),
+    };
+    for ((path, source), name) in sources.iter_mut().zip(names) {
+        let bytes = whole::read(&mut **source, path, reader.files.options.line_bytes_max)?;
+        reader.file((path, name), &bytes)?;
+    }
+    let mut logs = std::mem::take(&mut reader.files.logs);
+    logs.listings = dump::joined(std::mem::take(&mut logs.listings));
+    let cut = logs.listings.iter().find_map(|one| {
+        Some((one.source, one.batches.iter().find(|listed| listed.follows_cut)?.batch.first))
+    });
+    if let Some((source, offset)) = cut {
+        let name = &logs.sources[source].name;
+        logs.ask("dump-incomplete", format!("{name} lacks lines before offset {offset}, which may be records or abort some. Give the whole dump."));
+    }
+    stored::settle(&mut logs);
+    reader.printed(&logs).ok_or_else(|| {
+        let advice = "Dump with --print-data-log, and run a verifiable consumer with --verbose";
+        let paths: Vec<&str> = sources.iter().map(|(path, _)| *path).collect();
+        ReadErrorKind::open("records are counted and not shown, so they have no ids", advice)
+            .of_file(&paths.join(", "))
+    })?;
+    reader.side.items.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
+    Ok(Side { open: logs.open, torn: logs.torn, ..reader.side })
+}
+
+/// How many separators all of these records of a console consumer have.
+fn separators<'a>(records: impl Iterator<Item = &'a Seen>) -> usize {
+    records.map(|seen| seen.keys().count()).min().unwrap_or_default()
+}
+
+impl Reader<'_, '_> {
+    fn file(&mut self, (path, name): (&str, &str), bytes: &[u8]) -> Result<(), ReadError> {
+        let (list, reading, begin) =
+            (List::of(bytes, self.id), self.files.reading, self.side.items.len());
+        let own = self.files.source(name, &[path]);
+        let mut source = self.files.logs.sources.swap_remove(own);
+        source.lines = bytes.split_inclusive(|byte| *byte == b'\n').count() as u64;
+        let named = self
+            .id
+            .column()
+            .filter(|_| !list.is_json)
+            .map(|name| Column { field: Field::Id, name: name.into() });
+        let table = named.and_then(|own| {
+            Table::find(
+                bytes,
+                &[&reading.columns[..], &[own]].concat(),
+                &[Field::Id, Field::Value, Field::Offset],
+            )
+        });
+        let (kind, ways) = if source.role == Some(Role::Unused) {
+            (None, Vec::new())
+        } else if let Some(table) = table {
+            (Some("a table"), self.table(table, (path, &whole::decoded(bytes)), &mut source)?)
+        } else if !(reading.patterns.is_empty() && list.is_certain(self.id))
+            && self.output((path, name), bytes)?
+        {
+            return Ok(());
+        } else {
+            source.lines_used = list.lines_used;
+            let kind = if list.is_json { "JSON" } else { "a list of ids" };
+            (Some(kind), list.add(name, self.id, &mut self.side).map_err(|why| why.of_file(path))?)
+        };
+        let (items, is_list) = (&mut self.side.items[begin..], source.printers.is_empty());
+        if kind != Some("JSON") && *self.id != Id::Line {
+            items.iter_mut().take(MARGIN).for_each(|item| item.is_marginal = is_list);
+            items
+                .iter_mut()
+                .rev()
+                .take(MARGIN)
+                .for_each(|item| item.is_marginal = item.offset.is_none());
+        }
+        self.account(&source, kind, ways);
+        Ok(())
+    }
+
+    fn account(&mut self, source: &Source, kind: Option<&str>, ways: Vec<String>) {
+        let mut account = source.account();
+        let claim = if self.is_sending { "shows what was sent" } else { "shows what was received" };
+        account.claims =
+            (!ways.is_empty()).then(|| claim.into()).into_iter().chain(source.doubt()).collect();
+        account.taken_for = kind.map_or(account.taken_for, Into::into);
+        self.side.accounts.push((account, ways));
+        self.side
+            .unexplained
+            .extend(source.unexplained.iter().map(|line| (source.name.clone(), line.clone())));
+    }
+
+    /// What is the id of a record that has no column for it.
+    fn way(&self) -> String {
+        match self.id {
+            Id::Key => "the key".into(),
+            Id::Field(name) => format!("the field {name}"),
+            _ => "the value".into(),
+        }
+    }
+
+    fn table(
+        &mut self,
+        table: Table,
+        (path, text): (&str, &str),
+        source: &mut Source,
+    ) -> Result<Vec<String>, ReadError> {
+        self.files.apply_columns(&table);
+        // A column `id` that nobody has named may number the rows.
+        let is_open = *self.id == Id::Usual
+            && self.files.reading.columns.iter().all(|one| one.field != Field::Id);
+        let ways = match table.name(Field::Id) {
+            Some(id) => [id]
+                .into_iter()
+                .chain(table.name(Field::Value).filter(|_| is_open))
+                .map(|name| format!("the column {name}"))
+                .collect(),
+            None => vec![self.way()],
+        };
+        let has_id = table.has(Field::Id);
+        let tally = table.read(path, text, &mut |cells, row| {
+            let mut seen = cells.record(Printer::Table, Fidelity::Unsure)?;
+            seen.value = match cells.get(Field::Id) {
+                Some(id) => id.into(),
+                None if has_id => return Ok(false),
+                None => self.id.of(&seen)?,
+            };
+            // Each row of a sink counts.
+            if let Some(item) = self.add(&seen, &source.name, !self.is_sending) {
+                item.others.extend(
+                    (ways.len() > 1).then(|| cells.get(Field::Value).unwrap_or_default().into()),
+                );
+                item.doubt =
+                    item.doubt.or(row.is_doubtful.then_some("its line does not fit the table"));
+            }
+            Ok(true)
+        })?;
+        source.printers.insert(Printer::Table);
+        (source.lines_used, source.unexplained, self.side.has_named_id) =
+            (tally.used, tally.unexplained, true);
+        self.side.aside.extend(tally.aside);
+        Ok(ways)
+    }
+
+    /// Reads a file as what programs printed. Returns whether it has records of theirs.
+    fn output(&mut self, file: (&str, &str), mut bytes: &[u8]) -> Result<bool, ReadError> {
+        let (own, begin) = (self.files.logs.sources.len(), self.files.logs.rows.len());
+        self.files.read(file, &mut bytes)?;
+        let mut logs = std::mem::take(&mut self.files.logs);
+        let records = || logs.rows[begin..].iter().flat_map(|row| row.records());
+        let ways = match (self.id, separators(records())) {
+            (Id::Field(_), _) | (_, 0) => vec![self.way()],
+            (Id::Key, n) => (1..=n).map(|n| format!("column {n} after the offset")).collect(),
+            (_, n) => (1..=n)
+                .rev()
+                .map(|n| format!("all but {n} of the columns after the offset"))
+                .chain(["everything after the offset".into()])
+                .collect(),
+        };
+        let has_offsets = records().any(|seen| seen.offset > NO_OFFSET);
+        let is_output = logs.sources[own..].iter().any(|source| !source.printers.is_empty());
+        for source in logs.sources[own..]
+            .iter_mut()
+            .filter(|one| is_output && (one.lines > 0 || !one.has_headings))
+        {
+            let is_tool = source
+                .printers
+                .iter()
+                .any(|by| *by <= Printer::Dump || (*by == Printer::Formatted && has_offsets));
+            if !is_tool {
+                // The user's pattern says which lines count. Without one, a line of a list may have looked like a record.
+                let has_pattern = !self.files.reading.patterns.is_empty();
+                source.unexplained.retain(|line| {
+                    messages::is_ellipsis(&line.text)
+                        || (!has_pattern && (self.is_sending || line.text.starts_with('{')))
+                });
+            } else if (source.titles as u64) < source.lines_used {
+                self.side
+                    .aside
+                    .extend(source.unexplained.drain(..source.titles).map(|line| line.text));
+            }
+            self.side.is_topic |= is_tool;
+            self.account(
+                source,
+                None,
+                if source.printers.is_empty() { Vec::new() } else { ways.clone() },
+            );
+        }
+        self.side.has_named_id |= is_output;
+        self.files.logs = logs;
+        Ok(is_output)
+    }
+
+    /// Adds a record whose value is its id. One that was read twice is in its topic once, unless it counts `anyway`.
+    fn add(&mut self, seen: &Seen, file: &str, anyway: bool) -> Option<&mut Item> {
+        let (id, is_placed) = (seen.value.to_string(), seen.key != key(UNNAMED, NO_PARTITION));
+        let is_again = !anyway
+            && seen.offset > NO_OFFSET
+            && !self.known.insert((seen.key.clone(), seen.offset, id.clone()));
+        if is_again && is_placed {
+            return None;
+        }
+        let key = if is_placed {
+            seen.key.to_string().replacen(UNNAMED, "topic", 1).into()
+        } else {
+            file.into()
+        };
+        self.side.items.push(Item {
+            offset: (is_placed && seen.offset > NO_OFFSET).then_some(seen.offset),
+            doubt: is_again.then_some("its offset comes twice in a file that names no partitions"),
+            is_empty: ["", NULL].contains(&id.trim()) || seen.values().next_back() == Some(NULL),
+            ..Item::new(key, id)
+        });
+        self.side.items.last_mut()
+    }
+
+    /// Adds the records that programs printed; nothing if some have no id.
+    fn printed(&mut self, logs: &Logs) -> Option<()> {
+        let (id, mut widths, mut firsts) =
+            (self.id, FxHashMap::default(), std::collections::BTreeMap::new());
+        for row in logs.rows.iter().filter(|row| !row.records().is_empty()) {
+            let least = widths.entry(logs.source_of[row.process as usize]).or_insert(usize::MAX);
+            *least = separators(row.records().iter()).min(*least);
+        }
+        for row in &logs.rows {
+            let (at, source) = (logs.source_of[row.process as usize], logs.source(row.process));
+            match &row.act {
+                Act::Send { key, value, offset, error } if error.is_none() || self.is_sending => {
+                    let seen = Seen {
+                        value: value.clone(),
+                        ..Seen::at(key.clone(), offset.unwrap_or(NO_OFFSET), Printer::Producer)
+                    };
+                    self.add(&seen, &source.name, false)
+                        .into_iter()
+                        .filter(|_| error.is_some())
+                        .for_each(|item| item.kind = Kind::Info);
+                }
+                Act::Count(_) => return None,
+                _ => {}
+            }
+            for seen in row.records() {
+                if seen.fidelity == Fidelity::Missing && seen.value == "".into() {
+                    return None;
+                }
+                let first = firsts.entry(&seen.key).or_insert((seen.offset, &source.name));
+                *first = (seen.offset, &source.name).min(*first);
+                let Some(item) =
+                    self.add(seen, if at == NOBODY { "topic" } else { &source.name }, false)
+                else {
+                    continue;
+                };
+                item.others = match (id, widths[&at]) {
+                    (Id::Field(_), _) | (_, 0) => continue,
+                    (Id::Key, n) => seen.keys().take(n).map(Into::into).collect(),
+                    (_, n) => Vec::from_iter(seen.values().take(n + 1))
+                        .into_iter()
+                        .rev()
+                        .map(Into::into)
+                        .collect(),
+                };
+                item.id = item.others.remove(0);
+            }
+            if row.records().last().is_some_and(|seen| seen.may_be_aborted) && self.is_sending {
+                self.side.items.last_mut()?.doubt =
+                    Some("the dump lacks the lines that say whether it was committed");
+            }
+        }
+        let is_vouched = logs
+            .sources
+            .iter()
+            .any(|source| matches!(source.role, Some(Role::Topic | Role::Alone | Role::Group(_))));
+        self.side.excerpt = firsts
+            .into_values()
+            .find(|(offset, _)| *offset > 0 && !is_vouched)
+            .map(|(offset, file)| (file.clone(), offset));
+        for (seen, kind) in if self.is_sending { &logs.uncommitted[..] } else { &[] } {
+            self.add(seen, "topic", true)?.kind = *kind;
+        }
+        Some(())
+    }
+}
