@@ -137,7 +137,7 @@ impl Fault {
             "kill" | "kill-all" => "killed".to_owned(),
             "pause" => "paused".to_owned(),
             OUTAGE => "unreachable".to_owned(),
-            ELECTION => "replaced".to_owned(),
+            ELECTION => "demoted".to_owned(),
             "restart" | "rolling-restart" => "restarted".to_owned(),
             "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
             "lose-tail" => "killed by a power loss".to_owned(),
