@@ -21,7 +21,6 @@ pub(crate) use security::{Stream, open_stream};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
 pub use wire::Connection;
 
-use crate::own_topics::INTERNAL_TOPICS;
 use crate::witness::PortState;
 use async_trait::async_trait;
 use kafka_protocol::ResponseError;
@@ -185,12 +184,12 @@ impl KafkaProbe {
             })?;
         let answer = connection.metadata(topics.as_deref(), deadline).await?;
         slot.connection = Some(connection);
-        // Brokers log every denial.
+        // Brokers log every denial, and a run can do without their internal topics.
         let is_denied = |topic: &String| {
             answer.topic_errors.get(topic) == Some(&ResponseError::TopicAuthorizationFailed.code())
         };
         if let Some(topics) = self.topics.lock().as_mut() {
-            topics.retain(|topic| !(INTERNAL_TOPICS.contains(&topic.as_str()) && is_denied(topic)));
+            topics.retain(|topic| !(topic.starts_with("__") && is_denied(topic)));
         }
         Ok(answer)
     }

@@ -132,10 +132,9 @@ fn an_unclean_election_is_explained_from_the_containers_logs_and_from_their_file
     std::fs::write(podman.path("bare.jsonl"), renamed).unwrap();
     let bare = report(&mut command(&podman, "check bare.jsonl", &[]));
     assert!(!causes(&bare).contains(&"unclean-election"));
+    let partition = format!("{} ", live["ledger"]["partitions"][0]["key"].as_str().unwrap());
     let logs = [1, 2, 3].map(|node| run.join(format!("nodes/{node}/stdout.log")));
-    let logs = logs
-        .iter()
-        .filter(|log| std::fs::read_to_string(log).unwrap().contains("perjury-queue-0 "));
+    let logs = logs.iter().filter(|log| std::fs::read_to_string(log).unwrap().contains(&partition));
     let logs: String = logs.map(|log| [" --broker-log ", log.to_str().unwrap()].concat()).collect();
     let later = report(&mut command(&podman, &format!("check bare.jsonl{logs}"), &[]));
     assert_eq!(causes(&later), causes(&live));
