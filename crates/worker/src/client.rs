@@ -238,7 +238,7 @@ impl Sending {
 /// A producer and a consumer for one process.
 pub struct Client {
     topic: String,
-    pub(crate) producer: FutureProducer<LogContext>,
+    producer: Option<FutureProducer<LogContext>>,
     pub(crate) consumer: Reader<LogContext>,
     send_limit: Duration,
     record_size: usize,
@@ -302,13 +302,26 @@ impl Client {
         set_default(&mut consumer, "auto.offset.reset", "error");
         Ok(Client {
             topic: topic.topic.clone(),
-            producer: producer.create_with_context(LogContext { epochs })?,
+            producer: Some(producer.create_with_context(LogContext { epochs })?),
             consumer: Reader::new(&consumer, LogContext::default())?,
             send_limit: Duration::from_millis(send_limit) + Duration::from_secs(5),
             record_size: settings.record_size,
             ahead_ms: None,
             positions: BTreeMap::new(),
             sequence: 0,
+        })
+    }
+
+    /// Ends the producer of a client that only reads. An idle one keeps connections, and half a percent of a core.
+    pub(crate) fn end_producer(&mut self) {
+        if let Some(producer) = self.producer.take() {
+            tokio::task::spawn_blocking(move || drop(producer));
+        }
+    }
+
+    pub(crate) fn producer(&self) -> KafkaResult<&FutureProducer<LogContext>> {
+        self.producer.as_ref().ok_or_else(|| {
+            rdkafka::error::KafkaError::ClientCreation("this client only reads".into())
         })
     }
 
@@ -338,7 +351,9 @@ impl Client {
             } else {
                 record.payload(&body)
             };
-            self.producer.send_result(record).map_err(|(error, _)| outcome::of_send(&error).into())
+            let sent =
+                self.producer().and_then(|own| own.send_result(record).map_err(|(error, _)| error));
+            sent.map_err(|error| outcome::of_send(&error).into())
         };
         let sent = values.iter().map(send).collect();
         Sending { sent, until: tokio::time::Instant::now() + self.send_limit, give_up: None }
@@ -424,7 +439,7 @@ impl Client {
 
     /// Whether its producer refuses everything from now on.
     pub(crate) fn is_fatal(&self) -> bool {
-        self.producer.client().fatal_error().is_some()
+        self.producer.as_ref().is_some_and(|own| own.client().fatal_error().is_some())
     }
 
     /// Whether its consumer is stuck in a call.

@@ -104,7 +104,8 @@ async fn call(
 ) -> Ended {
     let deadline = Instant::now() + limit;
     loop {
-        let (producer, ask) = (client.producer.clone(), ask.clone());
+        let (producer, ask) =
+            (client.producer().map_err(|error| TxnError::of(&error))?.clone(), ask.clone());
         let wait = CALL.min(limit);
         let answered = spawn_detached("transaction", move || ask(&producer, wait))
             .map_err(|error| TxnError::own(Class::Fatal, "no-thread", error.to_string()))?;
@@ -139,7 +140,7 @@ impl Client {
     /// # Errors
     /// librdkafka's error.
     pub fn begin_transaction(&self) -> Ended {
-        self.producer.begin_transaction().map_err(|error| TxnError::of(&error))
+        self.producer().and_then(Producer::begin_transaction).map_err(|error| TxnError::of(&error))
     }
 
     /// Makes the commit of these offsets, by partition of the topic that is read, part of the open transaction.

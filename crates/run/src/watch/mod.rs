@@ -96,6 +96,9 @@ impl Wanted {
                 name.replace('_', "-")
             ));
         }
+        if self.run_length.as_secs() == 0 {
+            return Err("--run-length must be at least 1s".into());
+        }
         let fixed = Settings {
             rate: self.settings.rate.or(Some(10.0)),
             time_limit: self.settings.time_limit.or(Some(Span(self.run_length))),

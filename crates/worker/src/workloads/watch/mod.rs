@@ -113,6 +113,7 @@ pub async fn follow(
 ) -> Result<(), SessionError> {
     let mut session =
         Session::with(shared.clone(), 1, Role { resumes: false, ..Role::of(&shared.plan) })?;
+    session.client.end_producer();
     let (mut assigned, mut since) = (0, 0);
     while !stop.is_cancelled() {
         let next =

@@ -24,6 +24,7 @@ impl ReadBack {
     pub fn new(shared: Arc<Shared>) -> Result<Self, SessionError> {
         let mut session = Session::new(shared, THREADS)?;
         session.mark_final();
+        session.client.end_producer();
         Ok(ReadBack(session))
     }
 
