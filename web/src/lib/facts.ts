@@ -79,7 +79,11 @@ function fault(report: Report): Fact {
   const observed = report.availability.faults.filter((f) => f.target === "observed");
   if (observed.length > 0) {
     const kinds = [...new Set(observed.map((f) => f.f))].join(", ");
-    return { name: "Fault", value: struck(report) ?? kinds, note: `${integer(observed.length)} observed, none injected` };
+    return {
+      name: "Fault",
+      value: struck(report) ?? kinds,
+      note: `${integer(observed.length)} observed, none injected`,
+    };
   }
   const asked = c.faults_asked.length === 0 ? "none asked for" : c.faults_asked.join(", ");
   const note =
