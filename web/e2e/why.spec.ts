@@ -59,6 +59,8 @@ test("the report of an application shows its crash points, and speaks of no brok
   await expect(page.getByTestId("verdict")).toContainText("Your application lost 2 of 20 records");
   await expect(page.getByTestId("answer")).toContainText("Flush the producer before you commit.");
   await expect(page.getByTestId("crash-points").getByRole("row").nth(1)).toContainText(/hold-produce.*invalid.*2 lost/);
+  await page.getByRole("button", { name: "hold-produce:invoices@1" }).click();
+  await expect(page.locator(".trial .proof-svg")).toContainText("effect missing");
   await expect(page.locator(".report")).not.toContainText("roker");
   await expect.poll(() => spoilt(page)).toEqual([]);
   await expectAccessibleInBoth(page);

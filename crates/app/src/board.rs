@@ -1,8 +1,7 @@
 //! The rows of one trial: written to the history as they happen, and kept for the trial's own decisions.
 
-use kafka_protocol::ResponseError;
-use perjury_effects::{Action, Entry, Exchange, Trial};
-use perjury_history::wire::{Moment, Offsets, Progress, Request};
+use perjury_effects::{Action, Entry, Exchange, Input, Trial};
+use perjury_history::wire::{Api, Moment, Offsets, Progress, Request};
 use perjury_history::{F, Kind, OpError, Payload, Process};
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use serde::Serialize;
@@ -10,6 +9,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use tokio::time::Instant;
 
 /// The history that all trials share.
 #[derive(Debug)]
@@ -35,6 +35,12 @@ pub(crate) struct Board {
     pub(crate) progress: Progress,
     /// The highest offsets whose commits were accepted.
     pub(crate) committed: Offsets,
+    /// When the first records were due.
+    pub(crate) first_fed: Option<Instant>,
+    /// The furthest progress of a commit, and when that arrived.
+    pub(crate) last_commit: Option<(u64, Instant)>,
+    /// How many calls each service has got, and how many writes to files were seen.
+    pub(crate) steps: BTreeMap<Api, u64>,
     pub(crate) armed: Option<(Action, Moment)>,
     pub(crate) hit: Option<Hit>,
     /// Why the history has ended.
@@ -52,6 +58,9 @@ impl Board {
             trial: Trial { number, ..Trial::default() },
             progress: Progress::new(inputs),
             committed: Offsets::new(),
+            first_fed: None,
+            last_commit: None,
+            steps: BTreeMap::new(),
             armed: None,
             hit: None,
             failure: None,
@@ -70,6 +79,30 @@ impl Board {
     pub(crate) fn note(&mut self, entry: Entry) {
         let at = self.record(entry_row(self.trial.number, &entry));
         self.trial.push(at, entry);
+    }
+
+    /// Counts a request, and returns where it stands.
+    pub(crate) fn count(&mut self, request: &Request) -> Vec<Moment> {
+        let made = self.progress.count(request);
+        for Moment { api, at } in &made {
+            match api {
+                Api::Commit if *at > self.last_commit.map_or(0, |(most, _)| most) => {
+                    self.last_commit = Some((*at, Instant::now()))
+                }
+                Api::Call(_) => self.steps.extend([(api.clone(), *at)]),
+                _ => {}
+            }
+        }
+        made
+    }
+
+    pub(crate) fn reach(&mut self, hit: Hit) {
+        self.note(Entry::Reached {});
+        self.hit = Some(hit);
+    }
+
+    pub(crate) fn is_committed(&self, input: &Input) -> bool {
+        self.committed.get(&input.partition).is_some_and(|offset| *offset > input.offset)
     }
 
     /// Waits for no moment any longer. Returns the hit if it has come.
@@ -94,30 +127,29 @@ impl Board {
         position
     }
 
-    pub(crate) fn answer(&mut self, position: usize, error: i16) {
+    pub(crate) fn answer(&mut self, position: usize, error: Option<&str>) {
         let Some(invoked) = self.open.remove(&position) else { return };
         let at = self.record(match error {
-            0 => invoked.ended(Kind::Ok),
-            _ => invoked.ended(Kind::Fail).with_error(named(error)),
+            None => invoked.ended(Kind::Ok),
+            Some(code) => invoked
+                .ended(Kind::Fail)
+                .with_error(OpError { code: code.into(), message: String::new() }),
         });
         let exchange = &mut self.trial.exchanges[position];
-        exchange.answer = Some((at, error == 0));
+        exchange.answer = Some((at, error.is_none()));
         self.idle.entry(exchange.life).or_default().push(invoked.process);
-        for (key, offset) in exchange.commits().filter(|_| error == 0).into_iter().flatten() {
+        for (key, offset) in exchange.commits().filter(|_| error.is_none()).into_iter().flatten() {
             let highest = self.committed.entry(key.clone()).or_default();
             *highest = (*highest).max(*offset);
         }
     }
 }
 
-fn named(code: i16) -> OpError {
-    let name = ResponseError::try_from_code(code).map(|error| format!("{error:?}"));
-    OpError { code: name.unwrap_or_default(), message: String::new() }
-}
-
 pub(crate) fn entry_row(trial: u32, entry: &Entry) -> Draft {
     let process = match entry {
-        Entry::Exited { .. } | Entry::Fed { .. } | Entry::Ended(_) => Process::Cluster,
+        Entry::Exited { .. } | Entry::Fed { .. } | Entry::Settled { .. } | Entry::Ended(_) => {
+            Process::Cluster
+        }
         _ => Process::Nemesis,
     };
     row((process, Kind::Info), json!({ "trial": trial }), entry)

@@ -2,8 +2,9 @@
 //!
 //! The first sentence of a message quotes nothing of the application: exports keep only that.
 
+use crate::plan::pairs;
 use crate::stage::Stage;
-use perjury_history::wire::{Request, topic_of};
+use perjury_history::wire::{Api, Request, topic_of};
 use perjury_report::words;
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -55,7 +56,7 @@ pub(crate) fn exited(stage: &Stage<'_>, how: &str) -> Trouble {
             "The application ended ({how}) before it read its input. It must keep running in the foreground."
         ),
         (_, false) => format!(
-            "The application ended ({how}) without any fault. If it cannot parse its input, give --value."
+            "The application ended ({how}) without any fault. If it cannot parse its input, give --value or --schema."
         ),
         (_, true) => format!("The application ended ({how}) each time that it was started again."),
     };
@@ -66,24 +67,94 @@ pub(crate) fn endless(stage: &Stage<'_>) -> Trouble {
     with_output(
         stage,
         "endless-effects",
-        "The application does not stop writing effects for the same records.",
+        "The application loops: its results keep changing, although it gets no further in its input. Check that it commits the offset of the \
+         next record, and that --state shows no clock.",
     )
 }
 
 /// Why the application has not begun, if it has had its time.
 pub(crate) fn of_start(stage: &Stage<'_>) -> Option<Trouble> {
+    let is_rehearsal = stage.board.lock().trial.point.is_none();
+    if let Some(trouble) = of_feed(stage)
+        .filter(|_| (is_rehearsal || stage.fed == 0) && stage.quiet() >= stage.patience)
+    {
+        return Some(trouble);
+    }
     let is_connected = stage.lives.iter().any(|life| life.watch.seen.lock().is_connected);
     let limit =
         if is_connected { stage.patience } else { stage.cx.plan.patience().unwrap_or(CONNECTING) };
-    (stage.fed == 0 && stage.quiet() >= limit).then(|| not_ready(stage))
+    (stage.feeder.ordered == 0 && stage.quiet() >= limit).then(|| not_ready(stage))
+}
+
+fn of_feed(stage: &Stage<'_>) -> Option<Trouble> {
+    let why = stage.feeder.status().failure?;
+    Some(match stage.cx.plan.feed {
+        Some(_) => with_output(
+            stage,
+            "feed-failed",
+            &format!("The command of --feed keeps failing. It ended with {why}."),
+        ),
+        None => harness(why),
+    })
+}
+
+/// What shows at once that a rehearsal is in vain: a service that is not there, or a request that is not served.
+pub(crate) fn of_connections(stage: &Stage<'_>) -> Option<Trouble> {
+    let board = stage.board.lock();
+    if board.trial.point.is_some() {
+        return None;
+    }
+    if let Some((name, why)) =
+        stage.lives.iter().find_map(|life| life.watch.seen.lock().unreachable.clone())
+    {
+        return Some(trouble(
+            "downstream-unreachable",
+            &format!(
+                "The service {name} cannot be reached. Check its address in --downstream: {why}."
+            ),
+        ));
+    }
+    let why = board.trial.requests().find_map(|request| match request {
+        Request::Unreadable { why } => Some(why),
+        _ => None,
+    })?;
+    let message = format!(
+        "A request of the application was refused or not understood, {why}. Use a client that works with Kafka 4, or set its protocol version to 2.1 or later."
+    );
+    Some(trouble("request-not-understood", &message))
+}
+
+/// A service that got no call would be spared every fault.
+pub(crate) fn of_services(stage: &Stage<'_>) -> Option<Trouble> {
+    let is_unused =
+        |name: &&str| !stage.board.lock().steps.contains_key(&Api::Call((*name).to_owned()));
+    let name = pairs(&stage.cx.plan.downstream).into_keys().find(is_unused)?;
+    Some(trouble(
+        "downstream-unused",
+        &format!(
+            "The application did its work without calling {name}. It must use the address in {{{name}}}."
+        ),
+    ))
+}
+
+/// The beginning of a result, in quotes and without secrets.
+pub(crate) fn quoted(result: &[u8]) -> String {
+    let text = perjury_cluster::inherited().mask(&String::from_utf8_lossy(result));
+    format!(
+        "{:?}",
+        perjury_secrets::Secrets::new().text(&text).chars().take(LINE_CHARS).collect::<String>()
+    )
 }
 
 pub(crate) fn not_ready(stage: &Stage<'_>) -> Trouble {
+    if let Some(trouble) = of_feed(stage) {
+        return trouble;
+    }
     let seconds = stage.quiet().as_secs();
     if stage.lives.iter().any(|life| !life.watch.seen.lock().is_connected) {
         let message = format!(
             "The application did not connect, and idled for {seconds} s. It must use the address in KAFKA_BOOTSTRAP_SERVERS or \
-             {{bootstrap}}, without TLS. If it starts slowly, raise --patience."
+             {{bootstrap}}, without TLS; for a fixed one on localhost, give --port. If it starts slowly, raise --patience."
         );
         return with_output(stage, "application-not-connected", &message);
     }
@@ -91,7 +162,8 @@ pub(crate) fn not_ready(stage: &Stage<'_>) -> Trouble {
     let fetched = stage.lives.iter().flat_map(|life| life.watch.seen.lock().fetched.clone());
     let fetched = Vec::from_iter(fetched.collect::<BTreeSet<String>>());
     let hint = match &fetched[..] {
-        [] => "Check the topics of --input.".to_owned(),
+        [] => "Check the topics of --input. If it only produces, give --feed in their place."
+            .to_owned(),
         _ if unread.iter().all(|key| fetched.iter().any(|one| topic_of(one) == topic_of(key))) => {
             format!("It reads only {}: check --partitions.", words::list_some(&fetched, 4))
         }
@@ -138,10 +210,17 @@ pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
         _ if odd.earlier > 0 => {
             format!("{} were there before it started: clear them with --reset.", odd.earlier)
         }
+        Some(_) if odd.is_binary => {
+            "Its effects are not text: give their Avro or Protobuf schema with --schema.".to_owned()
+        }
         Some(example) => format!(
-            "An effect must contain the id of its input, such as {}, but one is {example:?}.",
+            "An effect must contain the id of its input, such as {}, but one is {example:?}. For sums and tables, give --state in place of --effects.",
             crate::ids::FIRST_ID
         ),
+        None if written.is_empty() && stage.cx.plan.input.len() > 1 && !stage.cx.plan.joined => {
+            "If it joins its topics, give --joined. Otherwise check --effects and --value."
+                .to_owned()
+        }
         None if written.is_empty() => {
             "Check --effects and --value. If its effects come late, raise --patience.".to_owned()
         }

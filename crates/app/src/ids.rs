@@ -19,7 +19,8 @@ impl Ids {
         let pattern = plan.pattern.as_deref().map(Regex::new).transpose();
         let pattern =
             pattern.map_err(|error| format!("--pattern is no regular expression: {error}"))?;
-        Ok(Ids { range: FIRST_ID..FIRST_ID + i64::from(plan.records()), pattern })
+        let aborted = if plan.aborted { plan.keys() } else { 0 };
+        Ok(Ids { range: FIRST_ID..FIRST_ID + i64::from(plan.records() + aborted), pattern })
     }
 
     /// Whether it is clear which input an effect with these ids belongs to. Of several, one may only be mentioned.

@@ -1,126 +1,149 @@
 //! The records that every trial feeds.
 
 use crate::ids::FIRST_ID;
-use crate::plan::AppPlan;
+use crate::plan::{AppPlan, pairs};
+use crate::schemas::Schemas;
 use crate::shell;
-use perjury_effects::Input;
-use rdkafka::ClientConfig;
-use rdkafka::error::{KafkaError, KafkaResult};
-use rdkafka::producer::{FutureProducer, FutureRecord};
+use perjury_effects::{Input, Part};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
-/// In how many waves the records before the last ones come, so that the application commits between them.
-const WAVES: usize = 4;
 const SAMPLES_BYTES_MAX: u64 = 16 << 20;
 /// Kafka's default `message.max.bytes`, with room for the key and the batch.
 const VALUE_BYTES_MAX: usize = 900_000;
 
-#[derive(Debug)]
+/// What stands for the topic of records that a command feeds.
+const NO_TOPIC: &str = "feed";
+
+#[derive(Debug, Clone)]
 pub(crate) struct Record {
-    id: i64,
-    topic: String,
-    partition: i32,
-    key: String,
-    /// Its position among the templates.
-    value: usize,
+    pub(crate) id: i64,
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) key: String,
+    /// The number of its key.
+    pub(crate) number: usize,
+    pub(crate) part: Part,
+    /// How many ids come before its own.
+    nth: usize,
 }
 
 /// The input of a trial.
 #[derive(Debug)]
 pub(crate) struct Feed {
     values: Vec<String>,
-    records: Vec<Record>,
+    values_of: BTreeMap<String, String>,
+    schemas: Arc<Schemas>,
+    pub(crate) records: Vec<Record>,
     /// How many come before the last ones, which wait until all faults are over and have every key.
     pub(crate) main: usize,
 }
 
 impl Feed {
-    pub(crate) fn new(plan: &AppPlan) -> Result<Feed, String> {
+    pub(crate) fn new(plan: &AppPlan, schemas: &Arc<Schemas>) -> Result<Feed, String> {
         let values = match &plan.samples {
-            Some(path) => samples(&shell::path(plan, path))
+            Some(path) => samples(&shell::path(plan, path), plan.needs_id_in_value())
                 .map_err(|why| format!("the samples {} cannot be used: {why}", path.display()))?,
             None => vec![plan.value.clone().unwrap_or_else(|| "{id}".into())],
         };
+        let values_of = pairs(&plan.value_of)
+            .into_iter()
+            .map(|(topic, value)| (topic.into(), value.into()))
+            .collect();
         let (keys, count) = (plan.keys() as usize, plan.records() as usize);
-        let record = |(n, id): (usize, i64)| {
-            // Each block of records has every key, shifted by one: a filter such as "even ids" must not empty a partition.
-            let key = (n + n / keys) % keys;
-            let partition = key / plan.input.len() % plan.partitions() as usize;
-            let template = plan.key.as_deref().unwrap_or("key-{key}");
-            Record {
-                id,
-                topic: plan.input[key % plan.input.len()].clone(),
-                partition: i32::try_from(partition).unwrap_or_default(),
-                key: template.replace("{key}", &key.to_string()).replace("{id}", &id.to_string()),
-                value: n % values.len(),
+        let early = (count - keys.max(count / 5)) / keys * keys;
+        let (mut records, mut last) = (Vec::new(), Vec::new());
+        for nth in 0..early {
+            if plan.aborted && nth == early / 2 {
+                let aborted = (count..count + keys).flat_map(|nth| with_id(plan, nth));
+                records.extend(aborted.map(|record| Record { part: Part::Aborted, ..record }));
             }
-        };
-        let records = (0..count).zip(FIRST_ID..).map(record).collect();
-        Ok(Feed { values, records, main: (count - keys.max(count / 5)) / keys * keys })
+            records.extend(with_id(plan, nth));
+            // These wait for their match until the fault is over.
+            if plan.joined && nth % 3 == 1 {
+                last.extend(records.pop());
+            }
+        }
+        let main = records.len();
+        records.extend(last.into_iter().chain((early..count).flat_map(|nth| with_id(plan, nth))));
+        let feed = Feed { values, values_of, schemas: Arc::clone(schemas), records, main };
+        feed.records.iter().try_for_each(|record| feed.value(record).map(drop))?;
+        Ok(feed)
     }
 
-    /// The records that follow after so many.
-    pub(crate) fn wave(&self, fed: usize) -> &[Record] {
-        let end = if fed < self.main {
-            self.main.min(fed + self.main.div_ceil(WAVES))
-        } else {
-            self.records.len()
-        };
-        &self.records[fed..end]
+    pub(crate) fn value(&self, record: &Record) -> Result<Vec<u8>, String> {
+        let template = self
+            .values_of
+            .get(&record.topic)
+            .unwrap_or(&self.values[record.nth % self.values.len()]);
+        self.schemas.encode(&record.topic, template.replace("{id}", &record.id.to_string()))
+    }
+
+    /// Where a wave ends that follows after so many records, and makes effects due for `size` more. It has none of the last records.
+    pub(crate) fn wave_end(&self, from: usize, size: usize) -> usize {
+        let mut due = (from..self.main).filter(|at| self.records[*at].part == Part::Plain);
+        due.nth(size.saturating_sub(1)).map_or(self.main, |at| at + 1)
+    }
+
+    /// The size that makes this many waves of the records before the last ones.
+    pub(crate) fn wave_size(&self, waves: usize) -> usize {
+        self.records[..self.main]
+            .iter()
+            .filter(|record| record.part == Part::Plain)
+            .count()
+            .div_ceil(waves)
     }
 
     /// The topic-partitions that get records.
-    pub(crate) fn partitions(&self) -> std::collections::BTreeSet<String> {
+    pub(crate) fn partitions(&self) -> BTreeSet<String> {
         self.records.iter().map(Record::place).collect()
     }
+}
 
-    /// Writes records, and returns them with their offsets.
-    pub(crate) async fn send(
-        &self,
-        producer: &FutureProducer,
-        records: &[Record],
-    ) -> KafkaResult<Vec<Input>> {
-        let queue = |record: &Record| {
-            let value = self.values[record.value].replace("{id}", &record.id.to_string());
-            let whole = FutureRecord::to(&record.topic)
-                .partition(record.partition)
-                .key(&record.key)
-                .payload(&value);
-            producer.send_result(whole).map_err(|(error, _)| error)
-        };
-        let queued: Vec<_> = records.iter().map(queue).collect::<KafkaResult<_>>()?;
-        let mut inputs = Vec::new();
-        for (record, delivery) in records.iter().zip(queued) {
-            let delivered = delivery.await.map_err(|_| KafkaError::Canceled)?;
-            let offset = delivered.map_err(|(error, _)| error)?.offset;
-            inputs.push(Input {
-                id: record.id,
-                partition: record.place(),
-                offset,
-                key: perjury_cluster::inherited().mask(&record.key),
-            });
-        }
-        Ok(inputs)
-    }
+/// The record with the nth id, or in a join one for each topic.
+fn with_id(plan: &AppPlan, nth: usize) -> Vec<Record> {
+    let (keys, id) = (plan.keys() as usize, FIRST_ID + i64::try_from(nth).unwrap_or_default());
+    // Each block of records has every key, shifted by one: a filter such as "even ids" must not empty a partition.
+    let number = (nth + nth / keys) % keys;
+    let (topics, spread) = match plan.input.len() {
+        0 => (&[NO_TOPIC.to_owned()][..], 0),
+        _ if plan.joined => (&plan.input[..], number),
+        all => (&plan.input[number % all..=number % all], number / all),
+    };
+    let template = plan.key.as_deref().unwrap_or("key-{key}");
+    let record = |topic: &String| Record {
+        id,
+        topic: topic.clone(),
+        partition: i32::try_from(spread % plan.partitions() as usize).unwrap_or_default(),
+        key: template.replace("{key}", &number.to_string()).replace("{id}", &id.to_string()),
+        number,
+        part: if topics.last() == Some(topic) { Part::Plain } else { Part::Waiting },
+        nth,
+    };
+    topics.iter().map(record).collect()
 }
 
 impl Record {
     fn place(&self) -> String {
         format!("{}-{}", self.topic, self.partition)
     }
+
+    /// As the history has it.
+    pub(crate) fn at(&self, offset: i64) -> Input {
+        Input {
+            id: self.id,
+            partition: self.place(),
+            offset,
+            key: perjury_cluster::inherited().mask(&self.key),
+            part: self.part,
+        }
+    }
 }
 
-/// The producer that feeds a trial.
-pub(crate) fn producer(address: &str) -> KafkaResult<FutureProducer> {
-    let mut config = ClientConfig::new();
-    // One request at a time and no retry keep the order, without the wait for a producer id.
-    config.set("bootstrap.servers", address).set("max.in.flight", "1").set("retries", "0");
-    config.set("message.timeout.ms", "30000").create()
-}
-
-/// The lines of a text file that are not blank, with their numbers.
-pub(crate) fn lines(path: &Path) -> Result<Vec<(u32, String)>, String> {
+/// A text file, however its lines end.
+pub(crate) fn text(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path)
         .and_then(|file| file.take(SAMPLES_BYTES_MAX + 1).read_to_end(&mut bytes));
@@ -129,16 +152,21 @@ pub(crate) fn lines(path: &Path) -> Result<Vec<(u32, String)>, String> {
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
     let text = text.ok_or("it is not UTF-8; save it as that")?.replace("\r\n", "\n");
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').split(['\n', '\r']));
-    Ok(lines
+    Ok(text.trim_start_matches('\u{feff}').replace('\r', "\n"))
+}
+
+/// Its lines that are not blank, with their numbers.
+pub(crate) fn lines(path: &Path) -> Result<Vec<(u32, String)>, String> {
+    Ok((1..)
+        .zip(text(path)?.lines())
         .filter(|(_, line)| !line.trim().is_empty())
         .map(|(n, line)| (n, line.to_owned()))
         .collect())
 }
 
-fn samples(path: &Path) -> Result<Vec<String>, String> {
+fn samples(path: &Path, needs_id: bool) -> Result<Vec<String>, String> {
     let value = |(n, line): (u32, String)| match line {
-        _ if !line.contains("{id}") => {
+        _ if needs_id && !line.contains("{id}") => {
             Err(format!("line {n} has no {{id}}, by which effects are matched to their input"))
         }
         _ if line.len() > VALUE_BYTES_MAX => {
@@ -153,7 +181,6 @@ fn samples(path: &Path) -> Result<Vec<String>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     #[test]
     fn the_last_records_have_every_key_and_a_key_has_one_partition() {
@@ -164,21 +191,46 @@ mod tests {
                 partitions,
                 ..AppPlan::default()
             };
-            let feed = Feed::new(&plan).unwrap();
+            let feed = Feed::new(&plan, &Arc::default()).unwrap();
             let homes = |all: &[Record]| {
                 all.iter().map(|r| (r.key.clone(), r.place())).collect::<BTreeSet<_>>()
             };
-            assert_eq!(homes(feed.wave(feed.main)), homes(&feed.records));
+            assert_eq!(homes(&feed.records[feed.main..]), homes(&feed.records));
             assert_eq!(homes(&feed.records).len(), plan.keys() as usize);
             assert!(feed.main > 0 && feed.partitions().len() == 2 * plan.partitions() as usize);
         }
     }
 
     #[test]
+    fn a_join_has_each_id_in_both_topics_and_some_matches_come_last() {
+        let plan = AppPlan {
+            input: vec!["a".into(), "b".into()],
+            joined: true,
+            aborted: true,
+            ..AppPlan::default()
+        };
+        let feed = Feed::new(&plan, &Arc::default()).unwrap();
+        let of = |all: &[Record], topic: &str, part| {
+            let own = all.iter().filter(|r| r.topic == topic && r.part == part);
+            own.map(|r| (r.id, r.key.clone(), r.partition)).collect::<BTreeSet<_>>()
+        };
+        let (all, main) = (&feed.records[..], &feed.records[..feed.main]);
+        assert_eq!(of(all, "a", Part::Waiting), of(all, "b", Part::Plain));
+        let sizes = [
+            of(all, "b", Part::Plain),
+            of(main, "a", Part::Waiting),
+            of(main, "b", Part::Plain),
+            of(main, "b", Part::Aborted),
+        ];
+        assert_eq!(sizes.map(|ids| ids.len()), [200, 160, 107, 8]);
+    }
+
+    #[test]
     fn samples_are_read_as_people_save_them() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let read =
-            |bytes: &[u8]| std::fs::write(&file, bytes).map(|()| samples(file.path())).unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).map(|()| samples(file.path(), true)).unwrap()
+        };
         assert_eq!(read("\u{feff}a {id}\r\n\r\nb {id}".as_bytes()).unwrap(), ["a {id}", "b {id}"]);
         assert!(read(b"{id}\r\n7\r\n").unwrap_err().contains("line 2"));
         assert!(read(b"\xff\xfe{\0i\0").unwrap_err().contains("UTF-8"));

@@ -2,26 +2,36 @@
 //!
 //! ```text
 //!  sweep    rehearses twice, enumerates the crash points (points), and runs a trial for each
-//!  script   one trial: until the crash point, the fault (strike), the last records, rest
-//!  stage    its cluster and processes, the feed (input), the effects (reader, ids)
-//!  watch    the tap of one process's proxy, which stops it before a request moves
+//!  trials   their order: the waits, confirmations and repetitions before a conviction
+//!  script   one trial: until the crash point (pacing, files), the fault (strike), the last records, rest
+//!  stage    its cluster and processes (lives), the input (input, feeder), the results (reader, ids)
+//!  watch    the tap of one process's proxies (downstream), which stops it before a request moves
 //!  board    the trial's rows in the history, and what they add up to
+//!  schemas  Avro and Protobuf, and their registry
 //! ```
 //!
 //! [`perjury_effects`] judges the history.
 
 mod board;
 mod diagnosis;
+mod downstream;
+mod feeder;
+mod files;
 mod ids;
 mod input;
+mod lives;
+mod pacing;
 mod plan;
 mod points;
 mod reader;
+mod rest;
+mod schemas;
 mod script;
 mod shell;
 mod stage;
 mod strike;
 mod sweep;
+mod trials;
 mod watch;
 
 pub use perjury_effects::private::LEFT_OUT;

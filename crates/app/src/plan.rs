@@ -4,6 +4,7 @@ use crate::ids::Ids;
 use perjury_effects::{Application, Point, Promise, Source};
 use perjury_worker::schedule;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ const RECORDS: u32 = 200;
 const RECORDS_MAX: u32 = 10_000;
 const PARTITIONS: u32 = 2;
 const KEYS: u32 = 8;
+const PLACEHOLDERS: [&str; 6] = ["bootstrap", "dir", "instance", "registry", "id", "key"];
 const PROGRAM_LINES_MAX: usize = 30;
 
 /// An application, and how it is tested.
@@ -27,13 +29,29 @@ pub struct AppPlan {
     #[arg(long, value_name = "CMD")]
     pub run: String,
     /// Topics that it reads. Perjury creates and feeds them.
-    #[arg(long, value_name = "TOPIC", required = true, value_delimiter = ',')]
+    #[arg(long, value_name = "TOPIC", required_unless_present = "feed", value_delimiter = ',')]
     pub input: Vec<String>,
     /// Where its effects are: topic:NAME, file:PATH or command:CMD. Repeatable.
     ///
     /// An effect is a committed record, a line of the file, or a line that the command prints. It must contain the id of its input.
-    #[arg(long, value_name = "SOURCE", required = true)]
+    #[arg(long, value_name = "SOURCE", required_unless_present = "state")]
     pub effects: Vec<Source>,
+    /// Where its sums or tables are, in the same forms. They must end as they do without faults. Repeatable.
+    ///
+    /// The state is the lines in any order, or each key's last value in the topic. It needs no ids.
+    #[arg(long, value_name = "SOURCE")]
+    pub state: Vec<Source>,
+    /// How many effects each record must have [default: as many as without faults].
+    #[arg(long, value_name = "N")]
+    pub each: Option<u32>,
+    /// A database or an HTTP service that it calls, to be broken too. Repeatable.
+    ///
+    /// The command must reach it through {NAME}, which becomes 127.0.0.1:PORT, or through {NAME.port}.
+    #[arg(long, value_name = "NAME=HOST:PORT")]
+    pub downstream: Vec<String>,
+    /// Port of the broker on localhost, for an application with a fixed address. Trials then run one after the other.
+    #[arg(long)]
+    pub port: Option<u16>,
     /// at-least-once, at-most-once or exactly-once, and order (per key) [default: at-least-once].
     #[arg(long, value_delimiter = ',', value_parser = promise)]
     pub promise: Vec<Promise>,
@@ -56,6 +74,25 @@ pub struct AppPlan {
     /// File of such values, one a line, which are used in turn.
     #[arg(long, value_name = "FILE", conflicts_with = "value", help_heading = INPUT)]
     pub samples: Option<PathBuf>,
+    /// Value of the records of one topic, where it differs. Repeatable.
+    #[arg(long, value_name = "TOPIC=TEMPLATE", help_heading = INPUT)]
+    pub value_of: Vec<String>,
+    /// Avro or Protobuf schema of a topic's values: FILE.avsc, FILE.proto or FILE.proto#MESSAGE. Repeatable.
+    ///
+    /// Values are given as JSON. If the command has {registry}, that is the URL of a schema registry, and values get Confluent's prefix.
+    #[arg(long, value_name = "TOPIC=FILE", help_heading = INPUT)]
+    pub schema: Vec<String>,
+    /// Write each id and key to every topic of the input, for an application that joins them.
+    #[arg(long, help_heading = INPUT)]
+    pub joined: bool,
+    /// Also write records in transactions that are aborted. They must have no effect.
+    #[arg(long, help_heading = INPUT)]
+    pub aborted: bool,
+    /// Shell command that hands it the record {id}, in place of --input: for producers and outbox relays.
+    ///
+    /// Exit code 0 acknowledges the record. After any other, the command is repeated.
+    #[arg(long, value_name = "CMD", help_heading = INPUT)]
+    pub feed: Option<String>,
     /// Key of each record, with {key} for the number of its key, or with {id} [default: key-{key}].
     #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
     pub key: Option<String>,
@@ -80,10 +117,10 @@ pub struct AppPlan {
     pub random_kills: Option<u32>,
     /// Most trials at once [default: as many as keep the cores busy].
     ///
-    /// Trials run one after the other if --reset, or a file or command of --effects, does not use {dir}.
+    /// Trials run one after the other if --reset, or a file or command of --effects or --state, does not use {dir}.
     #[arg(short, long, value_name = "N", help_heading = TRIALS)]
     pub jobs: Option<u32>,
-    /// How long it may idle before it counts as stuck [default: 15s; 6s before it connects].
+    /// How long it may idle before it counts as stuck, or a result as lost [default: 15s and 30s; 6s before it connects].
     #[arg(long, value_name = "DURATION", help_heading = TRIALS)]
     pub patience: Option<String>,
     /// Start no further trial after the first violation.
@@ -110,6 +147,11 @@ pub fn promise(text: &str) -> Result<Promise, String> {
     text.replace('_', "-").parse().map_err(wrong)
 }
 
+/// The values of an option that are written `NAME=VALUE`.
+pub(crate) fn pairs(given: &[String]) -> BTreeMap<&str, &str> {
+    given.iter().filter_map(|pair| pair.split_once('=')).collect()
+}
+
 impl AppPlan {
     /// What the header of its history says.
     #[must_use]
@@ -120,6 +162,8 @@ impl AppPlan {
             promises,
             inputs: self.input.clone(),
             effects: self.effects.clone(),
+            state: self.state.clone(),
+            each: self.each,
             program: Vec::new(),
         }
     }
@@ -157,7 +201,8 @@ impl AppPlan {
     }
 
     fn input_partitions(&self) -> u32 {
-        self.partitions().saturating_mul(u32::try_from(self.input.len()).unwrap_or(u32::MAX))
+        let topics = if self.joined { 1 } else { self.input.len().max(1) };
+        self.partitions().saturating_mul(u32::try_from(topics).unwrap_or(u32::MAX))
     }
 
     pub(crate) fn keys(&self) -> u32 {
@@ -180,21 +225,31 @@ impl AppPlan {
 
     /// The texts into which the user's shell may have put a secret.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let sources = self.effects.iter_mut().filter_map(|source| match source {
-            Source::Command(text) | Source::File(text) => Some(text),
-            Source::Topic(_) => None,
-        });
-        let optional = [&mut self.reset, &mut self.value, &mut self.key, &mut self.pattern];
-        sources.chain([&mut self.run]).chain(optional.into_iter().flatten())
+        let sources =
+            self.effects.iter_mut().chain(&mut self.state).filter_map(|source| match source {
+                Source::Command(text) | Source::File(text) => Some(text),
+                Source::Topic(_) => None,
+            });
+        let optional =
+            [&mut self.reset, &mut self.feed, &mut self.value, &mut self.key, &mut self.pattern];
+        sources
+            .chain([&mut self.run])
+            .chain(&mut self.value_of)
+            .chain(&mut self.downstream)
+            .chain(optional.into_iter().flatten())
     }
 
     /// Whether nothing says that trials share state.
     pub(crate) fn is_isolated(&self) -> bool {
-        let places = self.effects.iter().filter_map(|source| match source {
+        let places = self.effects.iter().chain(&self.state).filter_map(|source| match source {
             Source::Topic(_) => None,
             Source::File(text) | Source::Command(text) => Some(text),
         });
-        places.chain(&self.reset).all(|text| text.contains("{dir}") || text.contains("PERJURY_DIR"))
+        self.port.is_none()
+            && places
+                .chain(&self.reset)
+                .chain(&self.feed)
+                .all(|text| text.contains("{dir}") || text.contains("PERJURY_DIR"))
     }
 
     /// Validates the plan. No file is read.
@@ -202,9 +257,16 @@ impl AppPlan {
     /// # Errors
     /// A message with the invalid setting and its allowed values.
     pub fn validate(&self) -> Result<(), String> {
-        if self.run.trim().is_empty() || self.input.is_empty() || self.effects.is_empty() {
-            return Err("an application needs --run, --input and --effects".into());
+        if self.run.trim().is_empty()
+            || self.input.is_empty() && self.feed.is_none()
+            || self.effects.len() + self.state.len() == 0
+        {
+            return Err(
+                "an application needs --run, --input or --feed, and --effects or --state".into()
+            );
         }
+        self.validate_combination()?;
+        self.validate_pairs()?;
         self.validate_topics()?;
         let bounds = [
             ("--instances", self.instances(), 1..=8),
@@ -212,6 +274,8 @@ impl AppPlan {
             ("--keys", self.keys(), self.input_partitions()..=RECORDS_MAX / 2),
             ("--records", self.records(), self.keys().saturating_mul(2)..=RECORDS_MAX),
             ("--random-kills", self.random_kills.unwrap_or(0), 0..=500),
+            ("--each", self.each.unwrap_or(1), 1..=100),
+            ("--port", self.port.unwrap_or(1).into(), 1..=65_535),
             ("--jobs", self.jobs.unwrap_or(1), 1..=256),
         ];
         if let Some((option, n, range)) = bounds.iter().find(|(_, n, range)| !range.contains(n)) {
@@ -223,7 +287,7 @@ impl AppPlan {
         }
         let has =
             |template: &Option<String>, word| template.as_ref().map(|text| text.contains(word));
-        if has(&self.value, "{id}") == Some(false) && has(&self.key, "{id}") != Some(true) {
+        if has(&self.value, "{id}") == Some(false) && self.needs_id_in_value() {
             return Err("--value needs {id}, by which effects are matched to their input".into());
         }
         if self.key.as_ref().is_some_and(|key| !key.contains("{key}") && !key.contains("{id}"))
@@ -239,6 +303,96 @@ impl AppPlan {
             schedule::duration(patience).map_err(|why| format!("--patience: {why}"))?;
         }
         Ids::new(self).map(drop)
+    }
+
+    fn validate_combination(&self) -> Result<(), String> {
+        let has_records = !self.input.is_empty()
+            || self.value.is_some()
+            || self.samples.is_some()
+            || self.aborted;
+        let needs_effects =
+            self.each.is_some() || self.aborted || self.promise.contains(&Promise::Order);
+        let rules = [
+            (
+                self.feed.is_some() && has_records,
+                "--feed takes the place of --input, --value, --samples and --aborted",
+            ),
+            (
+                self.feed.as_ref().is_some_and(|feed| !feed.contains("{id}")),
+                "--feed needs {id}, by which effects are matched to their input",
+            ),
+            (self.joined && self.input.len() < 2, "--joined needs two or more topics in --input"),
+            (
+                needs_effects && self.effects.is_empty(),
+                "--each, --aborted and --promise order need --effects: a state names no records",
+            ),
+            (
+                self.port.is_some() && self.instances() > 1,
+                "--port serves one instance: give {bootstrap} to several",
+            ),
+        ];
+        rules
+            .into_iter()
+            .find(|(is_broken, _)| *is_broken)
+            .map_or(Ok(()), |(_, why)| Err(why.into()))
+    }
+
+    fn validate_pairs(&self) -> Result<(), String> {
+        let options = [
+            ("--schema TOPIC=FILE", &self.schema),
+            ("--value-of TOPIC=TEMPLATE", &self.value_of),
+            ("--downstream NAME=HOST:PORT", &self.downstream),
+        ];
+        if let Some((form, _)) = options.iter().find(|(_, given)| pairs(given).len() < given.len())
+        {
+            return Err(format!("give {form}, once for each name"));
+        }
+        for (option, given, known) in [
+            ("--schema", &self.schema, &self.topics()),
+            ("--value-of", &self.value_of, &self.input),
+        ] {
+            if let Some(topic) =
+                pairs(given).into_keys().find(|topic| !known.iter().any(|one| one == topic))
+            {
+                return Err(format!(
+                    "{option} names the topic {topic}, which is none of {}",
+                    known.join(", ")
+                ));
+            }
+        }
+        for (name, address) in pairs(&self.downstream) {
+            let is_word = !name.is_empty()
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c));
+            if !is_word || PLACEHOLDERS.contains(&name) {
+                return Err(format!(
+                    "the name in --downstream must be one word, and none of {}",
+                    PLACEHOLDERS.join(", ")
+                ));
+            }
+            if address.contains(['/', '@'])
+                || address.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err())
+            {
+                return Err(format!(
+                    "--downstream {name} needs HOST:PORT, such as {name}=localhost:5432"
+                ));
+            }
+            if !self.run.contains(&format!("{{{name}}}"))
+                && !self.run.contains(&format!("{{{name}.port}}"))
+            {
+                return Err(format!(
+                    "--run must have {{{name}}} in place of the service's address, or its calls bypass Perjury"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn needs_id_in_value(&self) -> bool {
+        !self.effects.is_empty() && !self.key.as_ref().is_some_and(|key| key.contains("{id}"))
+    }
+
+    pub(crate) fn has_registry(&self) -> bool {
+        self.run.contains("{registry}")
     }
 
     fn validate_topics(&self) -> Result<(), String> {
@@ -257,12 +411,12 @@ impl AppPlan {
         }
     }
 
-    /// Reads its samples, as a test would.
+    /// Reads its samples and schemas, as a test would.
     ///
     /// # Errors
     /// Why they cannot be used.
     pub fn check_files(&self) -> Result<(), String> {
-        crate::input::Feed::new(self).map(drop)
+        crate::input::Feed::new(self, &crate::schemas::Schemas::read(self)?.into()).map(drop)
     }
 
     /// The options that make this plan, as words of a command line.

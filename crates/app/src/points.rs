@@ -1,19 +1,31 @@
 //! What the rehearsals teach: the application's pace, and its crash points.
 
+use crate::pacing::STEPS_MAX;
 use crate::plan::AppPlan;
+use crate::reader::Texts;
 use crate::script::Rehearsal;
-use perjury_effects::{Action, Expected, Point, Source};
-use perjury_history::wire::{Api, Moment, Progress};
+use perjury_effects::{Action, Expected, Point};
+use perjury_history::wire::{Api, Moment, Progress, Request};
 use rand::{Rng, SeedableRng};
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long an application must be quiet at least before a missing effect is taken for missing.
 pub(crate) const QUIET: Duration = Duration::from_secs(2);
+/// For how many milliseconds input flows before a commit: for a buffer that is written by the clock, a fast queue, and a slow one.
+const FLOWS: [u16; 3] = [400, 60, 2500];
 
 #[derive(Debug)]
 pub(crate) struct Lesson {
-    pub(crate) expected: Expected,
+    /// Later trials refine it.
+    pub(crate) expected: RefCell<Expected>,
+    /// The results before the last records and after them.
+    pub(crate) texts: [Texts; 2],
+    /// The calls and writes that a single record took.
+    pub(crate) round: BTreeMap<Api, u64>,
+    /// The services that were called, and whether each speaks HTTP.
+    services: BTreeMap<Api, bool>,
     /// The longest wait for a commit; absent if there was none.
     pub(crate) commit_every: Option<Duration>,
     /// The longest time between two effects.
@@ -55,8 +67,20 @@ impl Lesson {
         });
         let [ids, again] =
             both.each_ref().map(|one| BTreeSet::from_iter(one.trial.transactional_ids(None)));
+        let services = both[0].trial.requests().filter_map(|request| match request {
+            Request::Call { service, http } => Some((Api::Call(service.clone()), *http)),
+            _ => None,
+        });
         Lesson {
-            expected,
+            expected: expected.into(),
+            texts: both[0].texts.clone(),
+            round: both[1]
+                .round
+                .iter()
+                .map(|(api, steps)| (api.clone(), STEPS_MAX.min(*steps)))
+                .collect(),
+            // Of two entries for a service, the later and true one stays.
+            services: BTreeSet::from_iter(services).into_iter().collect(),
             commit_every: waits.max(),
             longest_gap: both[0].longest_gap.max(both[1].longest_gap),
             reused_ids: ids.intersection(&again).map(|id| (*id).to_owned()).collect(),
@@ -91,9 +115,8 @@ impl Lesson {
     }
 
     /// The crash points, those that explain most first: a report tells the first that does damage.
-    pub(crate) fn points(&self, plan: &AppPlan, main: u64, seed: u64) -> Vec<Point> {
-        let mut all =
-            if plan.at.is_empty() { self.enumerated(plan, main) } else { plan.at.clone() };
+    pub(crate) fn points(&self, plan: &AppPlan, seed: u64) -> Vec<Point> {
+        let mut all = if plan.at.is_empty() { self.enumerated(plan) } else { plan.at.clone() };
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
         let kills = plan.random_kills.unwrap_or(0) as usize;
         let span = u64::try_from(self.work.as_millis()).unwrap_or(0).max(kills as u64);
@@ -107,7 +130,7 @@ impl Lesson {
         all
     }
 
-    fn enumerated(&self, plan: &AppPlan, main: u64) -> Vec<Point> {
+    fn enumerated(&self, plan: &AppPlan) -> Vec<Point> {
         let outputs: Vec<Api> =
             plan.application().outputs().map(|topic| Api::Produce(topic.into())).collect();
         let writes: Vec<Moment> = outputs.iter().flat_map(|api| self.moments(api)).collect();
@@ -124,10 +147,9 @@ impl Lesson {
         let syncs = Vec::from_iter(
             (!self.moments(&Api::Sync).is_empty()).then_some(Moment { api: Api::Sync, at: 1 }),
         );
-        let fetches = [main / 2, 1, main / 4].map(|at| Moment { api: Api::Fetch, at: at.max(1) });
-        let is_outside = plan.effects.iter().any(|source| !matches!(source, Source::Topic(_)));
+        let is_outside = plan.application().writes_outside() && plan.feed.is_none();
+        let fetch = is_outside.then_some(&Moment { api: Api::Fetch, at: 1 });
         let (write, commit, end) = (writes.first(), commits.first(), ends.first());
-        let at_work = write.unwrap_or(&fetches[0]);
         let deciding = end.or(commit);
         let mut all = Vec::new();
         let mut add = |action: Action, moments: &mut dyn Iterator<Item = &Moment>| {
@@ -140,18 +162,54 @@ impl Lesson {
             add(Action::KillAfter, &mut moments.iter());
             add(Action::KillBefore, &mut moments.iter());
         }
-        add(Action::Pause, &mut fetches.iter().filter(|_| is_outside));
+        // An outage takes longest, so it does not come last.
+        let firsts = || writes.iter().filter(|one| one.at == 1);
+        add(Action::Fail, &mut firsts().chain(write));
+        add(Action::Outage, &mut firsts());
+        add(Action::Pause, &mut fetch.into_iter());
         add(Action::KillBefore, &mut syncs.iter());
         add(Action::KillAfter, &mut syncs.iter());
         add(Action::KillTwice, &mut deciding.or(write).into_iter());
-        add(Action::Term, &mut [at_work].into_iter());
+        add(Action::Term, &mut write.into_iter().chain(fetch));
         // Only a commit outside a transaction can be refused.
         add(Action::Refuse, &mut write.into_iter().chain(commit.filter(|_| end.is_none())));
         add(Action::Cut, &mut write.into_iter().chain(deciding));
         if plan.instances() > 1 && !syncs.is_empty() {
-            add(Action::Zombie, &mut [at_work].into_iter().chain(deciding));
+            add(Action::Zombie, &mut write.or(fetch).into_iter().chain(deciding));
             add(Action::Rebalance, &mut write.into_iter().chain(commit));
         }
+        let flows = FLOWS.into_iter().filter(|_| is_outside && commit.is_some()).map(Point::Flow);
+        let calls = self.services.iter().flat_map(|(api, http)| self.of_service(api, *http));
+        let second = all.len().min(1);
+        all.splice(second..second, flows.chain(calls));
+        all.extend(self.in_round(Action::KillAfter, &Api::Write));
+        all
+    }
+
+    /// An action at each step that a single record takes.
+    fn in_round(&self, action: Action, api: &Api) -> impl Iterator<Item = Point> {
+        let steps = 1..=self.round.get(api).copied().unwrap_or(0);
+        steps.map(move |at| Point::At(action, Moment { api: api.clone(), at }))
+    }
+
+    fn of_service(&self, api: &Api, http: bool) -> Vec<Point> {
+        let Some(middle) = self.moments(api).first().map(|moment| moment.at) else {
+            return Vec::new();
+        };
+        let point = |action, at| Point::At(action, Moment { api: api.clone(), at });
+        let mut all = vec![point(Action::Hold, 1), point(Action::Down, 1)];
+        all.extend(
+            [point(Action::Outage, 1), point(Action::Refuse, middle)].into_iter().filter(|_| http),
+        );
+        all.extend(
+            [Action::Down, Action::KillAfter, Action::KillBefore, Action::Term]
+                .map(|action| point(action, middle)),
+        );
+        all.extend(
+            [Action::KillAfter, Action::Cut]
+                .into_iter()
+                .flat_map(|action| self.in_round(action, api)),
+        );
         all
     }
 }

@@ -2,23 +2,22 @@
 
 use crate::board::Board;
 use crate::diagnosis::{self, Trouble, harness};
+use crate::pacing;
 use crate::points::{Lesson, QUIET};
-use crate::stage::{Stage, deadline};
+use crate::reader::Texts;
+use crate::rest::{self, SETTLING, rest};
+use crate::stage::{Stage, WAVES, deadline};
 use crate::strike::{at_random, strike};
 use crate::sweep::Context;
 use parking_lot::Mutex;
-use perjury_cluster::{FaultKind, ProcessSignal, Scratch};
-use perjury_effects::{Action, End, Entry, Expected, Outcome, Point, Promise, Trial};
-use perjury_history::wire::Request;
-use std::collections::BTreeSet;
+use perjury_cluster::{FaultKind, Scratch};
+use perjury_effects::{Action, Counts, End, Entry, Point, Trial};
+use perjury_history::wire::{Api, Moment, Offsets, Request};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an application must be quiet when nothing is missing.
-const SETTLING: Duration = Duration::from_millis(300);
-/// How long it has to write what it still holds when a trial ends.
-const CLOSING: Duration = Duration::from_secs(3);
 /// The longest session or transaction timeout that is waited for.
 const TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
@@ -32,43 +31,78 @@ pub(crate) struct Rehearsal {
     /// How long it took, and how much of the processor the application used.
     pub(crate) took: Duration,
     pub(crate) processor_time: Duration,
-    /// Whether the application committed only when it was shut down.
+    /// Whether the application committed only after the last records.
     pub(crate) commits_late: bool,
+    /// The results before the last records and after them.
+    pub(crate) texts: [Texts; 2],
+    /// The calls and writes that a single record took.
+    pub(crate) round: BTreeMap<Api, u64>,
 }
 
-/// Runs the application without faults. It is given `commit_wait` to commit.
-pub(crate) async fn rehearse(cx: &Context<'_>, commit_wait: Duration) -> Rehearsal {
+/// Runs the application without faults. It is given `commit_wait` to commit. A varied rehearsal has other waves, which shows results that depend on
+/// how the input is batched.
+pub(crate) async fn rehearse(
+    cx: &Context<'_>,
+    commit_wait: Duration,
+    is_varied: bool,
+) -> Rehearsal {
     let (mut rehearsal, began) = (Rehearsal::default(), Instant::now());
     let script = async |stage: &mut Stage<'_>| {
         for instance in 0..cx.plan.instances() {
             stage.start(instance).await?;
         }
+        if is_varied {
+            stage.wave = Some(cx.feed.wave_size(2 * WAVES - 1) | 1);
+            let traps_writes = cx.application.writes_outside()
+                && cx.plan.feed.is_none()
+                && cx.plan.instances() == 1;
+            if traps_writes || !cx.plan.downstream.is_empty() {
+                pacing::singly(stage, traps_writes).await?;
+                rehearsal.round = stage.board.lock().steps.clone();
+            }
+        }
         first_effect(stage).await?;
         settle(stage, SETTLING, commit_wait).await?;
+        let has_committed = |stage: &Stage<'_>| stage.board.lock().last_commit.is_some();
+        let (is_in_time, has_state) = (has_committed(stage), !cx.plan.state.is_empty());
         rehearsal.main = stage.board.lock().trial.exchanges.len();
-        stage.feed().await?;
-        settle(stage, QUIET, Duration::ZERO).await?;
-        if !stage.until(stage.patience, has_worked_on).await? {
-            return Err(diagnosis::stuck(stage, true));
+        rehearsal.texts[0] = stage.reader.texts.clone();
+        if has_state && stage.is_committed() {
+            stage.note(Entry::Settled { state: stage.reader.texts.checksums() });
         }
+        feed_last(stage).await?;
+        settle(stage, QUIET, Duration::ZERO).await?;
+        // This tells an application that filters the rest of its input, or has nothing to add to its state, from one that has stopped.
+        let has_finished = |stage: &Stage<'_>| {
+            rest::outcome(stage, None).has_worked_on
+                && (!has_state || !is_in_time || stage.is_committed())
+        };
+        rest(stage, stage.patience.max(commit_wait), has_finished).await?;
         rehearsal.longest_gap = stage.longest_gap;
         rehearsal.processor_time = stage.lives.iter().map(|life| life.processor_time()).sum();
-        if !has_committed(stage) {
-            close(stage).await?;
+        let is_whole = |stage: &Stage<'_>| rest::outcome(stage, None).is_whole(&cx.application);
+        if !is_whole(stage) {
+            rest::linger(stage, is_whole).await?;
+        }
+        if !is_in_time && cx.plan.feed.is_none() {
+            rest::close(stage).await?;
             rehearsal.commits_late = has_committed(stage);
         }
-        diagnosis::of_effects(stage).map_or(Ok(()), Err)
+        rehearsal.texts[1] = stage.reader.texts.clone();
+        diagnosis::of_effects(stage).or_else(|| diagnosis::of_services(stage)).map_or(Ok(()), Err)
     };
     let trial = conduct(cx, Entry::Trial { point: None, shortcuts: true }, script).await;
     Rehearsal { trial, took: began.elapsed(), ..rehearsal }
 }
 
 async fn first_effect(stage: &mut Stage<'_>) -> Result<(), Trouble> {
-    let has_effect = |stage: &Stage<'_>| stage.reader.len() > 0;
+    let has_effect = |stage: &Stage<'_>| {
+        stage.reader.len() > 0 || stage.has_result && stage.cx.plan.effects.is_empty()
+    };
     // There is no need to wait for an application that has shown what it does with its input.
     let is_in_vain = |stage: &Stage<'_>| {
         let is_done = stage.fed >= stage.cx.feed.main
-            && (is_committed(stage) || stage.reader.oddities.without_id.is_some());
+            && (stage.is_committed() || stage.reader.oddities.without_id.is_some());
         is_done && stage.quiet() >= stage.cx.plan.patience().unwrap_or(3 * QUIET)
     };
     stage.until(Duration::MAX, |stage| stage.fed > 0).await?;
@@ -84,81 +118,23 @@ async fn settle(
 ) -> Result<(), Trouble> {
     let is_settled = |stage: &Stage<'_>| {
         let is_whole = || {
-            let got = Expected::of(&stage.reader.effects());
+            let got = Counts::of(&stage.reader.effects());
             stage.board.lock().trial.inputs.iter().all(|input| got.total(input.id) > 0)
         };
         let quiet = stage.quiet().saturating_sub(2 * stage.longest_gap);
-        let is_quiet = quiet >= least && (quiet >= QUIET || is_whole());
+        let is_quiet =
+            quiet >= least && (quiet >= QUIET || stage.cx.plan.state.is_empty() && is_whole());
         stage.fed >= stage.cx.feed.main
             && is_quiet
-            && (stage.quiet() >= commit_wait || is_committed(stage))
+            && (stage.quiet() >= commit_wait || stage.is_committed())
     };
     rest(stage, Duration::MAX, is_settled).await
 }
 
-/// Waits until the condition holds while all effects are read and no transaction is open among them.
-async fn rest(
-    stage: &mut Stage<'_>,
-    limit: Duration,
-    holds: impl Fn(&Stage<'_>) -> bool,
-) -> Result<(), Trouble> {
-    loop {
-        let is_met = stage.until(limit, &holds).await?;
-        let before = stage.reader.len();
-        let has_caught_up =
-            stage.reader.has_caught_up(&mut stage.broker, deadline()).await.map_err(harness)?;
-        stage.reader.read(true).await;
-        if has_caught_up
-            && is_met
-            && stage.reader.len() == before
-            && stage.reader.oddities.failures.is_empty()
-        {
-            return Ok(());
-        }
-        if stage.reader.len() == before && (!is_met || stage.quiet() >= stage.patience) {
-            return Err(diagnosis::stuck(stage, has_caught_up));
-        }
-        stage.tick().await?;
-    }
-}
-
-fn has_committed(stage: &Stage<'_>) -> bool {
-    let board = stage.board.lock();
-    stage.cx.partitions.iter().any(|key| board.committed.get(key).is_some_and(|offset| *offset > 0))
-}
-
-fn is_committed(stage: &Stage<'_>) -> bool {
-    let board = stage.board.lock();
-    board
-        .trial
-        .inputs
-        .iter()
-        .all(|one| board.committed.get(&one.partition).is_some_and(|offset| *offset > one.offset))
-}
-
-/// The outcome if the trial ended now.
-fn outcome(stage: &Stage<'_>, expected: &Expected) -> Outcome {
-    let board = stage.board.lock();
-    let end =
-        End { effects: stage.reader.effects(), committed: board.committed.clone(), trouble: None };
-    Outcome::of(expected, &board.trial, &end)
-}
-
-/// Tells an application that filters the rest of its input from one that has stopped working.
-fn has_worked_on(stage: &Stage<'_>) -> bool {
-    outcome(stage, &Expected::of(&stage.reader.effects())).has_worked_on
-}
-
-/// Shuts the application down as an operator would, and reads what it writes then.
-async fn close(stage: &mut Stage<'_>) -> Result<(), Trouble> {
-    for life in &mut stage.lives {
-        life.is_ending = true;
-        life.watch.signal(ProcessSignal::Terminate);
-    }
-    stage.within(CLOSING, |stage| stage.lives.iter().all(|life| life.has_ended())).await?;
-    stage.within(SETTLING, |_| false).await?;
-    stage.reader.read(true).await;
-    Ok(())
+async fn feed_last(stage: &mut Stage<'_>) -> Result<(), Trouble> {
+    let now = Instant::now();
+    stage.feed_within(stage.cx.feed.records.len(), now..now);
+    rest::recover(stage).await
 }
 
 /// Tests one crash point.
@@ -180,24 +156,34 @@ pub(crate) async fn test(
             stage.start(instance).await?;
         }
         fault(stage, lesson, point).await?;
-        let is_back = |stage: &Stage<'_>| stage.fed >= cx.feed.main && stage.is_ready();
-        if !stage.until(stage.patience, is_back).await? {
-            return Err(diagnosis::not_ready(stage));
+        rest::recover(stage).await?;
+        if !rest::has_wrong_state(stage, lesson).await? {
+            feed_last(stage).await?;
+            rest::drain(stage, lesson).await?;
         }
-        stage.feed().await?;
-        drain(stage, lesson).await
+        stage.end.quote = quote(stage, lesson);
+        diagnosis::of_effects(stage).map_or(Ok(()), Err)
     };
     conduct(cx, Entry::Trial { point: Some(point.clone()), shortcuts }, script).await
 }
 
 async fn fault(stage: &mut Stage<'_>, lesson: &Lesson, point: &Point) -> Result<(), Trouble> {
-    let is_hit = |stage: &Stage<'_>| stage.board.lock().hit.is_some();
-    stage.until(Duration::MAX, |stage| stage.fed > 0 || is_hit(stage)).await?;
+    match point {
+        Point::Flow(ms) => pacing::flow(stage, lesson, Duration::from_millis((*ms).into())).await?,
+        Point::At(_, Moment { api: Api::Write, .. }) => pacing::singly(stage, true).await?,
+        Point::At(Action::KillAfter | Action::Cut, Moment { api, at })
+            if lesson.round.get(api) >= Some(at) =>
+        {
+            pacing::singly(stage, false).await?
+        }
+        _ => {}
+    }
+    stage.until(Duration::MAX, |stage| stage.fed > 0 || stage.is_hit()).await?;
     if let Point::Random(ms) = point {
         wait_for_timeouts(stage);
         return at_random(stage, Duration::from_millis(*ms)).await;
     }
-    stage.until(stage.patience, is_hit).await?;
+    stage.until(stage.patience, Stage::is_hit).await?;
     wait_for_timeouts(stage);
     let hit = stage.board.lock().disarm();
     match hit {
@@ -221,25 +207,21 @@ fn wait_for_timeouts(stage: &mut Stage<'_>) {
     stage.patience += Duration::from_millis(longest.unsigned_abs().into()).min(TIMEOUT_MAX);
 }
 
-/// Waits until the application has worked on. A record that lacks its effects gets every chance to have them.
-async fn drain(stage: &mut Stage<'_>, lesson: &Lesson) -> Result<(), Trouble> {
-    let may_lose = !stage.cx.application.promises(Promise::AtLeastOnce);
-    let is_whole =
-        |outcome: &Outcome| may_lose || outcome.lost.len() + outcome.undetermined.len() == 0;
-    let is_drained = |stage: &Stage<'_>| {
-        let quiet = stage.quiet().saturating_sub(lesson.longest_gap);
-        quiet >= SETTLING && {
-            let now = outcome(stage, &lesson.expected);
-            now.has_worked_on
-                && (is_whole(&now)
-                    || now.undetermined.is_empty() && quiet >= QUIET + lesson.longest_gap)
-        }
+/// A result that differs from the rehearsal's, beside that one.
+fn quote(stage: &Stage<'_>, lesson: &Lesson) -> Option<String> {
+    let (outcome, own) = (rest::outcome(stage, Some(lesson)), &stage.reader.texts);
+    let due = &lesson.texts[usize::from(stage.fed > stage.cx.feed.main)];
+    let (got, instead) = if outcome.wrong_rows > 0 {
+        let (own, due) = (BTreeSet::from_iter(own.rows()), BTreeSet::from_iter(due.rows()));
+        (own.difference(&due).next().copied(), due.difference(&own).next().copied())
+    } else {
+        let id = outcome.altered.first()?.id;
+        let place = (lesson.expected.borrow().altered(&outcome.got, id)?, id);
+        (own.effects.get(&place), due.effects.get(&place))
     };
-    rest(stage, stage.patience, is_drained).await?;
-    if !is_whole(&outcome(stage, &lesson.expected)) {
-        close(stage).await?;
-    }
-    diagnosis::of_effects(stage).map_or(Ok(()), Err)
+    let shown =
+        |text: Option<&Vec<u8>>| text.map_or("nothing".to_owned(), |text| diagnosis::quoted(text));
+    (got != instead).then(|| format!("{} instead of {}.", shown(got), shown(instead)))
 }
 
 /// Gives a script a fresh cluster, records how it ends, and leaves nothing behind.
@@ -288,7 +270,7 @@ async fn ending(stage: &mut Stage<'_>, trouble: Option<Trouble>) -> End {
         });
         groups.collect()
     };
-    let mut end = End { effects: stage.reader.effects(), trouble, ..End::default() };
+    let mut end = End { committed: Offsets::new(), trouble, ..stage.ending() };
     for group in groups {
         match stage.broker.committed(&group, deadline()).await {
             Ok(offsets) => {

@@ -12,6 +12,8 @@ pub(crate) struct Places {
     pub(crate) bootstrap: String,
     pub(crate) dir: PathBuf,
     pub(crate) instance: u32,
+    /// The addresses of the services and of the registry, by their names.
+    pub(crate) services: BTreeMap<String, String>,
 }
 
 fn directory(plan: &AppPlan) -> Option<&Path> {
@@ -33,7 +35,11 @@ impl Places {
     }
 
     pub(crate) fn fill(&self, text: &str) -> String {
-        self.all().iter().fold(text.to_owned(), |text, (word, _, value)| text.replace(word, value))
+        let text = self.services.iter().fold(text.to_owned(), |text, (name, address)| {
+            let port = address.rsplit(':').next().unwrap_or_default();
+            text.replace(&format!("{{{name}}}"), address).replace(&format!("{{{name}.port}}"), port)
+        });
+        self.all().iter().fold(text, |text, (word, _, value)| text.replace(word, value))
     }
 
     pub(crate) fn spec(&self, plan: &AppPlan, command: &str) -> ProcessSpec {

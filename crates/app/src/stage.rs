@@ -2,62 +2,39 @@
 
 use crate::board::Board;
 use crate::diagnosis::{self, Trouble, harness};
-use crate::input;
+use crate::feeder::Feeder;
+use crate::lives::{self, Life};
+use crate::plan::pairs;
 use crate::reader::Reader;
 use crate::shell::Places;
 use crate::sweep::Context;
-use crate::watch::{Gate, Watch};
+use crate::watch::Gate;
 use parking_lot::Mutex;
 use perjury_cluster::probe::{Connection, NewTopic, Security};
-use perjury_cluster::proxy::Proxy;
-use perjury_cluster::{Cluster, LogCapture, NodeId, Program};
-use perjury_effects::{Entry, Strike};
-use perjury_history::wire::{Member, Request};
-use rdkafka::producer::FutureProducer;
+use perjury_cluster::{Cluster, LogCapture, NodeId};
+use perjury_effects::{End, Entry};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 const TICK: Duration = Duration::from_millis(20);
-/// The time between two waves of input.
+/// In how many waves the records before the last ones come, so that the application commits between them.
+pub(crate) const WAVES: usize = 4;
+/// The time between two waves.
 const WAVE: Duration = Duration::from_millis(120);
 /// How long a request of Perjury's own may take.
 const REQUEST: Duration = Duration::from_secs(30);
 const RESET: Duration = Duration::from_secs(120);
-/// A process that uses this much of the processor between two looks is still starting, for a minute at most.
-const STARTING: (Duration, Duration, Duration) =
-    (Duration::from_millis(40), Duration::from_secs(1), Duration::from_secs(60));
-/// How often processes may end by themselves without any progress in between.
-const EXITS_MAX: u32 = 4;
 /// More effects than this for each record are an endless loop.
 const EFFECTS_MAX: usize = 1000;
+/// So are results that keep coming for this long after the last progress.
+const LOOPING: Duration = Duration::from_secs(30);
 
 pub(crate) fn deadline() -> Instant {
     Instant::now() + REQUEST
-}
-
-/// One process of the application. Dropping it ends its connections, and the requests that were held back.
-pub(crate) struct Life {
-    pub(crate) instance: u32,
-    pub(crate) watch: Arc<Watch>,
-    _proxy: Proxy,
-    born: Instant,
-    /// When its processor time was looked at, and what it was.
-    looked: (Instant, Duration),
-    /// Whether the trial is ending it, so that it is not started again by itself.
-    pub(crate) is_ending: bool,
-}
-
-impl Life {
-    pub(crate) fn has_ended(&self) -> bool {
-        self.watch.program.get().is_none_or(|program| program.exit().is_some())
-    }
-
-    pub(crate) fn processor_time(&self) -> Duration {
-        self.watch.program.get().map(Program::processor_time).unwrap_or_default()
-    }
 }
 
 pub(crate) struct Stage<'a> {
@@ -71,20 +48,33 @@ pub(crate) struct Stage<'a> {
     pub(crate) reused_ids: BTreeSet<String>,
     /// How long the application may idle.
     pub(crate) patience: Duration,
-    /// How many records are fed, and when the first were.
+    /// Whether the timeouts of dead processes are skipped.
+    pub(crate) shortcuts: bool,
+    pub(crate) feeder: Feeder,
+    /// How many records were acknowledged at the last look.
     pub(crate) fed: usize,
-    pub(crate) first_fed: Option<Instant>,
-    /// The longest time between two effects.
+    /// How many records come at once; absent while the script feeds them itself.
+    pub(crate) wave: Option<usize>,
+    /// The longest time between two results.
     pub(crate) longest_gap: Duration,
-    node: NodeId,
-    places: Places,
-    producer: FutureProducer,
-    born: u32,
+    /// Whether a result has come since the first record.
+    pub(crate) has_result: bool,
+    /// What the script has to say of the trial's end.
+    pub(crate) end: End,
+    pub(crate) node: NodeId,
+    pub(crate) places: Places,
+    /// How many processes were started, and how many have ended since the last progress.
+    pub(crate) born: u32,
+    pub(crate) exits: u32,
+    /// When something last happened.
+    pub(crate) stirred: Instant,
     next_wave: Instant,
-    /// The effects and the progress in the input at the last look, and when each last changed.
-    effects: (usize, Option<Instant>),
-    progress: (u64, Instant),
-    exits: u32,
+    /// The version of the results at the last look.
+    results: usize,
+    /// How far the application was in its input then, and how many records had effects.
+    progress: (u64, usize),
+    /// When it last got further, or was started, and how many effects there were.
+    advanced: (Instant, usize),
 }
 
 impl<'a> Stage<'a> {
@@ -101,10 +91,16 @@ impl<'a> Stage<'a> {
             let topic = NewTopic { name, partitions, replication_factor: 1, configs: [].into() };
             cluster.create_topic(&topic, REQUEST).await.map_err(harness)?;
         }
+        let services = pairs(&plan.downstream)
+            .into_iter()
+            .chain(cx.registry.iter().map(|server| ("registry", &*server.url)));
         let places = Places {
             bootstrap: driver.bootstrap_servers(),
             dir: dir.join("application"),
             instance: 0,
+            services: services
+                .map(|(name, address)| (name.to_owned(), address.to_owned()))
+                .collect(),
         };
         std::fs::create_dir(&places.dir).map_err(harness)?;
         if let Some(reset) = &plan.reset {
@@ -121,20 +117,25 @@ impl<'a> Stage<'a> {
                 .await
                 .map_err(harness)?,
             output: LogCapture::new(node, logs, driver.events().clone()).masking_environment(),
-            producer: input::producer(&places.bootstrap).map_err(harness)?,
-            reader: Reader::start(plan, &cx.ids, places.clone()).await.map_err(harness)?,
+            feeder: Feeder::start(plan, &cx.feed, &places, board).await.map_err(harness)?,
+            reader: Reader::start(cx, places.clone()).await.map_err(harness)?,
             lives: Vec::new(),
             reused_ids: BTreeSet::new(),
             patience: cx.patience(),
             fed: 0,
-            first_fed: None,
+            shortcuts: board.lock().trial.shortcuts,
+            wave: Some(cx.feed.wave_size(WAVES)),
+            has_result: false,
+            end: End::default(),
             longest_gap: Duration::ZERO,
             node,
             places,
             born: 0,
             next_wave: Instant::now(),
-            effects: (0, None),
-            progress: (0, Instant::now()),
+            stirred: Instant::now(),
+            results: 0,
+            progress: (0, 0),
+            advanced: (Instant::now(), 0),
             exits: 0,
         })
     }
@@ -143,131 +144,69 @@ impl<'a> Stage<'a> {
         self.board.lock().note(entry);
     }
 
-    /// Starts a process behind a proxy of its own, which tells whose requests these are.
-    pub(crate) async fn start(&mut self, instance: u32) -> Result<(), Trouble> {
-        self.born += 1;
-        self.note(Entry::Started { life: self.born });
-        let watch = Arc::new(Watch::new(self.born, &self.board));
-        let proxy = Proxy::tapped(Arc::clone(&watch) as _);
-        let address =
-            proxy.remote_link(self.node, &self.places.bootstrap, None).map_err(harness)?;
-        let places = Places { bootstrap: address.to_string(), instance, ..self.places.clone() };
-        let spec = places.spec(self.cx.plan, &self.cx.plan.run);
-        let program = Program::start(spec, &self.output, &self.cx.guard).await.map_err(harness)?;
-        watch.program.get_or_init(|| program);
-        let born = Instant::now();
-        self.lives.push(Life {
-            instance,
-            watch,
-            _proxy: proxy,
-            born,
-            looked: (born, Duration::ZERO),
-            is_ending: false,
-        });
-        self.stir();
-        Ok(())
-    }
-
-    pub(crate) fn life(&mut self, life: u32) -> Option<&mut Life> {
-        self.lives.iter_mut().find(|one| one.watch.life == life)
-    }
-
-    /// Starts a successor of a process, as a supervisor would. The process is killed if it still runs.
-    pub(crate) async fn replace(&mut self, life: u32) -> Result<(), Trouble> {
-        let Some(at) = self.lives.iter().position(|one| one.watch.life == life) else {
-            return Ok(());
-        };
-        let old = self.lives.remove(at);
-        if !old.has_ended() {
-            self.note(Entry::Struck { life, strike: Strike::Kill });
-        }
-        let instance = end(old).await;
-        self.end_sessions(life).await?;
-        let own: BTreeSet<String> = {
-            let trial = &self.board.lock().trial;
-            trial
-                .transactional_ids(Some(life))
-                .filter(|_| trial.shortcuts)
-                .map(str::to_owned)
-                .collect()
-        };
-        for id in own.difference(&self.reused_ids) {
-            self.board.lock().note(Entry::Struck { life, strike: Strike::FenceProducer });
-            self.broker.fence_producer(id, deadline()).await.map_err(harness)?;
-        }
-        self.start(instance).await
-    }
-
-    /// Removes a process from its groups, unless the trial waits for the real timeouts.
-    pub(crate) async fn end_sessions(&mut self, life: u32) -> Result<(), Trouble> {
-        let members: BTreeSet<Member> = {
-            let trial = &self.board.lock().trial;
-            let own = trial.exchanges.iter().filter(|one| one.life == life && trial.shortcuts);
-            let members = own.filter_map(|one| match &one.request {
-                Request::Join { member, .. } | Request::Sync { member } => Some(member.clone()),
-                _ => None,
-            });
-            members.filter(|member| !member.id.is_empty()).collect()
-        };
-        for member in members {
-            if self.broker.remove_member(&member, deadline()).await.map_err(harness)? {
-                self.note(Entry::Struck { life, strike: Strike::RemoveMember });
-            }
-        }
-        Ok(())
-    }
-
-    /// The partitions of the input that no process has asked for.
-    pub(crate) fn unread(&self) -> Vec<&String> {
-        let is_read =
-            |key: &String| self.lives.iter().any(|one| one.watch.seen.lock().fetched.contains(key));
-        self.cx.partitions.iter().filter(|key| !is_read(key)).collect()
-    }
-
-    /// Whether every process has its assignment, and every partition a position. Only then does `auto.offset.reset=latest` miss nothing.
-    pub(crate) fn is_ready(&self) -> bool {
-        let has_begun = |life: &Life| {
-            let seen = life.watch.seen.lock();
-            seen.syncs > 0 || !seen.fetched.is_empty()
-        };
-        self.unread().is_empty() && self.lives.iter().all(has_begun)
-    }
-
     /// For how long nothing has happened.
     pub(crate) fn quiet(&self) -> Duration {
-        self.progress.1.elapsed()
+        self.stirred.elapsed()
     }
 
     pub(crate) fn stir(&mut self) {
-        self.progress.1 = Instant::now();
+        self.stirred = Instant::now();
+        self.advanced = (self.stirred, self.reader.len());
     }
 
-    pub(crate) async fn feed(&mut self) -> Result<(), Trouble> {
-        let (feed, last) = (&self.cx.feed, self.fed >= self.cx.feed.main);
-        let records = feed.send(&self.producer, feed.wave(self.fed)).await.map_err(harness)?;
-        self.fed += records.len();
-        self.note(Entry::Fed { records, last });
-        self.first_fed.get_or_insert_with(Instant::now);
-        self.next_wave = Instant::now() + WAVE;
+    /// Feeds the records up to `end`, evenly within a time.
+    pub(crate) fn feed_within(&mut self, end: usize, time: Range<Instant>) {
+        self.board.lock().first_fed.get_or_insert(time.start);
+        self.next_wave = time.end + WAVE;
+        self.feeder.order(end, time);
         self.stir();
-        Ok(())
+    }
+
+    /// Feeds so many records at once, but none of the last ones.
+    pub(crate) fn feed(&mut self, size: usize) {
+        let now = Instant::now();
+        self.feed_within(self.cx.feed.wave_end(self.feeder.ordered, size), now..now);
+    }
+
+    pub(crate) fn is_committed(&self) -> bool {
+        let board = self.board.lock();
+        self.cx.partitions.is_empty()
+            || board.trial.inputs.iter().all(|input| board.is_committed(input))
+    }
+
+    pub(crate) fn is_hit(&self) -> bool {
+        self.board.lock().hit.is_some()
+    }
+
+    /// How the trial would end now.
+    pub(crate) fn ending(&self) -> End {
+        let committed = self.board.lock().committed.clone();
+        End {
+            effects: self.reader.effects(),
+            state: self.reader.texts.checksums(),
+            committed,
+            ..self.end.clone()
+        }
     }
 
     /// Lets a moment pass, and does what goes on throughout a trial.
     pub(crate) async fn tick(&mut self) -> Result<(), Trouble> {
-        tokio::time::sleep(TICK).await;
+        tokio::time::sleep((self.quiet() / 20).clamp(TICK, 20 * TICK)).await;
         self.cx.go_on(&self.board.lock())?;
+        diagnosis::of_connections(self).map_or(Ok(()), Err)?;
         self.restart_ended().await?;
-        let may_feed = self.fed > 0 || self.is_ready();
-        if may_feed && self.fed < self.cx.feed.main && Instant::now() >= self.next_wave {
-            self.feed().await?;
+        let may_feed = (self.fed > 0 || self.is_ready())
+            && self.fed == self.feeder.ordered
+            && self.fed < self.cx.feed.main;
+        if let Some(size) = self.wave.filter(|_| may_feed && Instant::now() >= self.next_wave) {
+            self.feed(size);
         }
         // A stopped process may hold the lock that a command would wait for.
         if self.lives.iter().all(|life| *life.watch.gate.borrow() != Gate::Closed) {
             self.reader.read(false).await;
         }
         self.look();
-        if self.reader.len() > EFFECTS_MAX * self.fed.max(1) {
+        if self.is_looping() {
             return Err(diagnosis::endless(self));
         }
         diagnosis::of_start(self).map_or(Ok(()), Err)
@@ -299,71 +238,45 @@ impl<'a> Stage<'a> {
     }
 
     fn look(&mut self) {
-        let (effects, input) = (self.reader.len(), self.board.lock().progress.of_input());
-        if effects != self.effects.0 {
-            self.longest_gap =
-                self.longest_gap.max(self.effects.1.map_or(Duration::ZERO, |_| self.quiet()));
-            self.effects = (effects, Some(Instant::now()));
-        }
-        if effects as u64 + input != self.progress.0 {
-            (self.progress, self.exits) = ((effects as u64 + input, Instant::now()), 0);
-        }
-        let (least, every, at_most) = STARTING;
-        let is_starting = |life: &&mut Life| {
-            life.watch.seen.lock().fetched.is_empty() && life.born.elapsed() < at_most
-        };
-        for life in self
-            .lives
-            .iter_mut()
-            .filter(is_starting)
-            .filter(|life| life.looked.0.elapsed() >= every)
-        {
-            let now = (Instant::now(), life.processor_time());
-            if now.1 >= std::mem::replace(&mut life.looked, now).1 + least {
-                self.progress.1 = now.0;
+        let (results, fed) = (self.reader.version(), self.feeder.status().fed);
+        let mut progress = (self.board.lock().progress.of_input(), self.progress.1);
+        if results != self.results {
+            if self.has_result {
+                self.longest_gap = self.longest_gap.max(self.quiet());
             }
+            self.has_result = self.feeder.ordered > 0;
+            (self.results, self.stirred, self.exits) = (results, Instant::now(), 0);
+            progress.1 = self
+                .reader
+                .effects()
+                .iter()
+                .map(|stream| BTreeSet::from_iter(&stream.ids).len())
+                .sum();
+        }
+        if (progress, fed) != (self.progress, self.fed) {
+            (self.progress, self.fed, self.exits) = (progress, fed, 0);
+            self.stir();
+        }
+        if self.lives.iter_mut().any(Life::is_starting) {
+            self.stir();
         }
     }
 
-    async fn restart_ended(&mut self) -> Result<(), Trouble> {
-        let Some(ended) = self.lives.iter().find(|life| !life.is_ending && life.has_ended()) else {
-            return Ok(());
-        };
-        let (life, exit) = (ended.watch.life, ended.watch.program.get().and_then(Program::exit));
-        let how = exit.map(|exit| exit.to_string()).unwrap_or_default();
-        // Some programs end when they have nothing to do.
-        let is_done = exit.is_some_and(|exit| exit.code == Some(0))
-            && !ended.watch.seen.lock().fetched.is_empty();
-        self.note(Entry::Exited { life, how: how.clone() });
-        self.exits += u32::from(!is_done);
-        let is_rehearsal = self.board.lock().trial.point.is_none();
-        if self.exits > if is_rehearsal { 0 } else { EXITS_MAX } {
-            return Err(diagnosis::exited(self, &how));
-        }
-        let since = self.progress.1;
-        self.replace(life).await?;
-        if is_done {
-            self.progress.1 = since;
-        }
-        Ok(())
+    /// Whether results keep coming although the application gets no further. One that reads its input again repeats each effect only once.
+    fn is_looping(&self) -> bool {
+        let (effects, (since, before)) = (self.reader.len(), self.advanced);
+        let is_plain = effects > 2 * before || self.is_committed();
+        let limit = LOOPING.max(self.patience) * if is_plain { 1 } else { 10 };
+        effects > EFFECTS_MAX * self.feeder.ordered.max(1)
+            || self.stirred > since + limit && self.longest_gap < limit / 3
     }
 
     /// Ends the application and Perjury's own clients.
     pub(crate) async fn clear(self) {
         for life in self.lives {
-            end(life).await;
+            lives::end(life).await;
         }
         self.reader.close().await;
-        let producer = self.producer;
-        let _ = tokio::task::spawn_blocking(move || drop(producer)).await;
+        self.feeder.close().await;
     }
-}
-
-/// Kills what is left of a process, and returns its instance.
-async fn end(life: Life) -> u32 {
-    life.watch.gate.send_replace(Gate::Closed);
-    if let Some(program) = life.watch.program.get() {
-        program.kill().await;
-    }
-    life.instance
 }

@@ -2,6 +2,7 @@
 
 use crate::board::Hit;
 use crate::diagnosis::Trouble;
+use crate::pacing;
 use crate::points::Lesson;
 use crate::stage::Stage;
 use crate::watch::Gate;
@@ -10,7 +11,6 @@ use perjury_effects::{Action, Entry, Input, Point, Strike};
 use perjury_history::wire::{Api, Moment, Request};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long the answer to a request is waited for.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -20,6 +20,10 @@ const DELAY: Duration = Duration::from_millis(600);
 const GRACE: Duration = Duration::from_secs(10);
 /// How long instances are given to take over, and a zombie to do its harm.
 const TAKEOVER: Duration = Duration::from_secs(1);
+/// How long writes fail for good.
+const FAILURE: Duration = Duration::from_millis(1500);
+/// How long an outage lasts at least, unless the application ends or commits: longer than a few retries.
+const OUTAGE: Duration = Duration::from_secs(15);
 
 pub(crate) async fn strike(
     stage: &mut Stage<'_>,
@@ -31,16 +35,14 @@ pub(crate) async fn strike(
         Action::KillBefore => {}
         Action::KillAfter => answered(stage, hit).await?,
         Action::KillTwice => return twice(stage, hit, lesson).await,
-        Action::Hold => hold(stage, lesson).await?,
+        // It gives a commit the time to overtake the output.
+        Action::Hold => {
+            stage.within(lesson.commit_due(), |stage| is_overtaken(stage, lesson)).await?
+        }
+        Action::Fail | Action::Outage | Action::Down => return failure(stage, hit, lesson).await,
         Action::Delay => stage.within(DELAY, |_| false).await?,
         Action::Pause => return pause(stage, life, lesson).await,
-        Action::Term => {
-            stage.life(life).into_iter().for_each(|life| life.is_ending = true);
-            let is_over = |stage: &Stage<'_>| {
-                stage.lives.iter().all(|one| one.watch.life != life || one.has_ended())
-            };
-            stage.within(GRACE, is_over).await?;
-        }
+        Action::Term => term(stage, life, lesson).await?,
         Action::Refuse | Action::Cut => {
             answered(stage, hit).await?;
             // An application that gives up on the error should do so before the last records come.
@@ -54,13 +56,13 @@ pub(crate) async fn strike(
 
 /// Kills the first process this long after the first record was fed.
 pub(crate) async fn at_random(stage: &mut Stage<'_>, after: Duration) -> Result<(), Trouble> {
-    let Some((fed, life)) = stage.first_fed.zip(stage.lives.first()) else { return Ok(()) };
+    let first_fed = stage.board.lock().first_fed;
+    let Some((fed, life)) = first_fed.zip(stage.lives.first()) else { return Ok(()) };
     let (watch, life) = (Arc::clone(&life.watch), life.watch.life);
     // The trial's own ticks also feed the input, so a kill on one of them would not be random.
     let stop = tokio::spawn(async move {
         tokio::time::sleep_until(fed + after).await;
-        watch.gate.send_replace(Gate::Closed);
-        watch.signal(ProcessSignal::Stop);
+        watch.stop();
     });
     let waited = stage.until(Duration::MAX, |_| stop.is_finished()).await;
     stop.abort();
@@ -78,29 +80,58 @@ async fn answered(stage: &mut Stage<'_>, hit: Hit) -> Result<(), Trouble> {
 
 /// Kills the process that reaches the moment which was just armed. Returns whether one did before the limit.
 async fn kill_after_next(stage: &mut Stage<'_>, limit: Duration) -> Result<bool, Trouble> {
-    stage.until(limit, |stage| stage.board.lock().hit.is_some()).await?;
+    stage.until(limit, Stage::is_hit).await?;
     let Some(hit) = stage.board.lock().disarm() else { return Ok(false) };
     answered(stage, hit).await?;
     stage.replace(hit.life).await.map(|()| true)
 }
 
-/// Gives a commit the time to overtake the output that is held.
-async fn hold(stage: &mut Stage<'_>, lesson: &Lesson) -> Result<(), Trouble> {
-    let is_overtaken = |stage: &Stage<'_>| {
-        let board = stage.board.lock();
-        let is_plain =
-            |request: &Request| !matches!(request, Request::Commit { transactional: true, .. });
-        let is_passed =
-            |one: &Input| board.committed.get(&one.partition).is_some_and(|at| *at > one.offset);
-        let mut due = board.trial.inputs.iter().filter(|one| lesson.expected.total(one.id) > 0);
-        // Once some output has passed, only the commit of everything is sure to be beyond it.
-        let is_beyond = match board.trial.point {
-            Some(Point::At(_, Moment { at: ..=1, .. })) => due.any(is_passed),
-            _ => stage.fed >= stage.cx.feed.main && due.all(is_passed),
-        };
-        is_beyond && board.trial.requests().all(is_plain)
+fn is_gone(stage: &Stage<'_>, life: u32) -> bool {
+    stage.lives.iter().all(|one| one.watch.life != life || one.has_ended())
+}
+
+async fn term(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), Trouble> {
+    stage.life(life).into_iter().for_each(|life| life.is_ending = true);
+    if stage.board.lock().trial.strikes.is_empty() {
+        pacing::burst(stage, lesson).await;
+        stage.note(Entry::Struck { life, strike: Strike::Term });
+        stage.life(life).inspect(|life| life.watch.signal(ProcessSignal::Terminate));
+    }
+    stage.within(GRACE, |stage| is_gone(stage, life)).await
+}
+
+/// Whether a commit has passed output that is held back or refused.
+fn is_overtaken(stage: &Stage<'_>, lesson: &Lesson) -> bool {
+    let (board, expected) = (stage.board.lock(), lesson.expected.borrow());
+    let is_plain =
+        |request: &Request| !matches!(request, Request::Commit { transactional: true, .. });
+    let is_passed = |one: &Input| board.is_committed(one);
+    let mut due = board
+        .trial
+        .inputs
+        .iter()
+        .filter(|one| stage.cx.plan.effects.is_empty() || expected.total(one.id) > 0);
+    // Once some output has passed, only the commit of everything is sure to be beyond it.
+    let is_beyond = match board.trial.point {
+        Some(Point::At(_, Moment { at: ..=1, .. })) => due.any(is_passed),
+        _ => stage.fed >= stage.cx.feed.main && due.all(is_passed),
     };
-    stage.within(lesson.commit_due(), is_overtaken).await
+    is_beyond && board.trial.requests().all(is_plain)
+}
+
+/// A process that commits during an outage may have the records only in memory, and is killed. One that does not may have dropped them,
+/// and lives on to its next commit.
+async fn failure(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), Trouble> {
+    let (life, is_outage) = (hit.life, hit.action != Action::Fail);
+    let limit = if is_outage { OUTAGE.max(lesson.commit_due()) } else { FAILURE };
+    stage.within(limit, |stage| is_gone(stage, life) || is_overtaken(stage, lesson)).await?;
+    if is_outage && is_overtaken(stage, lesson) {
+        return stage.replace(life).await;
+    }
+    if stage.life(life).is_some_and(|life| life.watch.failing.lock().take().is_some()) {
+        stage.note(Entry::Struck { life, strike: Strike::Heal });
+    }
+    Ok(())
 }
 
 async fn twice(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), Trouble> {
@@ -111,7 +142,7 @@ async fn twice(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), T
         }
     }
     stage.replace(hit.life).await?;
-    let has_recovered = |stage: &Stage<'_>| stage.is_ready() || stage.board.lock().hit.is_some();
+    let has_recovered = |stage: &Stage<'_>| stage.is_ready() || stage.is_hit();
     stage.until(stage.patience, has_recovered).await?;
     stage.stir();
     kill_after_next(stage, lesson.commit_due()).await.map(drop)
@@ -120,24 +151,14 @@ async fn twice(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), T
 /// Effects outside Kafka cannot be held back. But a pause makes a commit by the clock fall due while records are still in hand.
 async fn pause(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), Trouble> {
     let Some(watch) = stage.life(life).map(|life| Arc::clone(&life.watch)) else { return Ok(()) };
-    stage.reader.read(true).await;
-    let (before, began) = (stage.reader.len(), Instant::now());
-    if stage.fed < stage.cx.feed.main {
-        stage.feed().await?;
-    }
-    while stage.reader.len() == before && began.elapsed() < TAKEOVER {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-        stage.reader.read(true).await;
-    }
+    pacing::burst(stage, lesson).await;
     stage.note(Entry::Struck { life, strike: Strike::Pause });
-    watch.signal(ProcessSignal::Stop);
+    watch.stop();
     let Some(every) = lesson.commit_every else { return stage.replace(life).await };
-    watch.gate.send_replace(Gate::Closed);
     stage.within(every.mul_f32(1.25) + DELAY, |_| false).await?;
     stage.note(Entry::Struck { life, strike: Strike::Resume });
     stage.board.lock().armed = Some((Action::KillAfter, Moment { api: Api::Commit, at: 1 }));
-    watch.gate.send_replace(Gate::Open);
-    watch.signal(ProcessSignal::Continue);
+    watch.resume();
     stage.stir();
     if kill_after_next(stage, lesson.commit_due()).await? {
         Ok(())
@@ -158,8 +179,7 @@ async fn zombie(stage: &mut Stage<'_>, life: u32) -> Result<(), Trouble> {
     stage.until(TAKEOVER, |_| false).await?;
     stage.note(Entry::Struck { life, strike: Strike::Resume });
     if let Some(life) = stage.life(life) {
-        life.watch.gate.send_replace(Gate::Open);
-        life.watch.signal(ProcessSignal::Continue);
+        life.watch.resume();
     }
     stage.stir();
     stage.until(TAKEOVER, |_| false).await.map(drop)

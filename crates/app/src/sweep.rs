@@ -1,4 +1,4 @@
-//! All trials of an application, in their order.
+//! The test of an application: its rehearsals, and from them its trials.
 
 use crate::board::{self, Board, Journal};
 use crate::diagnosis::{self, Trouble};
@@ -6,28 +6,26 @@ use crate::ids::Ids;
 use crate::input::Feed;
 use crate::plan::AppPlan;
 use crate::points::Lesson;
+use crate::schemas::{Schemas, Server};
 use crate::script::{self, Rehearsal};
+use crate::trials;
 use async_trait::async_trait;
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use perjury_cluster::Cluster;
 use perjury_cluster::guard::{Guard, GuardCommand};
-use perjury_effects::{
-    Application, Entry, Expected, Outcome, Point, Strike, Trial, rehearsed, suspicions,
-};
-use perjury_report::report::Verdict;
+use perjury_effects::{Application, Entry, Expected, Harm, Outcome, suspicions};
 use perjury_worker::recorder::{Recorder, RecorderError};
-use std::collections::{BTreeSet, VecDeque};
+use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 const PATIENCE: Duration = Duration::from_secs(15);
-/// How long a rehearsal waits for a commit: longer than the 5 s of automatic commits, and on a second try than the 30 s of Kafka Streams.
-const COMMIT_WAITS: [Duration; 2] = [Duration::from_secs(8), Duration::from_secs(35)];
-/// After so many trials that did not come to rest, the others run one at a time.
-const TROUBLES_MAX: usize = 3;
+/// How long a missing result is waited for.
+const WAIT: Duration = Duration::from_secs(30);
+/// How long a rehearsal waits for a commit: longer than the 5 s of automatic commits, and on a second try than the 60 s of Kafka Connect.
+const COMMIT_WAITS: [Duration; 2] = [Duration::from_secs(8), Duration::from_secs(70)];
 
 /// What a sweep needs of its surroundings.
 #[async_trait(?Send)]
@@ -57,7 +55,7 @@ pub enum SweepError {
     /// The plan cannot be used.
     #[error("{0}")]
     Plan(String),
-    /// The guard did not start.
+    /// The guard or the registry did not start.
     #[error(transparent)]
     Guard(#[from] std::io::Error),
     /// The history cannot be written.
@@ -73,7 +71,11 @@ pub(crate) struct Context<'a> {
     pub(crate) stop: &'a CancellationToken,
     pub(crate) journal: Arc<Journal>,
     pub(crate) guard: Arc<Guard>,
-    pub(crate) feed: Feed,
+    pub(crate) feed: Arc<Feed>,
+    pub(crate) schemas: Arc<Schemas>,
+    pub(crate) registry: Option<Server>,
+    /// How long trials wait for a missing result.
+    pub(crate) wait: Cell<Duration>,
     pub(crate) ids: Ids,
     /// The topic-partitions of the input.
     pub(crate) partitions: BTreeSet<String>,
@@ -105,33 +107,45 @@ pub async fn sweep(
     host: &dyn Host,
     stop: &CancellationToken,
 ) -> Result<(), SweepError> {
-    let (feed, ids) =
-        (Feed::new(plan).map_err(SweepError::Plan)?, Ids::new(plan).map_err(SweepError::Plan)?);
-    let journal =
-        Arc::new(Journal { recorder: Arc::clone(recorder), trials: 0.into(), processes: 0.into() });
-    let guard = Arc::new(Guard::start(&host.guard()).await?);
-    let (application, partitions) = (plan.application(), feed.partitions());
-    let cx = Context { plan, application, host, stop, journal, guard, feed, ids, partitions, logs };
+    let schemas = Arc::new(Schemas::read(plan).map_err(SweepError::Plan)?);
+    let feed = Arc::new(Feed::new(plan, &schemas).map_err(SweepError::Plan)?);
+    let cx = Context {
+        plan,
+        application: plan.application(),
+        host,
+        stop,
+        journal: Arc::new(Journal {
+            recorder: Arc::clone(recorder),
+            trials: 0.into(),
+            processes: 0.into(),
+        }),
+        ids: Ids::new(plan).map_err(SweepError::Plan)?,
+        guard: Arc::new(Guard::start(&host.guard()).await?),
+        partitions: if plan.feed.is_some() { BTreeSet::new() } else { feed.partitions() },
+        registry: schemas.serve().await?,
+        wait: plan.patience().unwrap_or(WAIT).into(),
+        feed,
+        schemas,
+        logs,
+    };
     host.progress("rehearsing");
     if let Some((both, expected, is_isolated)) = rehearsals(&cx).await {
-        let lesson = Lesson::new(plan, &both, expected);
-        for suspicion in suspicions(&cx.application, &both[0].trial, &lesson.expected) {
+        for suspicion in suspicions(&cx.application, &both[0].trial, &expected) {
             host.print(&format!("note    {suspicion}"));
         }
-        let points = lesson.points(plan, cx.feed.main as u64, seed);
+        let needs_no_fault = both.iter().any(|Rehearsal { trial, .. }| {
+            let outcome =
+                trial.ended().map(|end| Outcome::of(&expected, trial, end)).unwrap_or_default();
+            outcome.violations(&cx.application).any(|harm| harm != Harm::Reordered)
+        });
+        let lesson = Lesson::new(plan, &both, expected);
+        // Every trial would show the same damage, whatever its fault.
+        let points = if needs_no_fault { Vec::new() } else { lesson.points(plan, seed) };
         let planned = Entry::Planned { beside: both[1].trial.number, points: points.clone() };
         recorder.record(board::entry_row(both[0].trial.number, &planned))?;
         let jobs = if is_isolated { jobs(&cx, &both[0]) } else { 1 };
         host.print(&format!("trials  {}, {jobs} at a time", points.len()));
-        Trials {
-            cx: &cx,
-            lesson: &lesson,
-            planned: points.len(),
-            done: BTreeSet::new(),
-            broken: None,
-        }
-        .run(&points, jobs)
-        .await;
+        trials::run(&cx, &lesson, &points, jobs).await;
     }
     cx.guard.done().await;
     Ok(recorder.sync()?)
@@ -141,19 +155,19 @@ pub async fn sweep(
 async fn rehearsals(cx: &Context<'_>) -> Option<([Rehearsal; 2], Expected, bool)> {
     let mut side_by_side = cx.plan.is_isolated() && cx.plan.jobs != Some(1);
     let mut commit_wait = cx.plan.patience().unwrap_or(COMMIT_WAITS[0]);
-    let is_over = |one: &Rehearsal| one.trial.ended().is_some_and(|end| end.trouble.is_none());
+    let is_over = |one: &Rehearsal| one.trial.is_over();
     loop {
-        let rehearse = || script::rehearse(cx, commit_wait);
+        let rehearse = |is_varied| script::rehearse(cx, commit_wait, is_varied);
         let both = if side_by_side {
-            futures::join!(rehearse(), rehearse()).into()
+            futures::join!(rehearse(false), rehearse(true)).into()
         } else {
-            let first = rehearse().await;
+            let first = rehearse(false).await;
             if !is_over(&first) {
                 return None;
             }
-            [first, rehearse().await]
+            [first, rehearse(true).await]
         };
-        match rehearsed(&both.each_ref().map(|one| &one.trial)) {
+        match Expected::rehearsed(&cx.application, &both.each_ref().map(|one| &one.trial)) {
             _ if cx.stop.is_cancelled() => return None,
             Ok(_)
                 if both[0].commits_late
@@ -166,7 +180,7 @@ async fn rehearsals(cx: &Context<'_>) -> Option<([Rehearsal; 2], Expected, bool)
             }
             Ok(expected) => return Some((both, expected, side_by_side)),
             Err(_) if side_by_side && both.iter().any(is_over) => {
-                cx.host.print("note    two copies of the application disturb each other; trials run one after the other");
+                cx.host.print("note    two copies of the application may disturb each other; going on with one at a time");
                 side_by_side = false;
             }
             Err(_) => return None,
@@ -181,96 +195,4 @@ fn jobs(cx: &Context<'_>, rehearsal: &Rehearsal) -> usize {
     let fitting = (rehearsal.took.as_millis() * cores as u128).div_ceil(cost.as_millis().max(1));
     let fitting = usize::try_from(fitting).unwrap_or(usize::MAX).clamp(1, 4 * cores);
     cx.plan.jobs.map_or(fitting, |jobs| jobs as usize)
-}
-
-struct Trials<'a> {
-    cx: &'a Context<'a>,
-    lesson: &'a Lesson,
-    planned: usize,
-    done: BTreeSet<Point>,
-    /// The first trial that broke a promise.
-    broken: Option<Trial>,
-}
-
-impl Trials<'_> {
-    async fn run(mut self, points: &[Point], jobs: usize) {
-        let (cx, lesson) = (self.cx, self.lesson);
-        let test =
-            async |point: Point, shortcuts| script::test(cx, lesson, &point, shortcuts).await;
-        let mut waiting: VecDeque<Point> = points.iter().cloned().collect();
-        let (mut running, mut undecided) = (FuturesUnordered::new(), Vec::<Trial>::new());
-        let (mut has_confirmed, mut beside) = (cx.plan.no_confirm, 0);
-        loop {
-            if cx.plan.fail_fast && self.broken.is_some() {
-                waiting.clear();
-            }
-            // A confirmation mostly waits, so it takes no place among several.
-            if let Some(point) =
-                self.to_confirm().filter(|_| !has_confirmed && (jobs > 1 || waiting.is_empty()))
-            {
-                cx.host.print(&format!(
-                    "confirm {point} with the real timeouts; --no-confirm skips this"
-                ));
-                (has_confirmed, beside) = (true, 1);
-                running.push(test(point, false));
-            }
-            let goes_on = undecided.iter().filter(|one| has_trouble(one)).count() < TROUBLES_MAX;
-            while goes_on && running.len() < jobs + beside && !cx.stop.is_cancelled() {
-                let Some(point) = waiting.pop_front() else { break };
-                running.push(test(point, true));
-            }
-            let Some(trial) = running.next().await else { break };
-            if !trial.shortcuts {
-                beside = 0;
-            } else if self.take(&trial) == Verdict::Unknown {
-                undecided.push(trial);
-            }
-        }
-        // Alone, a trial cannot be starved or disturbed by others. If it still does not come to rest, the verdict is open anyway.
-        let again =
-            undecided.into_iter().filter(|_| self.broken.is_none()).filter_map(|trial| trial.point);
-        for point in again.collect::<Vec<_>>().into_iter().chain(waiting) {
-            if cx.stop.is_cancelled() || cx.plan.fail_fast && self.broken.is_some() {
-                break;
-            }
-            let trial = test(point, true).await;
-            if self.take(&trial) == Verdict::Unknown && has_trouble(&trial) {
-                break;
-            }
-        }
-    }
-
-    fn to_confirm(&self) -> Option<Point> {
-        let broken = self.broken.as_ref().filter(|_| !self.cx.stop.is_cancelled())?;
-        let is_shortcut =
-            |strike: &Strike| matches!(strike, Strike::RemoveMember | Strike::FenceProducer);
-        broken
-            .point
-            .clone()
-            .filter(|_| broken.strikes.iter().any(|(.., strike)| is_shortcut(strike)))
-    }
-
-    /// Tells of a trial that has ended, and returns its verdict.
-    fn take(&mut self, trial: &Trial) -> Verdict {
-        let (Some(point), Some(end)) = (&trial.point, trial.ended()) else {
-            return Verdict::Unknown;
-        };
-        let verdict =
-            Outcome::of(&self.lesson.expected, trial, end).verdict(&self.cx.application, trial);
-        self.done.insert(point.clone());
-        self.cx.host.print(&format!(
-            "{verdict:7} {point} ({} of {})",
-            self.done.len(),
-            self.planned,
-            verdict = verdict.as_str()
-        ));
-        if verdict == Verdict::Invalid {
-            self.broken.get_or_insert_with(|| trial.clone());
-        }
-        verdict
-    }
-}
-
-fn has_trouble(trial: &Trial) -> bool {
-    trial.ended().is_none_or(|end| end.trouble.is_some())
 }

@@ -62,6 +62,34 @@ impl Program {
         self.process.exit()
     }
 
+    /// The process group of its first process.
+    #[must_use]
+    pub fn group(&self) -> u32 {
+        self.process.identity().pid
+    }
+
+    fn marked(&self) -> Vec<ProcessIdentity> {
+        with_variable(|one| one == self.mark.as_bytes())
+    }
+
+    /// Kills the processes of programs whose starter is gone, and returns their pids. A guard misses those that have left their group.
+    #[must_use]
+    pub fn kill_orphans() -> Vec<u32> {
+        let starter = |variable: &[u8]| {
+            let value = variable.strip_prefix(MARK.as_bytes())?.strip_prefix(b"=")?;
+            let mut parts = std::str::from_utf8(value).ok()?.split('-');
+            let (pid, start_ticks) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            Some(ProcessIdentity { pid, start_ticks })
+        };
+        // In a container, the starter's pid names another process than it does here.
+        let namespace = |pid: u32| std::fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
+        let mut orphans =
+            with_variable(|one| starter(one).is_some_and(|starter| !starter.is_alive()));
+        orphans.retain(|one| namespace(one.pid) == namespace(std::process::id()));
+        orphans.retain(|one| signal::send(*one, ProcessSignal::Kill).is_ok());
+        orphans.iter().map(|one| one.pid).collect()
+    }
+
     /// Sends a signal to each of its processes, once.
     pub fn signal(&self, signal: ProcessSignal) {
         let leader = self.process.identity();
@@ -72,7 +100,7 @@ impl Program {
         };
         // The group comes first: looking for the others takes a moment.
         send(leader);
-        let strays = with_variable(&self.mark);
+        let strays = self.marked();
         // One that leads a group takes the signal for all of it.
         let is_led = |group: u32| group == leader.pid || strays.iter().any(|s| s.pid == group);
         for stray in strays.iter().filter(|stray| **stray != leader) {
@@ -103,7 +131,7 @@ impl Program {
 
     fn processes(&self) -> BTreeSet<ProcessIdentity> {
         let group = self.exit().is_none().then(|| group_members(self.process.identity().pid));
-        group.into_iter().flatten().chain(with_variable(&self.mark)).collect()
+        group.into_iter().flatten().chain(self.marked()).collect()
     }
 
     /// Runs a short command to its end, and returns its output.

@@ -1,11 +1,12 @@
 //! Why a trial lost, repeated or reordered records, as far as its requests prove it, and what to change.
 
-use crate::entry::{Input, Promise, Source, Strike};
-use crate::outcome::{Expected, Outcome};
+use crate::entry::{Input, Part, Promise, Source, Strike};
+use crate::expected::Expected;
+use crate::outcome::{Harm, Outcome};
 use crate::point::{Action, Point};
 use crate::trial::{Exchange, Trial};
 use crate::wire::{Wire, is_plain};
-use perjury_history::wire::{Api, Moment};
+use perjury_history::wire::{Api, Moment, Request};
 
 /// A proved cause. Its name has an entry in the catalogue's briefs.
 pub(crate) struct Cause {
@@ -26,13 +27,27 @@ pub(crate) struct Case<'t> {
     pub(crate) rehearsal: &'t Trial,
     /// A trial in which a commit was delayed while the process went on.
     pub(crate) delayed: Option<&'t Trial>,
+    /// Whether it never commits, and yet has resumed within its input.
+    pub(crate) has_own_position: bool,
     /// The first damaged record.
     pub(crate) record: &'t Input,
 }
 
 impl<'t> Case<'t> {
-    fn action(&self) -> Option<Action> {
-        self.wire.trial.point.as_ref()?.action()
+    /// The cause of its damage. Requests do not show why a result is wrong.
+    pub(crate) fn cause(&self, harm: Harm) -> Option<Cause> {
+        match harm {
+            Harm::Aborted => cause(
+                "reads-aborted-input",
+                "Its consumer delivered records of aborted transactions.".into(),
+                "Read the input with isolation.level=read_committed.",
+            ),
+            Harm::Reordered => self.of_order(),
+            _ if self.wire.trial.point.is_none() => None,
+            Harm::Lost => self.of_loss(),
+            Harm::Repeated => self.of_repetition(),
+            Harm::State | Harm::Altered => None,
+        }
     }
 
     fn rehearsed(&self) -> Wire<'t> {
@@ -72,10 +87,10 @@ impl<'t> Case<'t> {
     }
 
     /// " Killed, it resumed at 30."
-    fn resumed(&self) -> String {
+    pub(crate) fn resumed(&self) -> String {
         let Some((_, start)) = self.resumption() else { return String::new() };
         let has = |wanted| self.wire.trial.strikes.iter().any(|(.., strike)| *strike == wanted);
-        match self.action() {
+        match self.wire.trial.action() {
             Some(Action::Zombie | Action::Rebalance) => {
                 format!(" Another instance took over at {start}.")
             }
@@ -100,7 +115,7 @@ impl<'t> Case<'t> {
                 "It commits its offsets outside the transaction that holds its output, so one took effect without the other.{}",
                 self.resumed()
             ),
-            remedy: "Commit the offsets with sendOffsetsToTransaction, and set enable.auto.commit=false.",
+            remedy: "Commit the offsets with sendOffsetsToTransaction, and in no other way.",
         })
     }
 
@@ -116,34 +131,124 @@ impl<'t> Case<'t> {
         Some(own.fold(0, |all: u64, write| all.saturating_add(write.records)) >= *vouched)
     }
 
-    pub(crate) fn of_loss(&self) -> Option<Cause> {
-        let resumed = self.resumed();
+    /// Whether its commits are ahead of its output even without a fault. That explains a loss at any point.
+    fn commits_ahead(&self) -> bool {
+        self.rehearsed().commit_ahead(self.expected).is_some()
+    }
+
+    fn of_loss(&self) -> Option<Cause> {
         if self.wire.writes().any(|write| write.acks == 0) {
             let why = "It writes with acks=0, so it cannot know that its output never arrived.";
-            let remedy = "Set acks=all, and flush the producer before you commit.";
-            return cause("output-not-acknowledged", format!("{why}{resumed}"), remedy);
-        }
-        if self.is_failed_write() {
-            let why = "A write failed with a retriable error. The application did not write it again, and went on.";
-            let remedy =
-                "Let the producer retry, and check the result of every send before you commit.";
-            return cause("failed-write-ignored", why.into(), remedy);
-        }
-        let Some((commit, offset)) = self.passing_commit() else {
-            let (_, start) = self.resumption().filter(|(_, start)| *start > self.record.offset)?;
-            let why = format!(
-                "It had not committed these records, yet after the restart it began at offset {start} of {}.",
-                self.record.partition
+            return cause(
+                "output-not-acknowledged",
+                format!("{why}{}", self.resumed()),
+                "Set acks=all.",
             );
-            let remedy = "Set auto.offset.reset=earliest. If it keeps its position elsewhere, store that together with the effects.";
+        }
+        let (_, struck, _) = self.wire.trial.strikes.first()?;
+        match (self.passing_commit(), self.resumption()) {
+            (Some((commit, offset)), _) if commit.life == *struck => {
+                let ignored = self
+                    .ignored_failure()
+                    .filter(|_| self.is_failed_write() || !self.commits_ahead());
+                self.outside().or(ignored).or_else(|| self.early_commit(commit, offset))
+            }
+            // Of several faults, any may have done it.
+            _ if self.wire.trial.strikes.iter().any(|(_, life, _)| life != struck) => None,
+            (_, Some((_, start))) => self.of_successor(start),
+            (_, None) => self.ignored_failure().or_else(|| self.forgotten()),
+        }
+    }
+
+    /// The struck process went past a record whose write or call had failed.
+    fn ignored_failure(&self) -> Option<Cause> {
+        let trial = self.wire.trial;
+        let point =
+            trial.point.as_ref().filter(|_| trial.action().is_some_and(Action::is_failure))?;
+        let has_aborted =
+            trial.requests().any(|request| *request == Request::EndTxn { commit: false });
+        match point.api()? {
+            _ if !trial.exits.is_empty() && self.passing_commit().is_none() => None,
+            Api::Produce(_) if has_aborted => cause(
+                "abort-without-rewind",
+                "It aborted a transaction, and then committed later offsets without processing its records again.".into(),
+                "After an abort, seek to the committed offsets, or end the process.",
+            ),
+            Api::Produce(topic) => cause(
+                "failed-write-ignored",
+                format!("A write to {topic} failed. The application moved past these records all the same."),
+                "Do not move past a record whose send has failed: send it again, or end the process.",
+            ),
+            Api::Call(service) => cause(
+                "failed-call-ignored",
+                format!("A call to {service} failed. The application moved past these records all the same."),
+                "Do not move past a record whose call has failed: retry until it succeeds, or end the process without a commit.",
+            ),
+            _ => None,
+        }
+    }
+
+    /// An application that a command feeds has no offsets to go back to.
+    fn forgotten(&self) -> Option<Cause> {
+        let is_proved = self.wire.app.inputs.is_empty()
+            && self.wire.writes().any(|write| !write.exchange.is_ok());
+        is_proved.then(|| Cause {
+            name: "forgotten-before-acknowledged",
+            why: "It ended before Kafka had acknowledged its writes, and its successor did not send these records.".into(),
+            remedy: "Keep each record in durable storage until Kafka has acknowledged it.",
+        })
+    }
+
+    /// No commit of the struck process passes the record, and the next one began at `start`.
+    fn of_successor(&self, start: i64) -> Option<Cause> {
+        let (trial, Input { id, partition, offset, .. }) = (self.wire.trial, self.record);
+        if start > *offset {
+            let why = format!(
+                "It had not committed these records, yet after the restart it began at offset {start} of {partition}."
+            );
+            let remedy = match self.rehearsed().commits().next() {
+                Some(_) => {
+                    "Begin at the committed offset, and at the earliest if there is none (auto.offset.reset=earliest)."
+                }
+                None => {
+                    "Store the position in the same transaction as the effects, and begin at the earliest offset without one."
+                }
+            };
             return cause("resumed-beyond-commit", why, remedy);
-        };
-        self.outside().or_else(|| self.early_commit(commit, offset))
+        }
+        let is_passed =
+            |one: &&Input| trial.starts(&one.partition).any(|(_, start)| start > one.offset);
+        if let Some(one) = trial
+            .others
+            .iter()
+            .filter(|one| one.id == *id && one.part == Part::Waiting)
+            .find(is_passed)
+        {
+            let why = format!(
+                "It had moved past offset {} of {}, which still waited for its match. Its successor read only the match.",
+                one.offset, one.partition
+            );
+            return cause(
+                "join-state-lost",
+                why,
+                "Store the records that wait for a match before you commit their offsets.",
+            );
+        }
+        let why = format!(
+            "It resumed at offset {start}, so no commit lost these records. It read them again, and skipped them."
+        );
+        cause(
+            "read-again-and-skipped",
+            why,
+            "Mark a record as done only together with its effect, or after it, and let a claim on it expire.",
+        )
     }
 
     fn early_commit(&self, commit: &Exchange, offset: i64) -> Option<Cause> {
-        let (resumed, mut strikes) = (self.resumed(), self.wire.trial.strikes.iter());
-        if strikes.any(|(at, _, strike)| *strike == Strike::Term && *at < commit.at) {
+        let resumed = self.resumed();
+        if self.wire.trial.struck(Strike::Term).is_some_and(|at| at < commit.at)
+            && !self.commits_ahead()
+        {
             let why = format!(
                 "While it shut down, it committed offset {offset} for records that it had not finished.{resumed}"
             );
@@ -157,7 +262,8 @@ impl<'t> Case<'t> {
             );
             match self.has_output_under_way() {
                 Some(true) => {
-                    let remedy = "Flush the producer before you commit. An automatic commit does not wait for it: set enable.auto.commit=false.";
+                    let remedy =
+                        "Flush the producer before you commit. Check the result of every send too.";
                     return cause("commit-before-flush", why, remedy);
                 }
                 None => {
@@ -169,7 +275,7 @@ impl<'t> Case<'t> {
         }
         let why =
             format!("It committed offset {offset} before it had processed these records.{resumed}");
-        let remedy = "Commit after the work, and only the offsets of records that are done. Set enable.auto.commit=false.";
+        let remedy = "Commit after the work, and only the offsets of records that are done.";
         cause("commit-before-work", why, remedy)
     }
 
@@ -182,10 +288,23 @@ impl<'t> Case<'t> {
         })
     }
 
-    pub(crate) fn of_repetition(&self) -> Option<Cause> {
+    fn of_repetition(&self) -> Option<Cause> {
         let app = self.wire.app;
         if let Some(cause) = self.retry("retried a write that had arrived") {
             return Some(cause);
+        }
+        if let Some(Point::At(Action::Cut, Moment { api: Api::Call(service), .. })) =
+            &self.wire.trial.point
+            && self.resumption().is_none()
+        {
+            let why = format!(
+                "The answer to a call to {service} was lost. It went on, and the effect happened again."
+            );
+            return cause(
+                "effect-not-idempotent",
+                why,
+                "Make the effect idempotent, for example with a unique key.",
+            );
         }
         // All other causes need a process that read the record once more: from the input, or from a topic on its way.
         let mut starts = self.wire.trial.starts(&self.record.partition).skip(1);
@@ -208,6 +327,16 @@ impl<'t> Case<'t> {
             let remedy = "Commit the offsets, wait for the answer, and only then do the work.";
             return cause("work-before-commit", why, remedy);
         }
+        if self.has_own_position {
+            let why = format!(
+                "It keeps its position outside Kafka. It had stored these effects, but not the position after them.{resumed}"
+            );
+            return cause(
+                "position-outside-transaction",
+                why,
+                "Store the position in the same transaction as the effects.",
+            );
+        }
         if !matches!(source, Source::Topic(_)) {
             let why = format!(
                 "It had written these effects, but not committed their offsets.{resumed} Doing the work again repeated them."
@@ -224,7 +353,7 @@ impl<'t> Case<'t> {
         })
     }
 
-    pub(crate) fn of_order(&self) -> Option<Cause> {
+    fn of_order(&self) -> Option<Cause> {
         if self.wire.trial.point.is_some() {
             return self.retry("a later write overtook one that it retried");
         }

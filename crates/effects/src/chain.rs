@@ -18,10 +18,12 @@ struct Told {
     text: String,
     /// For a request, whether it arrived.
     arrived: Option<bool>,
+    /// The service that it went to, unless that is Kafka.
+    service: Option<String>,
 }
 
-/// The chain and the diagram of a case. `end` says what the effects show, and `log` where the damaged records are.
-pub(crate) fn tell(case: &Case<'_>, end: &str, log: Excerpt) -> (Vec<Link>, Diagram) {
+/// The chain and the diagram of a case. `end` says what the effects show, and `logs` where the damaged records are.
+pub(crate) fn tell(case: &Case<'_>, end: &str, logs: Vec<Excerpt>) -> (Vec<Link>, Diagram) {
     let trial = case.wire.trial;
     let mut all: Vec<Told> =
         requests(case).into_iter().filter_map(|one| request(case, one)).collect();
@@ -37,6 +39,7 @@ pub(crate) fn tell(case: &Case<'_>, end: &str, log: Excerpt) -> (Vec<Link>, Diag
         label: end.to_owned(),
         text: format!("The application worked on and came to rest: {end}."),
         arrived: None,
+        service: None,
     }));
     all.sort_by_key(|told| told.at);
     all.dedup_by(|one, other| (one.life, &one.text) == (other.life, &other.text));
@@ -50,7 +53,7 @@ pub(crate) fn tell(case: &Case<'_>, end: &str, log: Excerpt) -> (Vec<Link>, Diag
         op: told.arrived.map(|_| told.at.0),
         line: None,
     };
-    (all.iter().map(link).collect(), diagram(&all, log))
+    (all.iter().map(link).collect(), diagram(&all, logs))
 }
 
 /// The last request of each kind that the struck process sent, the commit that passes the record, and where the work resumed.
@@ -71,6 +74,11 @@ fn requests<'t>(case: &Case<'t>) -> Vec<&'t Exchange> {
         writes().find(|write| write.answer.is_none()).or_else(|| writes().last()),
         passing.or_else(|| case.wire.commits().filter(is_own).filter(has_key).last()),
         trial.exchanges.iter().filter(is_own).rfind(is_end),
+        trial
+            .exchanges
+            .iter()
+            .filter(is_own)
+            .rfind(|one| one.at < *struck && matches!(one.request, Request::Call { .. })),
         case.resumption().map(|(fetch, _)| fetch),
     ];
     all.into_iter().flatten().collect()
@@ -108,11 +116,15 @@ fn request(case: &Case<'_>, exchange: &Exchange) -> Option<Told> {
             let offset = offsets.get(key)?;
             (format!("fetch from {offset}"), format!("began to read {key} at offset {offset}"))
         }
+        Request::Call { service, .. } => {
+            ("call".to_owned(), format!("sent a request to {service}"))
+        }
         _ => return None,
     };
     let is_fetch = matches!(exchange.request, Request::Fetch { .. });
     let fate = match exchange.answer {
         _ if is_fetch => "",
+        Some((_, true)) if matches!(exchange.request, Request::Call { .. }) => ", which arrived",
         Some((_, true)) => ", which took effect",
         Some((_, false)) => ", and got an error",
         None => ", which never arrived",
@@ -124,6 +136,10 @@ fn request(case: &Case<'_>, exchange: &Exchange) -> Option<Told> {
         label,
         text: format!("Process {} {did}{fate}.", exchange.life),
         arrived: Some(is_fetch || exchange.answer.is_some()),
+        service: match &exchange.request {
+            Request::Call { service, .. } => Some(service.clone()),
+            _ => None,
+        },
     })
 }
 
@@ -137,6 +153,11 @@ fn struck(strike: Strike) -> (&'static str, &'static str) {
         Strike::Delay => ("request delayed", "had a request delayed"),
         Strike::Refuse => ("retriable error", "was answered with a retriable error"),
         Strike::Cut => ("answer lost", "lost its connection before the answer"),
+        Strike::Fail => ("writes fail", "had its writes fail for good from here on"),
+        Strike::Outage => ("outage", "was answered with retriable errors from here on"),
+        Strike::Down => ("service down", "could not reach the service from here on"),
+        Strike::Heal => ("failure over", "was served again"),
+        Strike::Restart => ("restarted", "idled with work undone, and was restarted"),
         Strike::RemoveMember => {
             ("session ended", "was removed from its group, as by its session timeout")
         }
@@ -148,10 +169,18 @@ fn struck(strike: Strike) -> (&'static str, &'static str) {
 
 fn fault(at: At, life: u32, (label, did): (&str, &str)) -> Told {
     let text = format!("Process {life} {did}.");
-    Told { at, life: Some(life), step: Step::Fault, label: label.into(), text, arrived: None }
+    Told {
+        at,
+        life: Some(life),
+        step: Step::Fault,
+        label: label.into(),
+        text,
+        arrived: None,
+        service: None,
+    }
 }
 
-fn diagram(all: &[Told], log: Excerpt) -> Diagram {
+fn diagram(all: &[Told], logs: Vec<Excerpt>) -> Diagram {
     let lives: Vec<u32> =
         BTreeSet::from_iter(all.iter().filter_map(|told| told.life)).into_iter().collect();
     let kafka = lives.len();
@@ -167,14 +196,18 @@ fn diagram(all: &[Told], log: Excerpt) -> Diagram {
         });
         Lane { name: format!("process {life}"), client: true, periods: Vec::from_iter(down) }
     };
-    let others = ["Kafka", "effects"].map(|name| Lane {
+    let service = all.iter().find_map(|told| told.service.as_deref());
+    let others = ["Kafka"].into_iter().chain(service).chain(["effects"]).map(|name| Lane {
         name: name.into(),
         client: false,
         periods: Vec::new(),
     });
     let event = |told: &Told| Event {
-        lane: lives.iter().position(|life| Some(*life) == told.life).unwrap_or(kafka + 1),
-        to: told.arrived.map(|_| kafka),
+        lane: lives
+            .iter()
+            .position(|life| Some(*life) == told.life)
+            .unwrap_or(kafka + 1 + usize::from(service.is_some())),
+        to: told.arrived.map(|_| kafka + usize::from(told.service.is_some())),
         time: Some(told.at.1),
         label: told.label.clone(),
         mark: match told.step {
@@ -186,5 +219,5 @@ fn diagram(all: &[Told], log: Excerpt) -> Diagram {
         ..Event::default()
     };
     let lanes = lives.iter().map(lane).chain(others).collect();
-    Diagram { lanes, events: all.iter().map(event).collect(), logs: vec![log] }
+    Diagram { lanes, events: all.iter().map(event).collect(), logs }
 }

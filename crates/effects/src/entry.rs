@@ -94,10 +94,16 @@ impl TryFrom<String> for Source {
 pub struct Application {
     /// What it promises.
     pub promises: BTreeSet<Promise>,
-    /// The topics that it reads.
+    /// The topics that it reads; none if a command feeds it.
     pub inputs: Vec<String>,
     /// Where its effects are.
     pub effects: Vec<Source>,
+    /// Where its state is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub state: Vec<Source>,
+    /// How many effects each record must have; absent if the rehearsals say that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub each: Option<u32>,
     /// The lines of its source, if tickets are to show it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub program: Vec<String>,
@@ -118,9 +124,15 @@ impl Application {
         self.promises.contains(&promise) || is_part && self.promises.contains(&Promise::ExactlyOnce)
     }
 
-    /// The topics among its effects.
+    /// Whether some of its results are not in Kafka.
+    pub fn writes_outside(&self) -> bool {
+        self.effects.iter().chain(&self.state).any(|source| !matches!(source, Source::Topic(_)))
+    }
+
+    /// The topics among its effects and its state, each once.
     pub fn outputs(&self) -> impl Iterator<Item = &str> {
-        self.effects.iter().filter_map(|source| match source {
+        let state = self.state.iter().filter(|source| !self.effects.contains(source));
+        self.effects.iter().chain(state).filter_map(|source| match source {
             Source::Topic(name) => Some(name.as_str()),
             _ => None,
         })
@@ -138,6 +150,30 @@ pub struct Input {
     pub offset: i64,
     /// Its key.
     pub key: String,
+    /// What is due for it.
+    #[serde(default, skip_serializing_if = "Part::is_plain")]
+    pub part: Part,
+}
+
+/// The part that a record has in the input.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Part {
+    /// The effects of its id are due. In a join, it is the last record with that id.
+    #[default]
+    Plain,
+    /// In a join, it waits for the record with its id in a later topic.
+    Waiting,
+    /// Its transaction was aborted.
+    Aborted,
+    /// The command that feeds it failed and was repeated, so the application may have got it twice.
+    Retried,
+}
+
+impl Part {
+    fn is_plain(&self) -> bool {
+        *self == Part::Plain
+    }
 }
 
 /// Effects that have an order: those of a file, a command or a topic-partition.
@@ -147,6 +183,9 @@ pub struct Stream {
     pub source: usize,
     /// The ids that they carry.
     pub ids: Vec<i64>,
+    /// The checksums of their contents, if these are to be compared. The contents themselves may hold secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checksums: Vec<u32>,
 }
 
 /// All effects of a trial.
@@ -172,6 +211,16 @@ pub enum Strike {
     Refuse,
     /// A connection breaks instead of an answer.
     Cut,
+    /// Its writes to a topic get an error that is not retried, from now on.
+    Fail,
+    /// Its writes to a topic or its calls of a service get a retriable error from now on.
+    Outage,
+    /// Its connections to a service break from now on.
+    Down,
+    /// Its writes and calls succeed again.
+    Heal,
+    /// It has idled with work undone, and is shut down and started again.
+    Restart,
     /// A shortcut: its member is removed from the group.
     RemoveMember,
     /// A shortcut: its transactional id is fenced.
@@ -188,6 +237,18 @@ pub struct End {
     /// Why the trial did not come to rest. Otherwise no transaction was open, and the application was quiet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<ReasonDetail>,
+    /// The sorted checksums of the rows of its state.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub state: Vec<u32>,
+    /// For how many milliseconds the application idled while results were missing, before it was restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_ms: Option<u64>,
+    /// The longest silence after which missing results still came, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_ms: Option<u64>,
+    /// A result that differs from the rehearsal's, quoted beside that one. No verdict depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quote: Option<String>,
 }
 
 /// A row that is no request.
@@ -219,6 +280,11 @@ pub enum Entry {
         records: Vec<Input>,
         /// Whether they came after all faults, to show that the application works on.
         last: bool,
+    },
+    /// A rehearsal has come to rest before its last records.
+    Settled {
+        /// As [`End::state`].
+        state: Vec<u32>,
     },
     /// The crash point is reached.
     Reached {},

@@ -9,6 +9,7 @@
 mod cause;
 mod chain;
 mod entry;
+mod expected;
 mod outcome;
 mod point;
 pub mod private;
@@ -18,11 +19,12 @@ mod sweep;
 mod trial;
 mod wire;
 
-pub use entry::{Application, Effects, End, Entry, Input, Promise, Source, Stream, Strike};
-pub use outcome::{Expected, Outcome};
+pub use entry::{Application, Effects, End, Entry, Input, Part, Promise, Source, Stream, Strike};
+pub use expected::{Counts, Expected};
+pub use outcome::{Harm, Outcome};
 pub use point::{Action, NoPoint, Point};
 pub use report::{check, damage_of_application};
 pub use sides::{check_sides, damage_of_sides};
-pub use sweep::{rehearsed, rows_of};
+pub use sweep::rows_of;
 pub use trial::{Exchange, Trial};
 pub use wire::suspicions;

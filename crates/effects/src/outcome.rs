@@ -1,53 +1,43 @@
 //! Compares the effects of a trial with those of the rehearsals. Nothing else decides a verdict.
 
-use crate::entry::{Application, Effects, End, Input, Promise};
+use crate::entry::{Application, Effects, End, Input, Part, Promise};
+use crate::expected::{Counts, Expected};
+use crate::point::Action;
 use crate::trial::Trial;
 use perjury_history::wire::{Offsets, Request};
 use perjury_report::report::{ReasonDetail, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many effects each input has in each source. An input without any is filtered.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Expected(BTreeMap<i64, BTreeMap<usize, u64>>);
+/// A kind of damage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Harm {
+    /// Records lack effects for good.
+    Lost,
+    /// Aborted records have effects.
+    Aborted,
+    /// Records have too many effects.
+    Repeated,
+    /// Rows of the state are wrong.
+    State,
+    /// Effects have other contents.
+    Altered,
+    /// Effects have overtaken earlier ones.
+    Reordered,
+}
 
-impl Expected {
-    /// Counts effects.
-    pub fn of(effects: &Effects) -> Expected {
-        let mut counts = Expected::default();
-        for stream in effects {
-            for id in &stream.ids {
-                *counts.0.entry(*id).or_default().entry(stream.source).or_default() += 1;
-            }
+impl Harm {
+    pub(crate) const ALL: [Harm; 6] =
+        [Harm::Lost, Harm::Aborted, Harm::Repeated, Harm::State, Harm::Altered, Harm::Reordered];
+
+    /// Whether it breaks the application's promise. Whoever names a state or asks for aborted input wants these judged.
+    pub fn breaks(self, app: &Application) -> bool {
+        match self {
+            Harm::Lost => app.promises(Promise::AtLeastOnce),
+            Harm::Repeated => app.promises(Promise::AtMostOnce),
+            Harm::Altered => app.promises(Promise::ExactlyOnce),
+            Harm::Reordered => app.promises(Promise::Order),
+            Harm::Aborted | Harm::State => true,
         }
-        counts
-    }
-
-    /// How many effects an input has in all sources.
-    pub fn total(&self, id: i64) -> u64 {
-        self.0.get(&id).map_or(0, |sources| sources.values().sum())
-    }
-
-    pub(crate) fn count(&self, id: i64, source: usize) -> u64 {
-        self.0.get(&id).and_then(|sources| sources.get(&source)).copied().unwrap_or(0)
-    }
-
-    pub(crate) fn differs(&self, other: &Expected, id: i64) -> bool {
-        self.0.get(&id) != other.0.get(&id)
-    }
-
-    /// Whether an input lacks effects. One that went where it does not go without faults, such as to a dead-letter topic, lacks none.
-    pub fn lacks(&self, got: &Expected, id: i64) -> bool {
-        let is_diverted = got.sources(id).any(|(source, _)| self.count(id, source) == 0);
-        !is_diverted && self.sources(id).any(|(source, n)| got.count(id, source) < n)
-    }
-
-    /// The first source in which an input has too many effects.
-    pub(crate) fn exceeded(&self, got: &Expected, id: i64) -> Option<usize> {
-        self.sources(id).find(|(source, n)| got.count(id, *source) > *n).map(|(source, _)| source)
-    }
-
-    fn sources(&self, id: i64) -> impl Iterator<Item = (usize, u64)> {
-        self.0.get(&id).into_iter().flatten().map(|(source, n)| (*source, *n))
     }
 }
 
@@ -55,9 +45,9 @@ impl Expected {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outcome {
     /// The effects that there are.
-    pub got: Expected,
+    pub got: Counts,
     /// Whether the application has worked on after the faults: each key's last record has its effects. Where all these are filtered, the
-    /// committed offset has reached the end of the partition.
+    /// application has moved past them.
     pub has_worked_on: bool,
     /// Records that lack effects for good.
     pub lost: Vec<Input>,
@@ -65,6 +55,16 @@ pub struct Outcome {
     pub undetermined: Vec<Input>,
     /// Records with too many effects.
     pub repeated: Vec<Input>,
+    /// Aborted records with effects.
+    pub aborted: Vec<Input>,
+    /// Records whose effects have other contents.
+    pub altered: Vec<Input>,
+    /// How many rows of the state are wrong for good.
+    pub wrong_rows: usize,
+    /// Whether the state or contents differ, without that being proof.
+    pub is_unsettled: bool,
+    /// Whether another trial had results later than this one waited for them.
+    pub is_hasty: bool,
     /// Records whose first effect came after that of a later one of their key, each with that one's id.
     pub reordered: Vec<(Input, i64)>,
     /// Whether the effects of a key are in several partitions of a topic, where they have no order.
@@ -74,41 +74,109 @@ pub struct Outcome {
 impl Outcome {
     /// The outcome of a trial that ends in this way.
     pub fn of(expected: &Expected, trial: &Trial, end: &End) -> Outcome {
-        let got = Expected::of(&end.effects);
-        let last = trial.last_fed.and_then(|(first, _)| trial.inputs.get(first..));
-        let has_worked_on = last.is_some_and(|last| {
-            let marked = last.iter().filter(|input| expected.total(input.id) > 0);
-            let marks: BTreeMap<_, _> =
-                marked.map(|one| ((&one.partition, &one.key), one.id)).collect();
-            let marked: BTreeSet<&String> = marks.keys().map(|(partition, _)| *partition).collect();
-            let is_done =
-                |one: &Input| marked.contains(&one.partition) || is_passed(&end.committed, one);
-            last.iter().all(is_done) && marks.values().all(|id| !expected.lacks(&got, *id))
+        let got = Counts::of(&end.effects);
+        let resumed = last_starts(trial);
+        // What a command has fed cannot be read again.
+        let is_behind = |input: &Input| {
+            expected.app.inputs.is_empty()
+                || is_passed(&end.committed, input)
+                || is_passed(&resumed, input)
+        };
+        let is_through = end.waited_ms.is_some() && trial.inputs.iter().all(is_behind);
+        let wrong_rows = expected.wrong_rows(trial, end).unwrap_or(0);
+        let has_worked_on =
+            trial.last_fed.and_then(|(first, _)| trial.inputs.get(first..)).is_some_and(|last| {
+                if expected.app.effects.is_empty() {
+                    return wrong_rows == 0 || is_through;
+                }
+                let marked = last.iter().filter(|input| expected.counts.total(input.id) > 0);
+                let marks: BTreeMap<_, _> =
+                    marked.map(|one| ((&one.partition, &one.key), one.id)).collect();
+                let marked: BTreeSet<&String> =
+                    marks.keys().map(|(partition, _)| *partition).collect();
+                let is_done = |one: &Input| marked.contains(&one.partition) || is_behind(one);
+                // An application that swallows errors may never mend its connection, and commit the last records too.
+                let has_given_up = is_through && trial.action().is_some_and(Action::is_failure);
+                has_given_up
+                    || last.iter().all(is_done)
+                        && marks.values().all(|id| !expected.counts.lacks(&got, *id))
+            });
+        let is_hasty = end
+            .waited_ms
+            .is_some_and(|waited| waited < expected.late_ms.saturating_add(expected.late_ms / 4));
+        let is_final = end.trouble.is_none() && !is_hasty;
+        let having = |all: &[Input], has: &dyn Fn(&Input) -> bool| -> Vec<Input> {
+            all.iter().filter(|one| has(one)).cloned().collect()
+        };
+        let lacking = having(&trial.inputs, &|one| expected.lacks(&got, one.id));
+        let (lost, undetermined) =
+            lacking.into_iter().partition(|input| is_final && has_worked_on && is_behind(input));
+        let repeated = having(&trial.inputs, &|one| {
+            one.part == Part::Plain && expected.exceeded(&got, one.id).is_some()
         });
-        let mut resumed = Offsets::new();
-        for request in trial.requests() {
-            if let Request::Fetch { offsets } = request {
-                resumed.extend(offsets.clone());
-            }
-        }
-        let is_at_rest = has_worked_on && end.trouble.is_none();
-        let lacking = trial.inputs.iter().filter(|input| expected.lacks(&got, input.id));
-        let (lost, undetermined) = lacking.cloned().partition(|input| {
-            is_at_rest && (is_passed(&end.committed, input) || is_passed(&resumed, input))
+        let aborted =
+            having(&trial.others, &|one| one.part == Part::Aborted && got.total(one.id) > 0);
+        let has_same_input =
+            trial.inputs.iter().all(|one| one.part == Part::Plain) && !expected.has_diverted(&got);
+        let mut altered = having(&trial.inputs, &|one| {
+            has_same_input && expected.altered(&got, one.id).is_some()
         });
-        let repeated = trial.inputs.iter().filter(|one| expected.exceeded(&got, one.id).is_some());
-        let repeated = repeated.cloned().collect();
+        let (proves_contents, proves_state) =
+            (is_final && has_worked_on, is_final && is_through && has_same_input);
+        let is_unsettled =
+            !altered.is_empty() && !proves_contents || wrong_rows > 0 && !proves_state;
+        altered.retain(|_| proves_contents);
+        let wrong_rows = if proves_state { wrong_rows } else { 0 };
         let (reordered, is_spread) = order(&trial.inputs, &end.effects);
-        Outcome { got, has_worked_on, lost, undetermined, repeated, reordered, is_spread }
+        Outcome {
+            got,
+            has_worked_on,
+            lost,
+            undetermined,
+            repeated,
+            aborted,
+            altered,
+            wrong_rows,
+            is_unsettled,
+            is_hasty,
+            reordered,
+            is_spread,
+        }
     }
 
-    /// How many records are lost, repeated and reordered, each with the promise that this would break.
-    pub(crate) fn damage(&self) -> [(usize, Promise); 3] {
-        [
-            (self.lost.len(), Promise::AtLeastOnce),
-            (self.repeated.len(), Promise::AtMostOnce),
-            (self.reordered.len(), Promise::Order),
-        ]
+    /// The records with this damage. A wrong state names none.
+    pub(crate) fn records(&self, harm: Harm) -> Vec<&Input> {
+        match harm {
+            Harm::Lost => self.lost.iter().collect(),
+            Harm::Aborted => self.aborted.iter().collect(),
+            Harm::Repeated => self.repeated.iter().collect(),
+            Harm::State => Vec::new(),
+            Harm::Altered => self.altered.iter().collect(),
+            Harm::Reordered => self.reordered.iter().map(|(input, _)| input).collect(),
+        }
+    }
+
+    /// How many records or rows have this damage.
+    pub fn count(&self, harm: Harm) -> u64 {
+        (if harm == Harm::State { self.wrong_rows } else { self.records(harm).len() }) as u64
+    }
+
+    /// The kinds of damage that break a promise, the worst first.
+    pub fn violations(&self, app: &Application) -> impl Iterator<Item = Harm> {
+        Harm::ALL.into_iter().filter(move |harm| harm.breaks(app) && self.count(*harm) > 0)
+    }
+
+    /// Whether results that are due have not come, and may still.
+    pub fn is_open(&self, app: &Application) -> bool {
+        self.is_unsettled || !self.undetermined.is_empty() && Harm::Lost.breaks(app)
+    }
+
+    /// Whether there is nothing to wait for.
+    pub fn is_whole(&self, app: &Application) -> bool {
+        !self.is_open(app)
+            && !self
+                .violations(app)
+                .any(|harm| matches!(harm, Harm::Lost | Harm::State | Harm::Altered))
     }
 
     /// Why the trial does not show that the promises are kept, whatever damage it shows.
@@ -120,7 +188,7 @@ impl Outcome {
             Request::Unreadable { why } => Some(why),
             _ => None,
         });
-        let is_open = !self.undetermined.is_empty() && app.promises(Promise::AtLeastOnce);
+        let is_open = self.is_open(app);
         match (trial.ended(), unreadable) {
             (None, _) => reason("unfinished", "The history ends before the trial does."),
             (Some(End { trouble: Some(trouble), .. }), _) => Some(trouble.clone()),
@@ -130,6 +198,10 @@ impl Outcome {
             _ if trial.point.is_some() && !trial.is_reached => {
                 reason("point-not-reached", "The application never sent that request.")
             }
+            _ if is_open && self.is_hasty => reason(
+                "late-effects",
+                "Another trial had its results later than this one waited for them.",
+            ),
             _ if is_open || !self.has_worked_on => {
                 reason("application-stuck", "The application did not finish its input.")
             }
@@ -143,11 +215,22 @@ impl Outcome {
 
     /// The verdict of the trial by itself.
     pub fn verdict(&self, app: &Application, trial: &Trial) -> Verdict {
-        if self.damage().iter().any(|(n, promise)| *n > 0 && app.promises(*promise)) {
+        if self.violations(app).next().is_some() {
             return Verdict::Invalid;
         }
         self.doubt(app, trial).map_or(Verdict::Valid, |_| Verdict::Unknown)
     }
+}
+
+/// Where each topic-partition was last begun to be read.
+fn last_starts(trial: &Trial) -> Offsets {
+    let mut resumed = Offsets::new();
+    for request in trial.requests() {
+        if let Request::Fetch { offsets } = request {
+            resumed.extend(offsets.clone());
+        }
+    }
+    resumed
 }
 
 fn is_passed(positions: &Offsets, input: &Input) -> bool {

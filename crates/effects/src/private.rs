@@ -11,9 +11,12 @@ pub const LEFT_OUT: &str = "[left out]";
 
 /// What follows the name of a crash point, before the reason why it has no verdict.
 pub(crate) const UNDECIDED: &str = " is undecided. ";
+/// How the note begins that quotes a result.
+pub(crate) const QUOTE: &str = "For example: ";
 const REST: &str = "The details are left out, since they may quote the application.";
 /// The reasons of several sentences that the check finds by itself, and that quote nothing.
-const OWN_REASONS: [&str; 3] = ["never-commits", "rehearsals-differ", "effects-without-order"];
+const OWN_REASONS: [&str; 4] =
+    ["no-commit-reached", "never-commits", "rehearsals-differ", "effects-without-order"];
 
 /// Whether this is the header of an application's history.
 pub fn applies(header: &Header) -> bool {
@@ -32,6 +35,7 @@ pub fn report(report: &mut Report) {
     if !report.is_of_application() {
         return;
     }
+    report.notes.retain(|note| !note.starts_with(QUOTE));
     for reason in &mut report.reason_details {
         let first = reason.message.split_inclusive(". ").next().unwrap_or_default();
         let from = if first.ends_with(UNDECIDED) { first.len() } else { 0 };
@@ -50,7 +54,7 @@ pub fn plan(plan: &mut Value) {
     for (name, value) in options.into_iter().flatten() {
         match name.as_str() {
             "input" | "topic" | "promise" | "at" | "patience" | "described_as" => {}
-            "effects" => sources(value),
+            "effects" | "state" => sources(value),
             _ => texts(value),
         }
     }
@@ -77,7 +81,9 @@ fn sources(effects: &mut Value) {
 /// Leaves them out of the header of an application's history.
 pub fn header(header: &mut Header) {
     let Some(application) = header.other.get_mut(Application::FIELD) else { return };
-    application.get_mut("effects").into_iter().for_each(sources);
+    for field in ["effects", "state"] {
+        application.get_mut(field).into_iter().for_each(sources);
+    }
     if let Some(plan) = header.plan.as_object_mut() {
         plan.shift_remove("command");
     }
@@ -92,6 +98,7 @@ pub fn history(history: &History) -> History {
         if let Some(message) = message(&mut event.value) {
             shorten(message, 0);
         }
+        take_quote(&mut event.value);
         builder.push(&event);
     }
     let mut without = builder.finish();
@@ -103,7 +110,13 @@ pub fn history(history: &History) -> History {
 pub fn quoted(history: &History) -> Vec<String> {
     let command = history.header.plan["command"].as_str().map(str::to_owned);
     let messages = history.events().filter_map(|mut event| message(&mut event.value).cloned());
-    command.into_iter().chain(messages).collect()
+    let quotes = history.events().filter_map(|mut event| take_quote(&mut event.value));
+    command.into_iter().chain(messages).chain(quotes).collect()
+}
+
+fn take_quote(value: &mut Payload) -> Option<String> {
+    let Payload::Json(Value::Object(fields)) = value else { return None };
+    fields.shift_remove("quote")?.as_str().map(str::to_owned)
 }
 
 fn message(value: &mut Payload) -> Option<&mut String> {

@@ -1,12 +1,11 @@
 //! All trials of a history.
 
-use crate::entry::{Application, End, Entry};
-use crate::outcome::Expected;
+use crate::entry::{Application, Entry};
+use crate::expected::Expected;
 use crate::point::Point;
 use crate::trial::{Exchange, Trial};
 use perjury_history::{History, Kind, Process};
 use perjury_report::report::ReasonDetail;
-use perjury_report::words;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -59,46 +58,29 @@ impl Sweep {
         Some(())
     }
 
-    /// The rehearsals that count; the last two if nothing was planned.
+    /// What every trial must end with.
+    pub(crate) fn expected(&self, app: &Application) -> Result<Expected, ReasonDetail> {
+        let late_ms = self.trials.values().filter_map(|trial| trial.ended()?.late_ms).max();
+        Ok(Expected {
+            late_ms: late_ms.unwrap_or(0),
+            ..Expected::rehearsed(app, &self.rehearsals())?
+        })
+    }
+
+    /// The rehearsals that count: those of the plan and any later one, or the last two if nothing was planned.
     pub(crate) fn rehearsals(&self) -> Vec<&Trial> {
         if let Some((numbers, _)) = &self.planned {
-            return numbers.iter().filter_map(|number| self.trials.get(number)).collect();
+            let is_later = |one: &&Trial| {
+                one.point.is_none()
+                    && one.is_over()
+                    && numbers.iter().all(|number| *number < one.number)
+            };
+            let planned = numbers.iter().filter_map(|number| self.trials.get(number));
+            return planned.chain(self.trials.values().filter(is_later)).collect();
         }
         let all: Vec<&Trial> = self.trials.values().filter(|trial| trial.point.is_none()).collect();
         all[all.len().saturating_sub(2)..].to_vec()
     }
-}
-
-/// The effects of each input, on which two rehearsals agree.
-///
-/// # Errors
-/// What kept a rehearsal from its end, or that they differ. Then no trial can be judged.
-pub fn rehearsed(rehearsals: &[&Trial]) -> Result<Expected, ReasonDetail> {
-    let reason = |code: &str, message: String| Err(ReasonDetail { code: code.into(), message });
-    let ends: Vec<&End> = rehearsals.iter().filter_map(|trial| trial.ended()).collect();
-    if let Some(trouble) = ends.iter().rev().find_map(|end| end.trouble.clone()) {
-        return Err(trouble);
-    }
-    let [one, other] = ends[..] else {
-        return reason("unfinished", "The history ends before the rehearsals do.".into());
-    };
-    let (one, other) = (Expected::of(&one.effects), Expected::of(&other.effects));
-    let inputs = &rehearsals[0].inputs;
-    if inputs.iter().all(|input| one.total(input.id) + other.total(input.id) == 0) {
-        return reason("no-effects", "No record had an effect in the rehearsals.".into());
-    }
-    let differing: Vec<_> = inputs.iter().filter(|input| one.differs(&other, input.id)).collect();
-    let Some(first) = differing.first() else { return Ok(one) };
-    let message = format!(
-        "Two rehearsals without faults gave different effects for {}. Offset {} of {} had {} and then {}. If the application keeps state \
-         of its own, clear it with --reset.",
-        words::counted(differing.len() as u64, "record", "records"),
-        first.offset,
-        first.partition,
-        one.total(first.id),
-        other.total(first.id),
-    );
-    reason("rehearsals-differ", message)
 }
 
 /// The rows that the verdict of one trial rests on: its own, and those of the rehearsals. `None` for the history of a cluster.

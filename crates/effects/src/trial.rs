@@ -1,7 +1,7 @@
 //! What is known of one trial. The recorder builds it as it goes, and a check from the rows.
 
-use crate::entry::{End, Entry, Input, Strike};
-use crate::point::Point;
+use crate::entry::{End, Entry, Input, Part, Strike};
+use crate::point::{Action, Point};
 use perjury_history::wire::{Offsets, Request};
 
 /// The index of a row, and its time in nanoseconds.
@@ -48,13 +48,17 @@ pub struct Trial {
     pub began: i64,
     /// Whether its crash point was reached.
     pub is_reached: bool,
-    /// The records that were fed, in that order.
+    /// The records for which effects are due, in the order in which they were fed.
     pub inputs: Vec<Input>,
+    /// The others: those that were aborted, and those that wait in a join.
+    pub others: Vec<Input>,
+    /// The state of a rehearsal before its last records.
+    pub settled: Option<Vec<u32>>,
     /// Where the first of them were fed.
     pub first_fed: Option<At>,
     /// The position among the inputs of the first that was fed after all faults, and where.
     pub last_fed: Option<(usize, At)>,
-    /// The requests. Of the fetches, only each process's first for a partition.
+    /// The requests. Of the fetches, only each process's first for a partition after each assignment.
     pub exchanges: Vec<Exchange>,
     /// The faults, each with its process.
     pub strikes: Vec<(At, u32, Strike)>,
@@ -77,8 +81,14 @@ impl Trial {
                 if last {
                     self.last_fed.get_or_insert((self.inputs.len(), at));
                 }
-                self.inputs.extend(records);
+                for record in records {
+                    match record.part {
+                        Part::Plain | Part::Retried => self.inputs.push(record),
+                        Part::Waiting | Part::Aborted => self.others.push(record),
+                    }
+                }
             }
+            Entry::Settled { state } => self.settled = Some(state),
             Entry::Reached {} => self.is_reached = true,
             Entry::Struck { life, strike } => self.strikes.push((at, life, strike)),
             Entry::Ended(end) => self.end = Some((at, end)),
@@ -91,12 +101,40 @@ impl Trial {
         self.end.as_ref().map(|(_, end)| end)
     }
 
+    /// Whether it came to rest.
+    pub fn is_over(&self) -> bool {
+        self.ended().is_some_and(|end| end.trouble.is_none())
+    }
+
+    /// The action of its crash point.
+    pub fn action(&self) -> Option<Action> {
+        self.point.as_ref()?.action()
+    }
+
+    /// Where this was first done to a process.
+    pub(crate) fn struck(&self, wanted: Strike) -> Option<At> {
+        self.strikes.iter().find(|(.., strike)| *strike == wanted).map(|(at, ..)| *at)
+    }
+
+    /// Without the restart that follows the wait for missing results, which explains nothing.
+    pub(crate) fn before_last_restart(&self) -> Trial {
+        let mut trial = self.clone();
+        let has_waited = self.ended().is_some_and(|end| end.waited_ms.is_some());
+        let restart =
+            self.strikes.iter().rfind(|(.., strike)| has_waited && *strike == Strike::Restart);
+        if let Some((restart, ..)) = restart {
+            trial.exchanges.retain(|one| one.at < *restart);
+            trial.strikes.retain(|(at, ..)| at < restart);
+        }
+        trial
+    }
+
     /// Its requests.
     pub fn requests(&self) -> impl Iterator<Item = &Request> {
         self.exchanges.iter().map(|exchange| &exchange.request)
     }
 
-    /// The first fetch of each process in a topic-partition, with its offset.
+    /// The fetches with which processes began to read a topic-partition, with their offsets.
     pub fn starts<'t>(&'t self, key: &str) -> impl Iterator<Item = (&'t Exchange, i64)> {
         self.exchanges.iter().filter_map(move |exchange| match &exchange.request {
             Request::Fetch { offsets } => Some((exchange, *offsets.get(key)?)),

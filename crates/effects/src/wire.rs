@@ -1,7 +1,7 @@
 //! What the requests of a trial show about the application. None of it convicts.
 
-use crate::entry::{Application, Promise, Source};
-use crate::outcome::Expected;
+use crate::entry::{Application, Part, Promise, Source};
+use crate::expected::Expected;
 use crate::trial::{Exchange, Trial};
 use perjury_history::wire::{Offsets, Request, topic_of};
 use std::collections::BTreeMap;
@@ -79,14 +79,14 @@ impl<'t> Wire<'t> {
     }
 
     /// For each partition of the input, how many records in output topics the records up to each of its offsets have.
-    fn due(self, expected: &Expected) -> BTreeMap<&'t str, Vec<u64>> {
+    fn due(self, expected: &Expected) -> BTreeMap<&'t str, Vec<(i64, u64)>> {
         let sources = self.app.effects.iter().enumerate();
         let topics = sources.filter(|(_, source)| matches!(source, Source::Topic(_)));
-        let mut due: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+        let mut due: BTreeMap<&str, Vec<(i64, u64)>> = BTreeMap::new();
         for input in &self.trial.inputs {
-            let own: u64 = topics.clone().map(|(at, _)| expected.count(input.id, at)).sum();
+            let own: u64 = topics.clone().map(|(at, _)| expected.counts.count(input.id, at)).sum();
             let sums = due.entry(&input.partition).or_default();
-            sums.push(sums.last().unwrap_or(&0) + own);
+            sums.push((input.offset, sums.last().map_or(0, |(_, sum)| *sum) + own));
         }
         due
     }
@@ -98,8 +98,8 @@ impl<'t> Wire<'t> {
         let one = |commit: &'t Exchange| {
             for (key, offset) in commit.commits().into_iter().flatten() {
                 let sums = due.get(key.as_str()).map_or(&[][..], Vec::as_slice);
-                let below = usize::try_from(*offset).unwrap_or(0).min(sums.len());
-                vouched.insert(key, sums[..below].last().copied().unwrap_or(0));
+                let below = sums.partition_point(|(own, _)| own < offset);
+                vouched.insert(key, sums[..below].last().map_or(0, |(_, sum)| *sum));
             }
             (commit, vouched.values().sum())
         };
@@ -107,9 +107,10 @@ impl<'t> Wire<'t> {
     }
 
     /// The first commit that vouches for more output than was acknowledged when it was sent. Where records pass through other topics on
-    /// their way, their count proves nothing.
-    fn commit_ahead(self, expected: &Expected) -> Option<(u64, u64)> {
-        if self.has_inner_topics() {
+    /// their way, or wait in a join, their count proves nothing.
+    pub(crate) fn commit_ahead(self, expected: &Expected) -> Option<(u64, u64)> {
+        if self.has_inner_topics() || self.trial.others.iter().any(|one| one.part == Part::Waiting)
+        {
             return None;
         }
         let accepted = self.writes().filter(|write| write.exchange.is_ok());
@@ -151,8 +152,8 @@ pub fn suspicions(app: &Application, rehearsal: &Trial, expected: &Expected) -> 
             "a commit was ahead of its output, of which {acknowledged} of {vouched} records were acknowledged"
         ));
     }
-    if wire.commits().next().is_none() {
-        all.push("the application committed no offset".into());
+    if wire.commits().next().is_none() && !app.inputs.is_empty() {
+        all.push("the application committed no offset to Kafka".into());
     }
     all.into_iter().map(|what| format!("Even without a fault, {what}.")).collect()
 }

@@ -27,6 +27,11 @@ fn end(streams: &[(usize, &[i64])], committed: i64) -> Value {
 fn sweep(promises: &[&str], rehearsals: [Value; 2], trial: &[(&str, Value)]) -> Report {
     let application =
         json!({"promises": promises, "inputs": ["in"], "effects": ["topic:out", "topic:dead"]});
+    sweep_of(application, rehearsals, trial)
+}
+
+/// Rows that name another trial than the third belong to that.
+fn sweep_of(application: Value, rehearsals: [Value; 2], trial: &[(&str, Value)]) -> Report {
     let header = Header {
         other: [("application".into(), application)].into_iter().collect(),
         ..Header::default()
@@ -54,7 +59,7 @@ fn sweep(promises: &[&str], rehearsals: [Value; 2], trial: &[(&str, Value)]) -> 
     let rows =
         trials.into_iter().zip(1..).flat_map(|(rows, n)| rows.into_iter().map(move |row| (n, row)));
     let event = |((trial, (f, mut value)), index): ((u32, (&str, Value)), u32)| {
-        value["trial"] = trial.into();
+        value.as_object_mut().unwrap().entry("trial").or_insert(trial.into());
         let (process, kind) = if value["life"].is_null() || f == "struck" {
             (json!("nemesis"), "info")
         } else {
@@ -175,6 +180,106 @@ fn a_repetition_behind_a_repartition_has_its_cause() {
         report.findings[0].cause.clone()
     };
     assert_eq!((cause("repartition").as_deref(), cause("out")), (Some("no-transaction"), None));
+}
+
+fn with(mut end: Value, field: &str, value: impl Into<Value>) -> Value {
+    end[field] = value.into();
+    end
+}
+
+fn summary(report: &Report) -> String {
+    let found = report.violations().map(|(name, anomaly)| format!("{name} {}", anomaly.count));
+    found.chain(report.reasons.clone()).collect::<Vec<_>>().join(", ")
+}
+
+fn application(field: &str, value: Value) -> Value {
+    with(
+        json!({"promises": ["exactly-once"], "inputs": ["in"], "effects": ["topic:out"]}),
+        field,
+        value,
+    )
+}
+
+#[test]
+fn results_that_came_later_in_another_trial_withdraw_a_loss() {
+    let beside = |late_ms: u64| {
+        let rows = [
+            ("reached", json!({})),
+            ("ended", with(end(&[(0, &[1, 4])], 4), "waited_ms", 30_000)),
+            ("trial", json!({"trial": 4, "point": "random@1", "shortcuts": true})),
+            ("ended", with(with(end(&[(0, ALL)], 4), "late_ms", late_ms), "trial", 4)),
+        ];
+        summary(&sweep(&["at-least-once"], [end(&[(0, ALL)], 4), end(&[(0, ALL)], 4)], &rows))
+    };
+    assert_eq!([beside(12_000), beside(40_000)], ["lost-effect 2", "late-effects"]);
+}
+
+#[test]
+fn contents_are_compared_only_if_every_rehearsal_agrees_on_all_of_them() {
+    let of = |checksums: [u32; 4]| {
+        with(end(&[], 4), "effects", json!([{"source": 0, "ids": ALL, "checksums": checksums}]))
+    };
+    let judged = |second, later| {
+        let records = ALL
+            .iter()
+            .map(|id| json!({"id": id, "partition": "in-0", "offset": id - 1, "key": "k"}));
+        let rows = [
+            ("reached", json!({})),
+            ("ended", of([5, 6, 9, 9])),
+            ("fed", json!({"trial": 4, "records": Vec::from_iter(records), "last": true})),
+            ("ended", with(of(later), "trial", 4)),
+        ];
+        summary(&sweep(&["exactly-once"], [of([5, 6, 7, 8]), of(second)], &rows))
+    };
+    let (same, other) = ([5, 6, 7, 8], [0, 6, 7, 8]);
+    assert_eq!(
+        [judged(same, same), judged(other, same), judged(same, other)],
+        ["altered-effect 2", "", ""]
+    );
+}
+
+#[test]
+fn a_state_is_wrong_only_when_all_input_is_behind_it() {
+    let of = |rows: &[u32], committed| {
+        with(with(end(&[], committed), "state", rows), "waited_ms", 30_000)
+    };
+    let judged = |trial| {
+        let app = with(application("state", json!(["file:sums"])), "effects", json!([]));
+        summary(&sweep_of(
+            app,
+            [of(&[1, 2, 2], 4), of(&[1, 2, 2], 4)],
+            &[("reached", json!({})), ("ended", trial)],
+        ))
+    };
+    let trials = [of(&[1, 2, 2], 4), of(&[1, 2, 3], 4), of(&[2], 4), of(&[2], 3)];
+    assert_eq!(trials.map(judged), ["", "wrong-state 1", "wrong-state 2", "application-stuck"]);
+}
+
+#[test]
+fn with_a_number_of_effects_the_rehearsal_is_judged_too() {
+    let uneven = || end(&[(0, &[1, 1, 2, 4])], 4);
+    let rows = [("reached", json!({})), ("ended", uneven())];
+    let [told, judged] = [Value::Null, 1.into()]
+        .map(|each| sweep_of(application("each", each), [uneven(), uneven()], &rows));
+    assert!(
+        told.headline.ends_with("1 record had no effect and 1 record had several effects"),
+        "{}",
+        told.headline
+    );
+    assert_eq!(summary(&judged), "lost-effect 1, repeated-effect 1");
+    assert_eq!(judged.headline, "INVALID · your application lost 1 of 4 records without any fault");
+}
+
+#[test]
+fn a_record_that_the_successor_read_again_was_lost_by_no_commit() {
+    let rows = [
+        ("reached", json!({})),
+        ("struck", json!({"life": 1, "strike": "term"})),
+        ("fetch", json!({"life": 2, "offsets": {"in-0": 0}})),
+        ("ended", end(&[(0, &[1, 3, 4])], 4)),
+    ];
+    let report = sweep(&["at-least-once"], [end(&[(0, ALL)], 4), end(&[(0, ALL)], 4)], &rows);
+    assert_eq!(report.findings[0].cause.as_deref(), Some("read-again-and-skipped"));
 }
 
 /// `perjury app --run 'python consumer.py no-flush' --input orders --effects topic:invoices --records 20 --no-confirm --at delay-commit@1

@@ -81,6 +81,13 @@ pub enum Request {
         /// Its API, its version and the problem.
         why: String,
     },
+    /// A request to a service beside Kafka, such as a database: what a client sends before the service answers.
+    Call {
+        /// The name that the user gave the service.
+        service: String,
+        /// Whether it is a request of HTTP/1.
+        http: bool,
+    },
 }
 
 /// A member of a consumer group.
@@ -111,6 +118,10 @@ pub enum Api {
     Commit,
     /// Records that were committed or written, whichever are more.
     EndTxn,
+    /// Requests to this service.
+    Call(String),
+    /// Writes to the client's own files. They are no requests, so [`Progress`] does not count them.
+    Write,
 }
 
 /// The first request of an API whose progress is at least `at`. It is written `commit@80` or `produce:invoices@1`.
@@ -130,6 +141,8 @@ impl fmt::Display for Moment {
             Api::Produce(topic) => write!(f, "produce:{topic}"),
             Api::Commit => f.write_str("commit"),
             Api::EndTxn => f.write_str("end-txn"),
+            Api::Call(service) => write!(f, "call:{service}"),
+            Api::Write => f.write_str("write"),
         }?;
         write!(f, "@{}", self.at)
     }
@@ -138,7 +151,7 @@ impl fmt::Display for Moment {
 /// A text that is no [`Moment`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is no moment: give sync, fetch, produce:TOPIC, commit or end-txn, then @ and a number"
+    "{0:?} is no moment: give sync, fetch, produce:TOPIC, commit, end-txn, call:NAME or write, then @ and a number"
 )]
 pub struct NoMoment(String);
 
@@ -153,7 +166,12 @@ impl FromStr for Moment {
             "fetch" => Api::Fetch,
             "commit" => Api::Commit,
             "end-txn" => Api::EndTxn,
-            _ => Api::Produce(api.strip_prefix("produce:").ok_or_else(wrong)?.to_owned()),
+            "write" => Api::Write,
+            _ => match api.split_once(':') {
+                Some(("produce", topic)) => Api::Produce(topic.to_owned()),
+                Some(("call", service)) => Api::Call(service.to_owned()),
+                _ => return Err(wrong()),
+            },
         };
         Ok(Moment { api, at: at.parse().map_err(|_| wrong())? })
     }
@@ -175,6 +193,7 @@ pub struct Progress {
     committed: Offsets,
     produced: BTreeMap<String, u64>,
     syncs: u64,
+    calls: BTreeMap<String, u64>,
 }
 
 impl Progress {
@@ -209,6 +228,11 @@ impl Progress {
                     Moment { api: Api::Produce(topic.clone()), at: *all }
                 };
                 records.iter().map(add).collect()
+            }
+            Request::Call { service, .. } => {
+                let calls = self.calls.entry(service.clone()).or_default();
+                *calls += 1;
+                one(Api::Call(service.clone()), Some(*calls))
             }
             _ => Vec::new(),
         }
@@ -257,7 +281,7 @@ mod tests {
             [("my-orders-0", 10), ("other-0", 99), ("my-orders-0", 15), ("my-orders-1", 15)];
         assert_eq!(reached(&small), Some(3));
         assert_eq!(reached(&small[..3]), None);
-        for text in ["sync@1", "produce:a.b-c@7", "end-txn@0"] {
+        for text in ["sync@1", "produce:a.b-c@7", "end-txn@0", "call:db@3", "write@2"] {
             assert_eq!(text.parse::<Moment>().unwrap().to_string(), text);
         }
         assert!("commit".parse::<Moment>().is_err() && "poll@1".parse::<Moment>().is_err());

@@ -32,9 +32,14 @@ pub(crate) fn table(report: &Report) -> Vec<String> {
 /// "Records lost under exactly-once: output outside the transaction". How many they were depends on the trial.
 pub(crate) fn title(report: &Report) -> Option<String> {
     let finding = report.findings.first()?;
-    let verb = finding.anomaly.strip_suffix("-effect")?;
+    let what = match finding.anomaly.as_str() {
+        "wrong-state" => "Wrong state".to_owned(),
+        "altered-effect" => "Wrong results".to_owned(),
+        "aborted-effect" => "Aborted records processed".to_owned(),
+        other => format!("Records {}", other.strip_suffix("-effect")?),
+    };
     let cause = phrases::proved(report, &finding.anomaly).map(|(_, cause)| cause);
-    Some(format!("Records {verb} under {}{}", report.contract.name, cause.unwrap_or_default()))
+    Some(format!("{what} under {}{}", report.contract.name, cause.unwrap_or_default()))
 }
 
 /// The source that was attached to the run.

@@ -40,16 +40,21 @@ pub(crate) fn broker_settings(app: &AppPlan) -> BTreeMap<String, String> {
 pub(crate) fn accesses(app: &AppPlan) -> BTreeSet<Access> {
     let access = |kind, what: &str| Access { kind, what: what.to_owned() };
     let path = |kind, path: &Path| access(kind, &path.display().to_string());
-    let effects = app.effects.iter().filter_map(|source| match source {
+    let effects = app.effects.iter().chain(&app.state).filter_map(|source| match source {
         Source::Topic(_) => None,
         Source::File(file) => Some(access("file", file)),
         Source::Command(command) => Some(access("command", command)),
     });
-    let commands =
-        [&app.run].into_iter().chain(&app.reset).map(|command| access("command", command));
+    let commands = [&app.run]
+        .into_iter()
+        .chain(&app.reset)
+        .chain(&app.feed)
+        .map(|command| access("command", command));
     let samples = app.samples.iter().chain(&app.attach).map(|file| path("file", file));
     let directory = app.directory.iter().map(|directory| path("working directory", directory));
-    commands.chain(effects).chain(samples).chain(directory).collect()
+    let schemas = app.schema.iter().map(|schema| access("file", schema));
+    let services = app.downstream.iter().map(|service| access("address", service));
+    commands.chain(schemas).chain(services).chain(effects).chain(samples).chain(directory).collect()
 }
 
 impl Clusters {

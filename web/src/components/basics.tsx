@@ -295,3 +295,13 @@ export function Folded({ id, title, printed = false, children }: SectionProps & 
     </details>
   );
 }
+
+export function Command({ what, line }: { what: string; line: string }) {
+  return (
+    <div class="command">
+      <span>{what}</span>
+      <code>{line}</code>
+      <CopyButton text={() => line}>Copy</CopyButton>
+    </div>
+  );
+}

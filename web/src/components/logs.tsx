@@ -18,12 +18,14 @@ interface Props {
   at?: number;
   /** Events that prove a cause; the lines that report them are marked. */
   decisive?: ChainLink[];
+  /** Shows the lines of this node alone, and no choice. */
+  only?: string;
 }
 
-export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
+export function NodeLines({ from, to, limit = 200, at, decisive = [], only }: Props) {
   const { id, detail, report } = useRun();
   const whose = isOfApplication(report) ? "all trials" : "all brokers";
-  const [node, setNode] = useState("");
+  const [node, setNode] = useState(only ?? "");
   const params = {
     node,
     from: from === null ? null : Math.round(from),
@@ -49,18 +51,20 @@ export function NodeLines({ from, to, limit = 200, at, decisive = [] }: Props) {
   if (detail.nodes.length === 0) return <p class="quiet">The run directory has no broker logs.</p>;
   return (
     <div class="node-log">
-      <div class="chips" role="group" aria-label="Whose lines">
-        {["", ...detail.nodes].map((n) => (
-          <button type="button" class="chip" key={n} aria-pressed={node === n} onClick={() => setNode(n)}>
-            {n === "" ? whose : loggerOf(n)}
-          </button>
-        ))}
-        {at === undefined && from !== null && to !== null && (
-          <span class="quiet">
-            {clock(Math.max(0, from))} – {clock(to)}
-          </span>
-        )}
-      </div>
+      {only === undefined && (
+        <div class="chips" role="group" aria-label="Whose lines">
+          {["", ...detail.nodes].map((n) => (
+            <button type="button" class="chip" key={n} aria-pressed={node === n} onClick={() => setNode(n)}>
+              {n === "" ? whose : loggerOf(n)}
+            </button>
+          ))}
+          {at === undefined && from !== null && to !== null && (
+            <span class="quiet">
+              {clock(Math.max(0, from))} – {clock(to)}
+            </span>
+          )}
+        </div>
+      )}
       {error && <Problem error={error} />}
       {data && data.lines.length === 0 && !loading && <p class="quiet">No log lines in this period.</p>}
       {data && data.lines.length > 0 && (

@@ -10,7 +10,7 @@ import { privacyOf } from "../lib/privacy";
 import { may, session } from "../lib/session";
 import { go, permalink, place } from "../lib/state";
 import { useAction } from "../lib/use-fetch";
-import { CopyButton, Link, Problem } from "./basics";
+import { Command, CopyButton, Link, Problem } from "./basics";
 import { Download } from "./download";
 import { PrivacyChoice } from "./privacy";
 import { useRun } from "./run-context";
@@ -299,15 +299,5 @@ function FileList({ id, files }: { id: string; files: FileEntry[] }) {
         </li>
       ))}
     </ul>
-  );
-}
-
-function Command({ what, line }: { what: string; line: string }) {
-  return (
-    <div class="command">
-      <span>{what}</span>
-      <code>{line}</code>
-      <CopyButton text={() => line}>Copy</CopyButton>
-    </div>
   );
 }

@@ -1,6 +1,6 @@
 // Reading the report of an application, whose faults are crash points.
 
-import type { Report } from "../api/types";
+import type { Finding, Report } from "../api/types";
 
 export const isOfApplication = (report: Report | null | undefined): boolean => report?.model === "application";
 
@@ -25,6 +25,14 @@ export function crashPoints({ availability, analyses }: Pick<Report, "availabili
     trial: fault,
   }));
   return all.toSorted((a, b) => (RANK[a.verdict] ?? 1) - (RANK[b.verdict] ?? 1));
+}
+
+/** How a crash point broke the promise: a finding for each anomaly. */
+export function findingsAt({ anomalies }: Pick<Report, "anomalies">, point: string): Finding[] {
+  return Object.values(anomalies).flatMap(({ examples }) => {
+    const points = (examples[0] as { points?: Record<string, Finding> } | undefined)?.points;
+    return points?.[point] ?? [];
+  });
 }
 
 /** Whose log a directory of the run holds: a broker's, or the application's output in one trial. */

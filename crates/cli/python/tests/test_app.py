@@ -13,7 +13,7 @@ TOPICS = {"input": "orders", "effects": "topic:invoices"}
 def test_a_failed_assertion_says_what_to_change(tmp_path):
     points = ["delay-commit@1", "hold-produce:invoices@1"]
     run = [sys.executable, CONSUMER, "no-flush"]
-    report = perjury.app(run, **TOPICS, at=points, no_confirm=True, patience="90s", store=tmp_path)
+    report = perjury.app(run, **TOPICS, at=points, no_confirm=True, patience="20s", store=tmp_path)
     assert not report and report.verdict == "invalid", str(report)
     assert report.ledger["lost"] > 0
     assert "Flush the producer before you commit." in str(report)

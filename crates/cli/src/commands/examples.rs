@@ -28,6 +28,8 @@ const HISTORIES: &[(&str, &str)] = files!("/../../":
 const PROGRAMS: &[(&str, &str)] = files!("/../app/":
     "examples/python/consumer.py",
     "examples/python/database.py",
+    "examples/python/order.avsc",
+    "examples/python/postgres.py",
     "examples/python/transactions.py",
 );
 

@@ -1,8 +1,8 @@
 //! Cleans up what killed commands left on the machine.
 
-use perjury_cluster::LikelyCause;
 use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::undo::{self, Left, UndoOutcome};
+use perjury_cluster::{LikelyCause, Program};
 use perjury_run::Console;
 use std::path::Path;
 
@@ -37,6 +37,10 @@ pub(crate) fn clean_up(store: &Path) -> Vec<Finding> {
             all.push(finding(Severity::Error, text, fix));
         }
     }
+    all.extend(Program::kill_orphans().into_iter().map(|pid| {
+        let text = format!("left by a trial: process {pid} of an application: killed");
+        finding(Severity::Warning, text, "nothing to do")
+    }));
     let topics = perjury_run::topics_left(store).into_iter();
     all.extend(topics.map(|text| {
         finding(Severity::Warning, text, "nothing to do, unless these topics are in the way")

@@ -161,13 +161,13 @@ pub fn group_members(group: u32) -> Vec<ProcessIdentity> {
     members
 }
 
-/// The processes that were started with this `NAME=value` in their environment.
-pub(crate) fn with_variable(variable: &str) -> Vec<ProcessIdentity> {
+/// The processes that were started with a variable, written `NAME=value`, that passes the test.
+pub(crate) fn with_variable(is_wanted: impl Fn(&[u8]) -> bool) -> Vec<ProcessIdentity> {
     let marked = |pid: u32| {
         // The identity comes first, so that the environment is not that of an earlier process with this pid.
         let identity = ProcessIdentity::of(pid)?;
         let all = std::fs::read(format!("/proc/{pid}/environ")).ok()?;
-        all.split(|byte| *byte == 0).any(|one| one == variable.as_bytes()).then_some(identity)
+        all.split(|byte| *byte == 0).any(&is_wanted).then_some(identity)
     };
     all_pids().into_iter().filter_map(marked).collect()
 }

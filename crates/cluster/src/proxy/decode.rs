@@ -36,9 +36,10 @@ pub(super) fn body<R: Decodable + HeaderVersion>(
 }
 
 /// What a request says; nothing if a tap has no use for it.
-pub(super) fn request(head: RequestHead, frame: &Frame) -> Option<Request> {
+pub(super) fn request(head: RequestHead, frame: &Frame, oldest: i16) -> Option<Request> {
     let api = ApiKey::try_from(head.api).ok()?;
     let read = match api {
+        _ if head.version < oldest => Err(format!("the broker serves it from version {oldest} on")),
         _ if READABLE.iter().any(|(key, most)| *key == api && head.version > *most) => {
             Err("it is newer than what was offered".to_owned())
         }

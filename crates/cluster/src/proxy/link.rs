@@ -170,15 +170,16 @@ pub struct Link {
 }
 
 impl Link {
-    /// Begins to carry connections from a port of 127.0.0.1 of the kernel's choice to `upstream`.
+    /// Begins to carry connections from a port of 127.0.0.1, or with 0 from any, to `upstream`.
     /// Must be called within a tokio runtime.
     pub(super) fn open(
+        port: u16,
         upstream: Upstream,
         opaque: bool,
         detours: Arc<RwLock<Arc<Detours>>>,
         tap: Option<(Arc<dyn Tap>, NodeId)>,
     ) -> io::Result<Self> {
-        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         let state = Arc::new(LinkState {

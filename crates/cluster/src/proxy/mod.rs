@@ -48,6 +48,8 @@ pub struct Proxy {
     links: Mutex<BTreeMap<Ends, Arc<Link>>>,
     detours: Arc<RwLock<Arc<Detours>>>,
     tap: Option<Arc<dyn Tap>>,
+    /// Where clients connect; 0 for the kernel's choice.
+    port: u16,
 }
 
 impl Proxy {
@@ -61,6 +63,12 @@ impl Proxy {
     #[must_use]
     pub fn tapped(tap: Arc<dyn Tap>) -> Self {
         Self { tap: Some(tap), ..Self::default() }
+    }
+
+    /// The same for a cluster of one node, which clients reach at this port.
+    #[must_use]
+    pub fn on_port(self, port: u16) -> Self {
+        Self { port, ..self }
     }
 
     /// The address at which clients reach `node`, whose own address is `upstream`. The same link for
@@ -101,7 +109,7 @@ impl Proxy {
     /// Opens a link, to which responses send the clients of this node from now on.
     fn for_clients(&self, node: NodeId, upstream: Upstream) -> io::Result<Arc<Link>> {
         let tap = self.tap.clone().map(|tap| (tap, node));
-        let link = Link::open(upstream, false, Arc::clone(&self.detours), tap)?;
+        let link = Link::open(self.port, upstream, false, Arc::clone(&self.detours), tap)?;
         Arc::make_mut(&mut self.detours.write()).insert(node.0, link.address());
         Ok(Arc::new(link))
     }
@@ -122,7 +130,7 @@ impl Proxy {
         if let Some(link) = links.get(&ends) {
             return Ok(link.address());
         }
-        let link = Link::open(Upstream::plain(upstream), true, Arc::clone(&self.detours), None)?;
+        let link = Link::open(0, Upstream::plain(upstream), true, Arc::clone(&self.detours), None)?;
         let address = link.address();
         links.insert(ends, Arc::new(link));
         Ok(address)

@@ -129,8 +129,8 @@ impl Connection<'_> {
                 continue;
             }
             let passage = self.tapped(head, &outgoing.frame).await;
-            if passage.fate == Fate::Refuse {
-                let refusal = rewrite::refusal(head, &outgoing.frame);
+            if matches!(passage.fate, Fate::Refuse | Fate::Fail) {
+                let refusal = rewrite::refusal(head, &outgoing.frame, passage.fate);
                 if self.forge(refusal, (head, passage), &down).await? {
                     continue;
                 }
@@ -180,7 +180,7 @@ impl Connection<'_> {
     /// Waits for the tap's decision about a request.
     async fn tapped(&self, head: RequestHead, frame: &Frame) -> Passage {
         let Some((tap, node)) = &self.state.tap else { return UNSEEN };
-        match decode::request(head, frame) {
+        match decode::request(head, frame, tap.oldest(head.api)) {
             Some(request) => tap.request(*node, request).await,
             None => UNSEEN,
         }

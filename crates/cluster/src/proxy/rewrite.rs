@@ -3,6 +3,7 @@
 
 use super::decode;
 use super::frame::{Frame, RequestHead};
+use super::tap::Fate;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
@@ -213,10 +214,20 @@ pub(super) fn forge_produce(
     encode(version, &header, &answer, &Bytes::new()).map(Some).map_err(failed)
 }
 
-/// A retriable error for a Produce or an OffsetCommit, of a kind that says that nothing was written.
-pub(super) fn refusal(head: RequestHead, request: &Frame) -> Result<Option<Frame>, RewriteError> {
+/// An error for a Produce or an OffsetCommit, of a kind that says that nothing was written.
+pub(super) fn refusal(
+    head: RequestHead,
+    request: &Frame,
+    fate: Fate,
+) -> Result<Option<Frame>, RewriteError> {
     if head.api == ApiKey::Produce as i16 {
-        return forge_produce(head, request, ResponseError::NotEnoughReplicas.code());
+        // Clients split a batch that is too large, and give up a topic that they may not write. This error only fails the batch.
+        let error = if fate == Fate::Fail {
+            ResponseError::PolicyViolation
+        } else {
+            ResponseError::NotEnoughReplicas
+        };
+        return forge_produce(head, request, error.code());
     }
     let version = head.version;
     let failed = |problem: String| RewriteError { what: "OffsetCommit", version, problem };

@@ -11,6 +11,8 @@ pub enum Fate {
     Forward,
     /// A Produce or a commit is not forwarded, and is answered with a retriable error.
     Refuse,
+    /// A Produce is not forwarded, and is answered with an error that no client retries.
+    Fail,
     /// It is forwarded, and the connection breaks instead of its answer.
     Cut,
 }
@@ -33,4 +35,9 @@ pub trait Tap: std::fmt::Debug + Send + Sync {
     /// Tells the first error code in the answer to a request, or 0, before the client can know it. A request that wants no answer is
     /// told of when it is forwarded.
     fn answered(&self, number: usize, error: i16);
+
+    /// The oldest version of an API that the node serves. An older request is told of as unreadable.
+    fn oldest(&self, _api: i16) -> i16 {
+        0
+    }
 }

@@ -1,117 +1,184 @@
-//! The anomalies, findings, ledger and answer of a report.
+//! The anomalies, findings and answer of a report.
 //!
-//! All trials have the same input, so their damage does not add up. Each anomaly is told by the first trial that shows it, and the ledger
-//! is that of the worst anomaly's trial.
+//! All trials have the same input, so their damage does not add up. Each anomaly is told by one trial, and the ledger is that of the worst
+//! anomaly's trial.
 
-use super::{Facts, Judged};
-use crate::cause::{Case, Cause};
+use super::{Facts, Judged, ledger};
+use crate::cause::Case;
 use crate::chain;
-use crate::entry::{Application, Input, Promise};
-use crate::outcome::Outcome;
+use crate::entry::{Application, Input, Part};
+use crate::outcome::{Harm, Outcome};
 use crate::point::{Action, Point};
+use crate::private::QUOTE;
 use crate::wire::Wire;
-use perjury_report::catalogue::applications::{LOST_EFFECT, REORDERED_EFFECT, REPEATED_EFFECT};
-use perjury_report::catalogue::{Entry, Rules};
+use perjury_report::catalogue::Rules;
 use perjury_report::finding::Finding;
 use perjury_report::finding::diagram::{Cell, Excerpt, Mark};
-use perjury_report::ledger::{
-    Answer, FateOffsets, Fates, Ledger, PartitionLedger, Place, Spans, Tone,
-};
+use perjury_report::ledger::{Answer, Place, Tone};
 use perjury_report::report::{Anomaly, Example, Judgement, Report, RuleReport};
 use perjury_report::{phrases, words};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One of the three anomalies.
-struct Kind {
-    entry: &'static Entry,
-    promise: Promise,
-    verb: &'static str,
-    rule: &'static str,
-    records: fn(&Outcome) -> Vec<&Input>,
-    cause: fn(&Case<'_>) -> Option<Cause>,
-}
-
-const KINDS: [Kind; 3] = [
-    Kind {
-        entry: &LOST_EFFECT,
-        promise: Promise::AtLeastOnce,
-        verb: "lost",
-        rule: "every record has the effects that it has without faults",
-        records: |outcome| outcome.lost.iter().collect(),
-        cause: |case| case.of_loss(),
-    },
-    Kind {
-        entry: &REPEATED_EFFECT,
-        promise: Promise::AtMostOnce,
-        verb: "repeated",
-        rule: "no record has more effects than it has without faults",
-        records: |outcome| outcome.repeated.iter().collect(),
-        cause: |case| case.of_repetition(),
-    },
-    Kind {
-        entry: &REORDERED_EFFECT,
-        promise: Promise::Order,
-        verb: "reordered",
-        rule: "the records of a key have their first effects in order",
-        records: |outcome| outcome.reordered.iter().map(|(input, _)| input).collect(),
-        cause: |case| case.of_order(),
-    },
-];
-
 /// Forgets the damage that nobody asked about. Effects that promise no order need not be read in one.
 pub(super) fn keep_asked(outcome: &mut Outcome, app: &Application, rules: &Rules) {
-    outcome.lost.retain(|_| rules.looks_for(LOST_EFFECT.name));
-    outcome.repeated.retain(|_| rules.looks_for(REPEATED_EFFECT.name));
-    outcome
-        .reordered
-        .retain(|_| rules.looks_for(REORDERED_EFFECT.name) && app.promises(Promise::Order));
+    let is_asked = |harm: Harm| rules.looks_for(harm.words().entry.name);
+    outcome.lost.retain(|_| is_asked(Harm::Lost));
+    outcome.aborted.retain(|_| is_asked(Harm::Aborted));
+    outcome.repeated.retain(|_| is_asked(Harm::Repeated));
+    outcome.altered.retain(|_| is_asked(Harm::Altered));
+    outcome.wrong_rows *= usize::from(is_asked(Harm::State));
+    outcome.reordered.retain(|_| is_asked(Harm::Reordered) && Harm::Reordered.breaks(app));
+}
+
+/// One kind of damage in one trial.
+struct Told<'t> {
+    one: &'t Judged<'t>,
+    anomaly: Anomaly,
+    /// For a violation.
+    finding: Option<Finding>,
+    remedy: Option<&'static str>,
+}
+
+/// One kind of damage in all trials.
+struct Shown<'t> {
+    harm: Harm,
+    told: Told<'t>,
+    /// The most in any trial, and at how many crash points there is any.
+    most: u64,
+    points: usize,
 }
 
 pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) {
-    let mut shown: Vec<(&Kind, &Judged<'_>)> = Vec::new();
-    for kind in &KINDS {
-        let (judgement, rule) = ruling(kind, facts.app, &report.contract.name);
-        report.contract.rules.push(RuleReport { anomaly: kind.entry.name.into(), judgement, rule });
-        let first = facts.judged.iter().find(|one| !(kind.records)(&one.outcome).is_empty());
-        shown.extend(first.map(|one| (kind, one)));
+    let mut shown = Vec::new();
+    for harm in Harm::ALL.into_iter().filter(|harm| facts.can_show(*harm)) {
+        let (judgement, rule) = ruling(harm, facts.app);
+        report.contract.rules.push(RuleReport {
+            anomaly: harm.words().entry.name.into(),
+            judgement,
+            rule,
+        });
+        shown.extend(Shown::of(harm, facts, examples_max));
     }
-    shown.sort_by_key(|(kind, _)| !facts.app.promises(kind.promise));
-    let Some(worst) = shown.first().map(|(_, one)| *one).or(facts.judged.first()) else { return };
-    let ledger = ledger(facts, worst);
-    let fed = words::counted(ledger.fates.acknowledged, "record", "records");
-    let records = format!("No trial lost or repeated any of the {fed}.");
+    shown.sort_by_key(|one| !one.harm.breaks(facts.app));
+    let Some(worst) = shown.first().map(|first| first.told.one).or(facts.judged.first()) else {
+        return;
+    };
+    let fed = words::counted(facts.rehearsal.inputs.len() as u64, "record", "records");
+    let records = match facts.app.effects.is_empty() {
+        true => format!("No trial left a wrong state after the {fed}."),
+        false => format!("No trial lost or repeated any of the {fed}."),
+    };
     let mut answer = Answer { tone: Tone::Unknown, records, availability: None, remedy: None };
-    for (at, (kind, one)) in shown.into_iter().enumerate() {
-        let anomaly = anomaly(kind, facts, one, (examples_max, &report.contract.name));
-        let found = (anomaly.violations > 0).then(|| finding(kind, facts, one, &anomaly)).flatten();
-        if at == 0 {
-            let (count, places) = (words::count(anomaly.count), places(&anomaly.places));
-            let what = format!("your application {} {count} of {fed}", kind.verb);
-            report.headline = format!("{what}: {places}");
-            let (what, when) = (words::capital(&what), when(one));
-            answer.records = match anomaly.judgement {
-                Judgement::Violation => format!("{what}: {places}. That was {when}."),
-                _ => format!("{what}, which its promise allows. That was {when}."),
-            };
-            answer.remedy = found.as_ref().and_then(|(_, remedy)| remedy.map(str::to_owned));
-            report.notes.extend(confirmation(facts).filter(|_| anomaly.violations > 0));
+    if let Some(first) = shown.first() {
+        (report.headline, answer.records) =
+            first.sentences(facts, report.coverage.faults_witnessed);
+        answer.remedy = first.told.remedy.map(str::to_owned);
+        if first.harm.breaks(facts.app) {
+            let quote = worst.trial.ended().and_then(|end| end.quote.as_ref());
+            let quote = quote.filter(|_| matches!(first.harm, Harm::State | Harm::Altered));
+            report.notes.splice(..0, quote.map(|quote| format!("{QUOTE}{quote}")));
+            report.notes.extend(waiting(facts).into_iter().chain(confirmation(facts)));
         }
-        if let Some((finding, _)) = found {
+    }
+    for Shown { harm, told, .. } in shown {
+        if let Some(finding) = told.finding {
             match report.findings.iter_mut().find(|earlier| earlier.signature == finding.signature)
             {
                 Some(earlier) => earlier.explains.push(finding.anomaly),
                 None => report.findings.push(finding),
             }
         }
-        report.anomalies.insert(kind.entry.name.into(), anomaly);
+        report.anomalies.insert(harm.words().entry.name.into(), told.anomaly);
     }
-    (report.answer, report.ledger) = (Some(answer), Some(ledger));
+    (report.answer, report.ledger) = (Some(answer), Some(ledger::of(facts, worst)));
 }
 
-fn ruling(kind: &Kind, app: &Application, promised: &str) -> (Judgement, String) {
-    if app.promises(kind.promise) {
-        (Judgement::Violation, format!("The application promises {promised}: {}.", kind.rule))
+impl<'t> Shown<'t> {
+    /// A rehearsal tells it if it needs no fault. Otherwise the worst trial does among those with the first proved cause.
+    fn of(harm: Harm, facts: &'t Facts<'t>, examples_max: usize) -> Option<Shown<'t>> {
+        let mut seen = BTreeSet::new();
+        let damaged = facts
+            .judged
+            .iter()
+            .filter(|one| one.outcome.count(harm) > 0 && seen.insert(&one.trial.point));
+        let mut all: Vec<Told<'t>> =
+            damaged.map(|one| Told::of(harm, facts, one, examples_max)).collect();
+        if all.first()?.one.trial.point.is_none() {
+            all.truncate(1);
+        }
+        let findings = all.iter().filter_map(|told| {
+            Some((told.one.trial.point.as_ref()?.to_string(), told.finding.as_ref()?))
+        });
+        let findings = json!(findings.collect::<BTreeMap<_, _>>());
+        let (most, points) = (all.iter().map(|told| told.anomaly.count).max()?, all.len());
+        let cause = |told: &Told<'_>| told.finding.as_ref()?.cause.clone();
+        let first = all.iter().find_map(cause);
+        let mut told = all
+            .into_iter()
+            .rev()
+            .filter(|told| cause(told) == first)
+            .max_by_key(|told| told.anomaly.count)?;
+        if let Some(example) = told.anomaly.examples.first_mut() {
+            example.more.extend(told.finding.is_some().then(|| ("points".to_owned(), findings)));
+            let program = &facts.app.program;
+            example
+                .more
+                .extend((!program.is_empty()).then(|| ("program".to_owned(), json!(program))));
+        }
+        Some(Shown { harm, told, most, points })
+    }
+
+    /// The headline and the answer.
+    fn sentences(&self, facts: &Facts<'_>, reached: u64) -> (String, String) {
+        let Told { one, anomaly, .. } = &self.told;
+        let all = match self.harm {
+            Harm::Aborted => {
+                let aborted = one.trial.others.iter().filter(|input| input.part == Part::Aborted);
+                words::counted(aborted.count() as u64, "aborted record", "aborted records")
+            }
+            Harm::State => words::counted(
+                self.most.max(facts.expected.state.len() as u64),
+                "row of its state",
+                "rows of its state",
+            ),
+            _ => words::counted(facts.rehearsal.inputs.len() as u64, "record", "records"),
+        };
+        let (verb, most, when) = (self.harm.words().verb, words::count(self.most), when(one));
+        let allowed = if self.harm.breaks(facts.app) { "" } else { ", which its promise allows" };
+        if self.points > 1 {
+            let what = format!(
+                "your application {verb} up to {most} of {all}, at {} of {reached} crash points",
+                self.points
+            );
+            let answer = format!(
+                "{}{allowed}. It {verb} {} {when}.",
+                words::capital(&what),
+                words::count(anomaly.count)
+            );
+            return (what, answer);
+        }
+        let what = format!("your application {verb} {most} of {all}");
+        let places = if anomaly.places.is_empty() || !allowed.is_empty() {
+            String::new()
+        } else {
+            format!(": {}", places(&anomaly.places))
+        };
+        let answer = format!("{}{places}{allowed}. That was {when}.", words::capital(&what));
+        (if one.trial.point.is_some() { what + &places } else { format!("{what} {when}") }, answer)
+    }
+}
+
+fn ruling(harm: Harm, app: &Application) -> (Judgement, String) {
+    let promised = words::list(&Vec::from_iter(&app.promises));
+    let rule = match (harm, app.each) {
+        (Harm::Lost | Harm::Repeated, Some(each)) => {
+            format!("each record has {}", words::counted(each.into(), "effect", "effects"))
+        }
+        _ => harm.words().rule.to_owned(),
+    };
+    if harm.breaks(app) {
+        (Judgement::Violation, format!("The application promises {promised}: {rule}."))
     } else {
         (Judgement::Allowed, format!("The application promises {promised}, which allows this."))
     }
@@ -135,55 +202,47 @@ fn places(places: &[Place]) -> String {
     words::clauses(&places.iter().map(one).collect::<Vec<_>>(), 2)
 }
 
-fn anomaly(
-    kind: &Kind,
-    facts: &Facts<'_>,
-    one: &Judged<'_>,
-    (examples_max, promised): (usize, &str),
-) -> Anomaly {
-    let (judgement, rule) = ruling(kind, facts.app, promised);
-    let point = one.trial.point.as_ref();
+fn examples(harm: Harm, facts: &Facts<'_>, one: &Judged<'_>) -> Vec<Example> {
     let when = when(one);
+    let example = |sentence: String, input: Option<&Input>| Example {
+        sentence,
+        key: input.map(|input| input.partition.clone()),
+        offset: input.map(|input| input.offset),
+        value: input.map(|input| input.id.into()),
+        ops: Vec::new(),
+        fault: None,
+        more: [
+            ("trial".to_owned(), json!(one.trial.number)),
+            ("point".to_owned(), json!(one.trial.point)),
+        ]
+        .into_iter()
+        .collect(),
+    };
+    if harm == Harm::State {
+        let rows = words::counted(one.outcome.count(harm), "row", "rows");
+        return vec![example(
+            format!("The state differed from that without faults in {rows} {when}."),
+            None,
+        )];
+    }
     let overtaken: BTreeMap<i64, i64> =
         one.outcome.reordered.iter().map(|(i, by)| (i.id, *by)).collect();
-    let example = |input: &&Input| {
+    let of_record = |input: &Input| {
         let Input { id, partition, offset, .. } = input;
-        let what = match overtaken.get(id).filter(|_| kind.promise == Promise::Order) {
-            Some(by) => format!(
+        let what = match (harm, overtaken.get(id)) {
+            (Harm::Reordered, Some(by)) => format!(
                 "had its first effect after that of the later record {by} with the same key"
             ),
-            None => effects(facts, one, *id),
+            (Harm::Aborted, _) => "was aborted, and yet had an effect".to_owned(),
+            (Harm::Altered, _) => "had an effect with other contents".to_owned(),
+            _ => effects(facts, one, *id),
         };
-        let more =
-            [("trial".to_owned(), json!(one.trial.number)), ("point".to_owned(), json!(point))];
-        Example {
-            sentence: format!("Record {id}, at offset {offset} of {partition}, {what} {when}."),
-            key: Some(partition.clone()),
-            offset: Some(*offset),
-            value: Some((*id).into()),
-            ops: Vec::new(),
-            fault: None,
-            more: more.into_iter().collect(),
-        }
+        example(
+            format!("Record {id}, at offset {offset} of {partition}, {what} {when}."),
+            Some(input),
+        )
     };
-    let mut examples: Vec<Example> = (kind.records)(&one.outcome).iter().map(example).collect();
-    let count = examples.len() as u64;
-    let places = phrases::ranked(phrases::places_of(examples.iter()), count);
-    examples.truncate(examples_max);
-    if let Some(first) = examples.first_mut().filter(|_| !facts.app.program.is_empty()) {
-        first.more.insert("program".into(), json!(facts.app.program));
-    }
-    Anomaly {
-        count,
-        violations: if judgement == Judgement::Violation { count } else { 0 },
-        judgement,
-        rule,
-        title: kind.entry.title.into(),
-        analysis: point.map_or("rehearsal".into(), Point::to_string),
-        examples,
-        places,
-        harmless: false,
-    }
+    one.outcome.records(harm).into_iter().map(of_record).collect()
 }
 
 /// "had 2 effects instead of 1".
@@ -198,107 +257,111 @@ fn effects(facts: &Facts<'_>, one: &Judged<'_>, id: i64) -> String {
     }
 }
 
-/// The finding, and its remedy if its cause is proved.
-fn finding(
-    kind: &Kind,
-    facts: &Facts<'_>,
-    one: &Judged<'_>,
-    anomaly: &Anomaly,
-) -> Option<(Finding, Option<&'static str>)> {
-    let place = anomaly.places.first()?;
-    let record =
-        (kind.records)(&one.outcome).into_iter().find(|input| input.partition == place.key)?;
-    let delays = |other: &&Judged<'_>| {
-        other.trial.point.as_ref().and_then(Point::action) == Some(Action::Delay)
-    };
-    let case = Case {
-        wire: Wire { app: facts.app, trial: one.trial },
-        outcome: &one.outcome,
-        expected: facts.expected,
-        rehearsal: facts.rehearsal,
-        delayed: facts.judged.iter().find(delays).map(|other| other.trial),
-        record,
-    };
-    let cause = (kind.cause)(&case);
-    let cell = |[first, last]: &[i64; 2]| Cell {
-        first: *first,
-        last: *last,
-        label: kind.verb.into(),
-        mark: Mark::Damage,
-    };
-    let log = Excerpt {
-        key: place.key.clone(),
-        cells: place.offsets.ranges.iter().take(4).map(cell).collect(),
-    };
-    let end = format!("{} of {} {}", offsets(place), place.key, kind.verb);
-    let (chain, diagram) = chain::tell(&case, &end, log);
-    let finding = Finding {
-        signature: cause.as_ref().map_or(kind.entry.name, |cause| cause.name).into(),
-        anomaly: kind.entry.name.into(),
-        judgement: anomaly.judgement,
-        count: anomaly.count,
-        explains: Vec::new(),
-        cause: cause.as_ref().map(|cause| cause.name.into()),
-        why: cause
-            .as_ref()
-            .map_or("The application's requests do not show the cause.".into(), |c| c.why.clone()),
-        fault: one.trial.point.as_ref().map(Point::told),
-        missing: Vec::new(),
-        chain,
-        nodes: Vec::new(),
-        diagram: Some(Box::new(diagram)),
-    };
-    Some((finding, cause.map(|cause| cause.remedy)))
+impl<'t> Told<'t> {
+    fn of(harm: Harm, facts: &Facts<'_>, one: &'t Judged<'t>, examples_max: usize) -> Told<'t> {
+        let (judgement, rule) = ruling(harm, facts.app);
+        let (mut examples, count) = (examples(harm, facts, one), one.outcome.count(harm));
+        let places = phrases::ranked(phrases::places_of(examples.iter()), count);
+        examples.truncate(examples_max);
+        let anomaly = Anomaly {
+            count,
+            violations: if harm.breaks(facts.app) { count } else { 0 },
+            judgement,
+            rule,
+            title: harm.words().entry.title.into(),
+            analysis: one.trial.point.as_ref().map_or("rehearsal".into(), Point::to_string),
+            examples,
+            places,
+            harmless: false,
+        };
+        let mut told = Told { one, anomaly, finding: None, remedy: None };
+        if harm.breaks(facts.app) {
+            told.explain(harm, facts);
+        }
+        told
+    }
+
+    fn explain(&mut self, harm: Harm, facts: &Facts<'_>) {
+        let (one, place, words) = (self.one, self.anomaly.places.first(), harm.words());
+        let mut records = one.outcome.records(harm).into_iter().chain(&one.trial.inputs);
+        let Some(record) =
+            records.find(|input| place.is_none_or(|place| input.partition == place.key))
+        else {
+            return;
+        };
+        let trial = one.trial.before_last_restart();
+        let case = Case {
+            wire: Wire { app: facts.app, trial: &trial },
+            outcome: &one.outcome,
+            expected: facts.expected,
+            rehearsal: facts.rehearsal,
+            delayed: facts
+                .judged
+                .iter()
+                .map(|other| other.trial)
+                .find(|other| other.action() == Some(Action::Delay)),
+            has_own_position: facts.has_own_position,
+            record,
+        };
+        let cause = case.cause(harm);
+        // The cells are drawn as Kafka's log, which has lost nothing.
+        let label = if harm == Harm::Lost { "effect missing" } else { words.label };
+        let cell = |[first, last]: &[i64; 2]| Cell {
+            first: *first,
+            last: *last,
+            label: label.into(),
+            mark: Mark::Damage,
+        };
+        let log = place.map(|place| Excerpt {
+            key: place.key.clone(),
+            cells: place.offsets.ranges.iter().take(4).map(cell).collect(),
+        });
+        let end = place.map_or("wrong state".into(), |place| {
+            format!("{} of {} {}", offsets(place), place.key, words.label)
+        });
+        let (chain, diagram) = chain::tell(&case, &end, Vec::from_iter(log));
+        self.remedy = cause.as_ref().map(|cause| cause.remedy);
+        self.finding = Some(Finding {
+            signature: cause.as_ref().map_or(words.entry.name, |cause| cause.name).into(),
+            anomaly: words.entry.name.into(),
+            judgement: self.anomaly.judgement,
+            count: self.anomaly.count,
+            explains: Vec::new(),
+            cause: cause.as_ref().map(|cause| cause.name.into()),
+            why: cause.map_or_else(
+                || format!("The application's requests do not show the cause.{}", case.resumed()),
+                |cause| cause.why,
+            ),
+            fault: trial.point.as_ref().map(Point::told),
+            missing: Vec::new(),
+            chain,
+            nodes: Vec::new(),
+            diagram: Some(Box::new(diagram)),
+        });
+    }
+}
+
+/// How long results were waited for in vain.
+fn waiting(facts: &Facts<'_>) -> Option<String> {
+    let lacking = facts.judged.iter().filter(|one| !one.outcome.is_whole(facts.app));
+    let seconds = lacking.filter_map(|one| one.trial.ended()?.waited_ms).max()? / 1000;
+    Some(format!(
+        "Neither waiting for {seconds} s nor another restart helped. If results can come later, raise --patience."
+    ))
 }
 
 /// What the trial without shortcuts showed, if there was one.
 fn confirmation(facts: &Facts<'_>) -> Option<String> {
     let slow = facts.judged.iter().find(|one| !one.trial.shortcuts)?;
     let point = slow.trial.point.as_ref()?;
-    let broken = KINDS.iter().filter(|kind| facts.app.promises(kind.promise));
-    let mut counts = broken.map(|kind| (kind.verb, (kind.records)(&slow.outcome).len() as u64));
-    Some(match counts.find(|(_, n)| *n > 0) {
-        Some((verb, n)) => format!(
-            "Confirmed with the real timeouts: {point} {verb} {}.",
-            words::counted(n, "record", "records")
+    Some(match slow.outcome.violations(facts.app).next() {
+        Some(harm) => format!(
+            "Confirmed with the real timeouts: {} {} at {point}.",
+            words::count(slow.outcome.count(harm)),
+            harm.words().label
         ),
         None => {
             format!("A trial of {point} that waited for the real timeouts did not show it again.")
         }
     })
-}
-
-/// A filtered record counts as removed.
-fn ledger(facts: &Facts<'_>, one: &Judged<'_>) -> Ledger {
-    let ids = |inputs: &[Input]| inputs.iter().map(|input| input.id).collect::<BTreeSet<_>>();
-    let Outcome { lost, undetermined, repeated, .. } = &one.outcome;
-    let (lost, undetermined, repeated) = (ids(lost), ids(undetermined), ids(repeated));
-    let mut by_key: BTreeMap<_, (Fates, [Spans; 5])> = BTreeMap::new();
-    for Input { id, partition, offset, .. } in &one.trial.inputs {
-        let (fates, [present, gone, removed, open, twice]) =
-            by_key.entry((words::natural(partition), partition)).or_default();
-        let (count, spans) = match id {
-            _ if lost.contains(id) => (&mut fates.lost, gone),
-            _ if undetermined.contains(id) => (&mut fates.undetermined, open),
-            _ if facts.expected.total(*id) == 0 => (&mut fates.removed, removed),
-            _ => {
-                if repeated.contains(id) {
-                    fates.duplicated += 1;
-                    twice.add(*offset);
-                }
-                (&mut fates.present, present)
-            }
-        };
-        *count += 1;
-        spans.add(*offset);
-        fates.acknowledged += 1;
-    }
-    let mut ledger = Ledger::default();
-    for ((_, key), (fates, spans)) in by_key {
-        let [present, lost, removed, undetermined, duplicated] = spans.map(Into::into);
-        let offsets = FateOffsets { present, lost, removed, undetermined, duplicated };
-        ledger.fates += fates;
-        ledger.partitions.push(PartitionLedger { key: key.clone(), fates, offsets });
-    }
-    ledger
 }

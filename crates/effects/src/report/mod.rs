@@ -1,11 +1,15 @@
 //! Assembles the report of an application.
 
 mod damage;
+mod gaps;
+mod harm;
+mod ledger;
 mod points;
 
-use crate::entry::Application;
-use crate::outcome::{Expected, Outcome};
-use crate::sweep::{Sweep, rehearsed};
+use crate::entry::{Application, Part};
+use crate::expected::Expected;
+use crate::outcome::{Harm, Outcome};
+use crate::sweep::Sweep;
 use crate::trial::Trial;
 use crate::wire::{Wire, suspicions};
 use perjury_history::History;
@@ -30,6 +34,10 @@ struct Facts<'t> {
     rehearsal: &'t Trial,
     /// The rehearsals, then the trials in the order of their crash points.
     judged: Vec<Judged<'t>>,
+    /// Whether any trial has a commit.
+    has_commits: bool,
+    /// Whether none has, and yet a process has resumed within its input.
+    has_own_position: bool,
 }
 
 /// Checks the history of an application; `None` for any other history.
@@ -39,21 +47,25 @@ pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Re
     let mut report = Report::blank(MODEL, history.operations(), history.len() as u64);
     report.contract.name = words::list(&Vec::from_iter(&app.promises));
     report.notes.extend(rules.note());
-    let rehearsals = sweep.rehearsals();
     let unreadable = sweep.unreadable.map(|row| ReasonDetail {
         code: "unknown-function".into(),
         message: format!("Event {row} is not one that this version knows of applications."),
     });
-    match unreadable.map_or_else(|| rehearsed(&rehearsals), Err) {
-        Err(reason) => report.reason_details.push(reason),
+    match unreadable.map_or_else(|| sweep.expected(&app), Err) {
+        Err(reason) => {
+            report.reason_details.push(reason);
+            conclude(&mut report, rules);
+        }
         Ok(expected) => {
             let facts = Facts::new(&app, &expected, &sweep, rules);
             facts.tell_rehearsal(&mut report);
+            report.reason_details.extend(gaps::without_commit(&facts));
             points::tell(&facts, &sweep, &mut report);
             damage::tell(&facts, examples_max, &mut report);
+            conclude(&mut report, rules);
+            gaps::tell(&facts, &mut report);
         }
     }
-    conclude(&mut report, rules);
     Some(report)
 }
 
@@ -61,7 +73,7 @@ pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Re
 pub fn damage_of_application(history: &History, rules: &Rules) -> Option<Vec<DamagedRecord>> {
     let (app, sweep) = (Application::of(&history.header)?, Sweep::read(history));
     let mut all = Vec::new();
-    let Ok(expected) = rehearsed(&sweep.rehearsals()) else { return Some(all) };
+    let Ok(expected) = sweep.expected(&app) else { return Some(all) };
     for Judged { trial, outcome } in Facts::new(&app, &expected, &sweep, rules).judged {
         let lost = outcome.lost.into_iter().map(|input| (true, input));
         for (is_lost, input) in lost.chain(outcome.repeated.into_iter().map(|input| (false, input)))
@@ -88,14 +100,20 @@ impl<'t> Facts<'t> {
             damage::keep_asked(&mut outcome, app, rules);
             Some(Judged { trial, outcome })
         };
-        let judged = rehearsals.iter().copied().chain(trials).filter_map(judge).collect();
-        Facts { app, expected, rehearsal: rehearsals[0], judged }
+        let judged: Vec<_> = rehearsals.iter().copied().chain(trials).filter_map(judge).collect();
+        let has_commits =
+            judged.iter().any(|one| Wire { app, trial: one.trial }.commits().next().is_some());
+        let has_moved = |request: &Request| matches!(request, Request::Fetch { offsets } if offsets.values().any(|offset| *offset > 0));
+        let has_own_position =
+            !has_commits && judged.iter().any(|one| one.trial.requests().any(has_moved));
+        Facts { app, expected, rehearsal: rehearsals[0], judged, has_commits, has_own_position }
     }
 
     fn tell_rehearsal(&self, report: &mut Report) {
         let inputs = &self.rehearsal.inputs;
-        let effects: u64 = inputs.iter().map(|input| self.expected.total(input.id)).sum();
-        let filtered = inputs.iter().filter(|input| self.expected.total(input.id) == 0).count();
+        let effects: u64 = inputs.iter().map(|input| self.expected.counts.total(input.id)).sum();
+        let filtered =
+            inputs.iter().filter(|input| effects > 0 && self.expected.total(input.id) == 0).count();
         let clients = self.rehearsal.requests().filter_map(|request| match request {
             Request::ApiVersions { client } if !client.is_empty() => Some(words::value(client)),
             _ => None,
@@ -108,7 +126,10 @@ impl<'t> Facts<'t> {
             } else {
                 format!(" ({})", words::list_some(&clients, 3))
             },
-            words::counted(effects, "effect", "effects"),
+            match effects {
+                0 => words::counted(self.expected.state.len() as u64, "row", "rows"),
+                _ => words::counted(effects, "effect", "effects"),
+            },
             words::counted(inputs.len() as u64, "record", "records"),
             if filtered == 0 { String::new() } else { format!(", and filtered {filtered}") },
         );
@@ -121,20 +142,15 @@ impl<'t> Facts<'t> {
         report
             .reason_details
             .extend(rehearsal.and_then(|one| one.outcome.doubt(self.app, one.trial)));
-        let has_position = |one: &Judged<'_>| {
-            let has_moved = |request: &Request| match request {
-                Request::Fetch { offsets } => offsets.values().any(|offset| *offset > 0),
-                _ => false,
-            };
-            let mut commits = Wire { app: self.app, trial: one.trial }.commits();
-            commits.next().is_some() || one.trial.requests().any(has_moved)
-        };
-        if !self.judged.iter().any(has_position) {
-            let message = "The application never commits an offset, so each restart reads all of its input again. Commit after the work; \
-                           if it commits rarely, raise --patience.";
-            report
-                .reason_details
-                .push(ReasonDetail { code: "never-commits".into(), message: message.into() });
+    }
+
+    /// Whether the trials could show this damage at all.
+    fn can_show(&self, harm: Harm) -> bool {
+        match harm {
+            Harm::Aborted => self.rehearsal.others.iter().any(|input| input.part == Part::Aborted),
+            Harm::State => !self.app.state.is_empty(),
+            Harm::Altered => !self.expected.compared.is_empty(),
+            Harm::Lost | Harm::Repeated | Harm::Reordered => !self.app.effects.is_empty(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The crash points of a report: which were reached, and what each did.
 
 use super::{Facts, Judged};
+use crate::outcome::Harm;
 use crate::point::Point;
 use crate::private::UNDECIDED;
 use crate::sweep::Sweep;
@@ -26,7 +27,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
     let judged: BTreeMap<u32, &Judged<'_>> =
         facts.judged.iter().map(|one| (one.trial.number, one)).collect();
     let verdict = |one: &Judged<'_>| one.outcome.verdict(facts.app, one.trial);
-    let mut harmful = [0; 3];
+    let mut harmful = Vec::new();
     let points = by_point(sweep);
     for (point, trials) in &points {
         let own = || trials.iter().filter_map(|trial| judged.get(&trial.number).copied());
@@ -39,11 +40,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
         let doubt =
             told.map_or_else(|| Some(untried()), |one| one.outcome.doubt(facts.app, one.trial));
         let doubt = doubt.filter(|_| own_verdict == Verdict::Unknown);
-        for (sum, (n, promise)) in
-            harmful.iter_mut().zip(told.into_iter().flat_map(|one| one.outcome.damage()))
-        {
-            *sum += u64::from(n > 0 && facts.app.promises(promise));
-        }
+        harmful.extend(told.into_iter().flat_map(|one| one.outcome.violations(facts.app)));
         report.availability.faults.push(row(point, told, doubt.as_ref()));
         let named = |ReasonDetail { code, message }| ReasonDetail {
             code,
@@ -54,6 +51,10 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
             .extend(doubt.map(|doubt| if told.is_some() { named(doubt) } else { doubt }));
     }
     if points.is_empty() {
+        if facts.judged.iter().any(|one| verdict(one) == Verdict::Invalid) {
+            let text = "No crash point was tried, since the damage needs no fault.".into();
+            return report.story.push(Sentence { text, ops: Vec::new() });
+        }
         report.reason_details.push(untried());
     }
     let coverage = &mut report.coverage;
@@ -64,9 +65,10 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
         if report.reason_details.is_empty() { "completed" } else { "incomplete" }.into();
     let planned = words::counted(coverage.faults_injected, "crash point", "crash points");
     let mut text = format!("{} of {planned} reached", coverage.faults_witnessed);
-    for (n, verb) in harmful.into_iter().zip(["lose", "repeat", "reorder"]).filter(|(n, _)| *n > 0)
-    {
-        text.push_str(&format!(", {n} {verb}{} records", if n == 1 { "s" } else { "" }));
+    for harm in Harm::ALL.into_iter().filter(|harm| harmful.contains(harm)) {
+        let (n, (verb, what)) =
+            (harmful.iter().filter(|one| **one == harm).count(), harm.words().present);
+        text.push_str(&format!(", {n} {verb}{} {what}", if n == 1 { "s" } else { "" }));
     }
     report.story.push(Sentence { text: text + ".", ops: Vec::new() });
 }
@@ -76,14 +78,13 @@ fn untried() -> ReasonDetail {
 }
 
 fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -> FaultReport {
-    let damage = told.into_iter().flat_map(|one| one.outcome.damage()).zip([
-        "lost",
-        "repeated",
-        "reordered",
-    ]);
-    let damage = damage.filter(|((n, _), _)| *n > 0);
-    let damage: Vec<String> =
-        damage.map(|((n, _), how)| format!("{} {how}", words::count(n as u64))).collect();
+    let damage = told
+        .into_iter()
+        .flat_map(|one| Harm::ALL.map(|harm| (one.outcome.count(harm), harm.words().label)));
+    let damage: Vec<String> = damage
+        .filter(|(n, _)| *n > 0)
+        .map(|(n, how)| format!("{} {how}", words::count(n)))
+        .collect();
     let result = match doubt {
         _ if told.is_none() => "Not tried.".to_owned(),
         Some(doubt) => doubt.message.clone(),

@@ -17,7 +17,7 @@ pub const LOST_EFFECT: Entry = Entry {
     meaning: "A record had fewer effects than in the rehearsal, and the application has moved past it for good.",
     impact: "The record is still in Kafka, but what it should have caused never happens.",
     how: "After the fault, Perjury feeds further records and waits for their effects. A record is lost if its own are still missing when no \
-          transaction is open, the application is quiet, and its position is beyond the record.",
+          transaction is open, the application has idled and been restarted, and its position is beyond the record.",
     causes: &[
         "offsets that are committed before the work is done, by the application or by enable.auto.commit",
         "a producer that is not flushed before the commit",
@@ -67,5 +67,68 @@ pub const REORDERED_EFFECT: Entry = Entry {
     source: SOURCE,
 };
 
+/// An effect of an input that was taken back.
+pub const ABORTED_EFFECT: Entry = Entry {
+    name: "aborted-effect",
+    counted: ("aborted record processed", "aborted records processed"),
+    title: "the application processed an aborted record",
+    origin: Origin::Perjury,
+    clause: Clause::Processing,
+    meaning: "A record of an aborted transaction had an effect.",
+    impact: "The application acts on a write that was taken back.",
+    how: "With --aborted, Perjury writes further records in transactions that it aborts, and looks for their ids among the effects.",
+    causes: &["a consumer with read_uncommitted, which is the default of Java's client"],
+    advice: "Set isolation.level=read_committed.",
+    legal_if: "no promise",
+    source: SOURCE,
+};
+
+/// An effect with other contents.
+pub const ALTERED_EFFECT: Entry = Entry {
+    name: "altered-effect",
+    counted: ("record with a wrong result", "records with wrong results"),
+    title: "the application computed a wrong result",
+    origin: Origin::Perjury,
+    clause: Clause::Processing,
+    meaning: "A record had as many effects as without faults, but with other contents.",
+    impact: "A result such as a balance is wrong, although no row is missing.",
+    how: "Perjury compares the contents of a source's effects if all rehearsals agree on all of them. After the first difference it \
+          rehearses once more, which rules out contents that depend on the time.",
+    causes: &[
+        "a record that is added to a sum again after a crash",
+        "state that is kept only in memory",
+    ],
+    advice: "Store the state and the offsets in one transaction.",
+    legal_if: "any promise but exactly-once",
+    source: SOURCE,
+};
+
+/// A state that differs from that without faults.
+pub const WRONG_STATE: Entry = Entry {
+    name: "wrong-state",
+    counted: ("wrong row of the state", "wrong rows of the state"),
+    title: "the application ended in a wrong state",
+    origin: Origin::Perjury,
+    clause: Clause::Processing,
+    meaning: "The application has moved past all of its input, and what --state shows differs from the rehearsals.",
+    impact: "A sum or a table stays wrong.",
+    how: "Perjury compares the lines of a file or a command in any order, and each key's last value in a topic. It does so before the \
+          last records, which might overwrite a wrong value, and after them.",
+    causes: &[
+        "a record that is added to a sum again after a crash",
+        "offsets that are committed before the state is stored",
+    ],
+    advice: "Store the state and the offsets in one transaction.",
+    legal_if: "no promise",
+    source: SOURCE,
+};
+
 /// All of them, the worst first.
-pub const EFFECTS: [&Entry; 3] = [&LOST_EFFECT, &REPEATED_EFFECT, &REORDERED_EFFECT];
+pub const EFFECTS: [&Entry; 6] = [
+    &LOST_EFFECT,
+    &ABORTED_EFFECT,
+    &REPEATED_EFFECT,
+    &WRONG_STATE,
+    &ALTERED_EFFECT,
+    &REORDERED_EFFECT,
+];

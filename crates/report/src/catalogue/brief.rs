@@ -56,19 +56,26 @@ const BRIEF: [(&str, &str); 46] = [
 ];
 
 /// The same for the causes in applications.
-const OF_APPLICATIONS: [(&str, &str); 15] = [
+const OF_APPLICATIONS: [(&str, &str); 22] = [
+    ("abort-without-rewind", "read on after an abort"),
     ("commit-before-flush", "committed before a flush"),
     ("commit-before-output", "committed before their output"),
     ("commit-before-work", "committed before the work"),
     ("commit-on-shutdown", "committed during shutdown"),
     ("effect-not-idempotent", "the effect is not idempotent"),
+    ("failed-call-ignored", "a failed call was ignored"),
     ("failed-write-ignored", "a failed write was ignored"),
+    ("forgotten-before-acknowledged", "forgotten before Kafka had them"),
+    ("join-state-lost", "waiting records were committed and not stored"),
     ("last-offset-committed", "commits are one too low"),
     ("no-transaction", "output without a transaction"),
     ("offsets-outside-transaction", "offsets outside the transaction"),
     ("output-not-acknowledged", "output with acks=0"),
     ("output-outside-transaction", "output outside the transaction"),
+    ("position-outside-transaction", "position and effects are stored apart"),
     ("producer-not-idempotent", "retries without idempotence"),
+    ("read-again-and-skipped", "read again, and skipped"),
+    ("reads-aborted-input", "aborted transactions are read"),
     ("resumed-beyond-commit", "resumed beyond its commit"),
     ("unordered-work", "work out of order"),
     ("work-before-commit", "work before the commit"),

@@ -1,16 +1,41 @@
 //! An application for the tests that CI runs, which needs no other language: this test binary, started again.
 
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
-use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-use rdkafka::{ClientConfig, Message};
-use std::io::Write;
+use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext};
+use rdkafka::{ClientConfig, ClientContext, Message};
+use std::io::{Read, Write};
 use std::time::Duration;
 
-/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck` and `file`.
+/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first` and `webhook`.
 pub(super) fn command(mode: &str) -> String {
     let this = std::env::current_exe().unwrap();
     let name = "applications::consumer::main";
     format!("MODE={mode} '{}' --exact {name} --ignored --nocapture --skip {{dir}}", this.display())
+}
+
+struct Checked;
+
+impl ClientContext for Checked {}
+
+impl ProducerContext for Checked {
+    type DeliveryOpaque = ();
+
+    fn delivery(&self, result: &DeliveryResult<'_>, (): ()) {
+        assert!(result.is_ok(), "a send failed");
+    }
+}
+
+fn append(path: &str, line: &str) {
+    let mut file = std::fs::File::options().append(true).create(true).open(path).unwrap();
+    file.write_all(line.as_bytes()).unwrap();
+}
+
+/// Whether the service is available.
+fn call() -> std::io::Result<bool> {
+    let mut service = std::net::TcpStream::connect(std::env::var("SERVICE").unwrap())?;
+    service.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
+    let mut status = [0; 12];
+    service.read_exact(&mut status).map(|()| !status.ends_with(b"503"))
 }
 
 /// Filters every third order, and writes two invoices for each of the others.
@@ -20,9 +45,15 @@ fn main() {
     let Ok(mode) = std::env::var("MODE") else { return };
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", std::env::var("KAFKA_BOOTSTRAP_SERVERS").unwrap());
-    let producer: BaseProducer = config.clone().set("enable.idempotence", "true").create().unwrap();
+    let producer: BaseProducer<_> =
+        config.clone().set("enable.idempotence", "true").create_with_context(Checked).unwrap();
     config.set("group.id", "billing").set("enable.auto.commit", "false");
     config.set("auto.offset.reset", if mode == "latest" { "latest" } else { "earliest" });
+    config.set(
+        "isolation.level",
+        if mode == "uncommitted" { "read_uncommitted" } else { "read_committed" },
+    );
+    let dir = std::env::var("PERJURY_DIR").unwrap();
     let consumer: BaseConsumer = config.create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
     for order in consumer.iter().flatten() {
@@ -32,12 +63,21 @@ fn main() {
             eprintln!("waiting for a lock");
             std::thread::sleep(Duration::from_secs(600));
         }
-        for part in ["net", "tax"].into_iter().filter(|_| !id.is_multiple_of(3)) {
+        let is_skipped = match &*mode {
+            "seen-first" => std::fs::create_dir(format!("{dir}/{id}")).is_err(),
+            "webhook" => !call().unwrap_or(false),
+            _ => id.is_multiple_of(3),
+        };
+        if mode == "seen-first" && id == 7_310_001 {
+            // A signal stops the main thread first, and a test does not run on that.
+            std::thread::sleep(Duration::from_millis(500));
+        }
+        for part in ["net", "tax"].into_iter().filter(|_| !is_skipped) {
             let invoice = format!("{part} of {id}\n");
             if mode == "file" {
-                let mut file =
-                    std::fs::File::options().append(true).create(true).open("invoices").unwrap();
-                file.write_all(invoice.as_bytes()).unwrap();
+                append("invoices", &invoice);
+            } else if mode == "seen-first" {
+                append(&format!("{dir}/invoices"), &invoice);
             } else {
                 producer
                     .send(BaseRecord::to("invoices").key(order.key().unwrap()).payload(&invoice))

@@ -97,6 +97,39 @@ fn python() {
     is_right("python", &run("database.py idempotent {dir}/db"), &rows);
 }
 
+/// Runs the guide's own command, on a server that Debian's `pg_virtualenv` starts and removes.
+#[test]
+#[ignore = "needs PostgreSQL: cargo xtask applications"]
+fn avro_into_postgresql() {
+    let guide = std::fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(crate::manual::APPLICATIONS),
+    )
+    .unwrap();
+    let (_, rest) = guide.split_once("```sh\n").unwrap();
+    let script =
+        rest.split_once("\n```").unwrap().0.replace("perjury app", "\"$0\" app --no-confirm");
+    let (_turn, home) = (alone(), tempfile::tempdir().unwrap());
+    for (mode, code, words) in [
+        (" two ", 1, "Store the position in the same transaction"),
+        (" one ", 0, "kept exactly-once"),
+    ] {
+        let script =
+            format!("\"$0\" examples; python3 -m venv venv; {}", script.replace(" two ", mode));
+        let mut command = Command::new("pg_virtualenv");
+        command
+            .args(["-t", "sh", "-ec", &script])
+            .arg(binary().get_program())
+            .current_dir(home.path());
+        let output = ended_within(&mut command, LIMIT);
+        assert!(
+            output.status.code() == Some(code) && stdout(&output).contains(words),
+            "{}{}",
+            stdout(&output),
+            stderr(&output)
+        );
+    }
+}
+
 #[test]
 #[ignore = "needs Go: cargo xtask applications"]
 fn go() {

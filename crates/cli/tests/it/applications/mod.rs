@@ -4,6 +4,7 @@
 mod consumer;
 mod examples;
 mod private;
+mod services;
 mod sweeps;
 
 use crate::support::{alone, binary, ended, ended_within, stderr, stdout, turn};

@@ -10,19 +10,19 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 /// Few records, and patience for a machine that runs other tests.
-const SMALL: [&str; 7] =
-    ["--input", "orders", "--records", "40", "--no-confirm", "--patience", "60s"];
-const TOPIC: [&str; 2] = ["--effects", "topic:invoices"];
+pub(super) const SMALL: [&str; 7] =
+    ["--input", "orders", "--records", "40", "--no-confirm", "--patience", "20s"];
+pub(super) const TOPIC: [&str; 2] = ["--effects", "topic:invoices"];
 
 /// A working directory, which also holds the store and everything temporary.
-struct Home(TempDir);
+pub(super) struct Home(TempDir);
 
 impl Home {
-    fn new() -> Home {
+    pub(super) fn new() -> Home {
         Home(tempfile::tempdir().unwrap())
     }
 
-    fn path(&self) -> &Path {
+    pub(super) fn path(&self) -> &Path {
         self.0.path()
     }
 
@@ -32,14 +32,14 @@ impl Home {
         command
     }
 
-    fn perjury(&self, args: &[&str]) -> Output {
+    pub(super) fn perjury(&self, args: &[&str]) -> Output {
         let output = ended(self.command().args(args));
         assert_eq!(processes_of(self.path()), [0; 0], "processes are left");
         output
     }
 
     /// The exit code and the report of a sweep.
-    fn sweep(&self, run: &str, args: &[&[&str]]) -> (i32, Value) {
+    pub(super) fn sweep(&self, run: &str, args: &[&[&str]]) -> (i32, Value) {
         let _turn = turn();
         let output =
             self.perjury(&[&["app", "-o", "json", "--run", run], &args.concat()[..]].concat());
@@ -62,11 +62,27 @@ fn an_application_that_filters_and_has_several_effects_is_valid_at_every_point()
         report["ledger"]["duplicated"].as_u64() > Some(0),
         "no kill came between an effect and its commit"
     );
+    assert!(
+        report["headline"]
+            .as_str()
+            .unwrap()
+            .contains("14 records had no effect and 26 records had several")
+    );
+    assert!(report["story"].to_string().contains("Not tried: failures of other services"));
     let points = report["availability"]["faults"].as_array().unwrap();
     assert!(points.iter().all(|point| point["witnessed"] == true));
-    for action in
-        ["hold", "delay", "kill-before", "kill-after", "kill-twice", "term", "refuse", "cut"]
-    {
+    for action in [
+        "hold",
+        "delay",
+        "kill-before",
+        "kill-after",
+        "kill-twice",
+        "term",
+        "refuse",
+        "cut",
+        "fail",
+        "outage",
+    ] {
         assert!(
             points.iter().any(|point| point["f"].as_str().unwrap().starts_with(action)),
             "{action}"
@@ -205,7 +221,7 @@ fn an_application_that_does_not_work_gets_a_diagnosis_with_its_output() {
 fn a_plan_from_the_network_names_an_application_and_never_its_program() {
     let home = Home::new();
     let described = format!(
-        "[billing]\nrun = {:?}\ninput = [\"orders\"]\neffects = [\"topic:invoices\"]\nrecords = 40\npatience = \"60s\"\n\
+        "[billing]\nrun = {:?}\ninput = [\"orders\"]\neffects = [\"topic:invoices\"]\nrecords = 40\npatience = \"20s\"\n\
          at = [\"kill-before-commit@1\"]\nno_confirm = true\n",
         consumer::command("latest")
     );

@@ -1,0 +1,177 @@
+//! The trials of the crash points, and those that can withdraw a conviction.
+
+use crate::points::{Lesson, QUIET};
+use crate::script;
+use crate::sweep::Context;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use perjury_effects::{Harm, Outcome, Point, Strike, Trial};
+use perjury_report::report::Verdict;
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+/// After so many trials that did not come to rest, the others run one at a time.
+const TROUBLES_MAX: usize = 3;
+
+enum Job {
+    Test(Point),
+    /// The same with the real timeouts.
+    Confirm(Point),
+    /// A further rehearsal. Results that depend on the time of day differ in it too.
+    Rehearse,
+}
+
+struct Trials<'a> {
+    cx: &'a Context<'a>,
+    lesson: &'a Lesson,
+    planned: usize,
+    /// How long missing results are waited for until a trial has waited in vain.
+    full_wait: Duration,
+    ended: Vec<(Trial, Outcome)>,
+    has_confirmed: bool,
+    has_rehearsed: bool,
+    /// Whether the further rehearsal has left nothing to compare with.
+    is_void: bool,
+}
+
+pub(crate) async fn run(cx: &Context<'_>, lesson: &Lesson, points: &[Point], jobs: usize) {
+    let mut trials = Trials {
+        cx,
+        lesson,
+        planned: points.len(),
+        full_wait: cx.wait.get(),
+        ended: Vec::new(),
+        has_confirmed: cx.plan.no_confirm,
+        has_rehearsed: false,
+        is_void: false,
+    };
+    trials.run(points.iter().cloned().collect(), jobs, TROUBLES_MAX).await;
+    trials.repeat_unconfirmed().await;
+    // Alone, a trial cannot be starved or disturbed by others. If it still does not come to rest, the verdict is open anyway.
+    let is_broken = trials.broken().is_some();
+    let open = points.iter().filter(|point| {
+        let mut own = trials.ended.iter().filter(|(trial, _)| trial.point.as_ref() == Some(point));
+        own.all(|(trial, outcome)| {
+            !is_broken && outcome.verdict(&cx.application, trial) == Verdict::Unknown
+        })
+    });
+    trials.run(open.cloned().collect(), 1, 1).await;
+}
+
+async fn perform(cx: &Context<'_>, lesson: &Lesson, job: Job) -> Trial {
+    match job {
+        Job::Test(point) => script::test(cx, lesson, &point, true).await,
+        Job::Confirm(point) => script::test(cx, lesson, &point, false).await,
+        Job::Rehearse => script::rehearse(cx, 2 * lesson.commit_due(), false).await.trial,
+    }
+}
+
+impl Trials<'_> {
+    async fn run(&mut self, mut waiting: VecDeque<Point>, jobs: usize, troubles_max: usize) {
+        let (cx, mut running, mut troubles) = (self.cx, FuturesUnordered::new(), 0);
+        loop {
+            while running.len() < jobs && !cx.stop.is_cancelled() && !self.is_void {
+                let goes_on =
+                    troubles < troubles_max && !(cx.plan.fail_fast && self.broken().is_some());
+                let Some(job) =
+                    self.check().or_else(|| waiting.pop_front_if(|_| goes_on).map(Job::Test))
+                else {
+                    break;
+                };
+                running.push(perform(cx, self.lesson, job));
+            }
+            let Some(trial) = running.next().await else { break };
+            troubles += usize::from(!trial.is_over());
+            self.take(trial);
+        }
+    }
+
+    /// The first trial that breaks a promise.
+    fn broken(&self) -> Option<&Trial> {
+        let found = self
+            .ended
+            .iter()
+            .find(|(_, outcome)| outcome.violations(&self.cx.application).next().is_some());
+        found.map(|(trial, _)| trial)
+    }
+
+    /// What a conviction has to stand up to next.
+    fn check(&mut self) -> Option<Job> {
+        let differs = |(_, outcome): &(Trial, Outcome)| {
+            outcome.count(Harm::State) + outcome.count(Harm::Altered) > 0
+        };
+        if !self.has_rehearsed && self.ended.iter().any(differs) {
+            self.has_rehearsed = true;
+            self.cx.host.print(
+                "note    a result differs; rehearsing once more, in case it depends on the time",
+            );
+            return Some(Job::Rehearse);
+        }
+        let broken = self.broken().filter(|_| !self.has_confirmed)?;
+        let of_fault = broken
+            .strikes
+            .iter()
+            .map(|(.., strike)| *strike)
+            .take_while(|strike| *strike != Strike::Restart);
+        let shortcuts = of_fault
+            .filter(|strike| matches!(strike, Strike::RemoveMember | Strike::FenceProducer));
+        let point = broken.point.clone().filter(|_| shortcuts.count() > 0)?;
+        self.cx
+            .host
+            .print(&format!("confirm {point} with the real timeouts; --no-confirm skips this"));
+        self.has_confirmed = true;
+        Some(Job::Confirm(point))
+    }
+
+    /// If the results came with the real timeouts, they may only need that long. A repetition that waits as long tells.
+    async fn repeat_unconfirmed(&mut self) {
+        let (cx, app) = (self.cx, &self.cx.application);
+        let slow = self.ended.iter().find(|(trial, outcome)| {
+            !trial.shortcuts && outcome.verdict(app, trial) == Verdict::Valid
+        });
+        let Some((Trial { point: Some(point), began, end: Some(((_, ended), _)), .. }, _)) = slow
+        else {
+            return;
+        };
+        if self.has_waited_in_vain() && !cx.stop.is_cancelled() {
+            let took = Duration::from_nanos(ended.abs_diff(*began));
+            cx.host.print(&format!("repeat  {point}, and wait for {} s", took.as_secs()));
+            cx.wait.set(took);
+            self.take(script::test(cx, self.lesson, point, true).await);
+        }
+    }
+
+    fn has_waited_in_vain(&self) -> bool {
+        let app = &self.cx.application;
+        self.ended.iter().any(|(_, outcome)| !outcome.is_whole(app) && !outcome.is_open(app))
+    }
+
+    /// Learns from a trial that has ended, and tells of it.
+    fn take(&mut self, trial: Trial) {
+        let mut expected = self.lesson.expected.borrow_mut();
+        let Some(end) = trial.ended() else { return };
+        expected.late_ms = expected.late_ms.max(end.late_ms.unwrap_or(0));
+        if trial.point.is_none() && trial.is_over() {
+            self.is_void = expected.agree(&trial).is_err();
+        }
+        for (earlier, outcome) in
+            self.ended.iter_mut().filter(|_| trial.point.is_none() || end.late_ms.is_some())
+        {
+            earlier.ended().inspect(|end| *outcome = Outcome::of(&expected, earlier, end));
+        }
+        if let Some(point) = &trial.point {
+            let outcome = Outcome::of(&expected, &trial, end);
+            let done: BTreeSet<_> =
+                self.ended.iter().flat_map(|(one, _)| &one.point).chain([point]).collect();
+            let verdict = outcome.verdict(&self.cx.application, &trial).as_str();
+            self.cx.host.print(&format!(
+                "{verdict:7} {point} ({} of {})",
+                done.len(),
+                self.planned
+            ));
+            self.ended.push((trial, outcome));
+        }
+        let least = if self.has_waited_in_vain() { QUIET } else { self.full_wait };
+        self.cx.wait.set(least.max(2 * Duration::from_millis(expected.late_ms)));
+    }
+}
