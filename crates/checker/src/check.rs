@@ -312,6 +312,13 @@ impl Draft {
         unstated.into_iter().for_each(|why| coverage.waits_for(Need::Start, why));
         let are_rules_kept = Entries { ctx, report, coverage }.of_rules(&mut shards);
         values::note_repeated(ctx, coverage);
+        if ctx.history.has_deliveries()
+            && let Some((told, open)) =
+                coverage.guarded("share-group", || crate::facts::sharing::account(ctx))
+        {
+            coverage.notes.insert(0, told);
+            open.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
+        }
         let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
         unread.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
         let opaque = coverage.guarded("faults", || open::opaque_fault(ctx)).flatten();

@@ -2,7 +2,8 @@
 //! that send without recording, on the same cluster, with the same settings, in alternating rounds of one run.
 //!
 //! Arguments: the driver (`testbed` or `kafka`), how many clients send at a time, how many records each hands over at once
-//! (1: each waits for its acknowledgement), and how many nodes the cluster has.
+//! (1: each waits for its acknowledgement), and how many nodes the cluster has. With `PERJURY_JAVA=VERSION`, that Java client
+//! makes the sends that are recorded.
 
 #![expect(
     clippy::unwrap_used,
@@ -14,8 +15,9 @@ use perjury_cluster::probe::NewTopic;
 use perjury_cluster::{Cluster, FaultSettings, GuardCommand, RunContext};
 use perjury_history::Header;
 use perjury_run::{ClusterPlan, driver, options};
-use perjury_worker::client::{LogContext, base_config};
+use perjury_worker::driver::{ClientDriver, Library, Start};
 use perjury_worker::generator::OpStream;
+use perjury_worker::librdkafka::{LogContext, base_config};
 use perjury_worker::plan::{ClientSettings, Shape, TopicSettings, WorkerPlan, Workload};
 use perjury_worker::progress::Progress;
 use perjury_worker::recorder::Recorder;
@@ -45,7 +47,11 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
     let guard = GuardCommand { program: this.clone(), args: vec!["guard".into()] };
     let context = RunContext::new(dir.path().into(), Instant::now()).with_guard(guard);
     let plan = ClusterPlan::new(name, nodes);
-    let mut settings = ClientSettings::default();
+    let java = |version| Library { start: Start::Java(version), file: None, properties: [].into() };
+    let mut settings = ClientSettings {
+        library: std::env::var("PERJURY_JAVA").ok().map(java),
+        ..ClientSettings::default()
+    };
     if burst > 1 {
         let batches = [("batch.num.messages", "10000"), ("linger.ms", "5")];
         settings.properties = batches.map(|(name, value)| (name.into(), value.into())).into();
@@ -113,7 +119,8 @@ async fn shared(
     };
     let bootstrap = cluster.driver().bootstrap_servers();
     let progress = Arc::new(Progress::default());
-    Arc::new(Shared::new(plan, bootstrap, Arc::new(recorder), progress))
+    let driver = ClientDriver::of(&plan, &|text| println!("{text}")).await.unwrap();
+    Arc::new(Shared { driver, ..Shared::new(plan, bootstrap, Arc::new(recorder), progress) })
 }
 
 /// Runs one side with all its clients and gives acknowledged sends a second.

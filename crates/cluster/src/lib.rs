@@ -89,7 +89,7 @@ pub use placement::{DISK_MIB, NodeCapabilities, Placement};
 pub use probe::{ClusterMetadata, KafkaProbe, MetadataProbe};
 pub use process::{ManagedProcess, ProcessSpec, SpawnError};
 pub use procfs::ProcessIdentity;
-pub use program::Program;
+pub use program::{Program, Unfinished};
 pub use scratch::Scratch;
 pub use shell::inherited;
 pub use signal::{Delivery, ProcessSignal, send};

@@ -3,9 +3,9 @@
 use crate::cluster::Cluster;
 use crate::fault::FaultKind;
 use crate::node::NodeId;
+use crate::own_topics::INTERNAL_TOPICS;
 use crate::probe::{PartitionMetadata, ProbeError};
 use crate::procfs::ProcessIdentity;
-use crate::targets::INTERNAL_TOPICS;
 use futures::{StreamExt, TryStreamExt};
 use perjury_history::Maintenance;
 use std::time::Duration;

@@ -13,6 +13,7 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use tokio::process::Child;
 
 /// The variable that marks the processes of one program: they inherit it even if they leave its process group.
 const MARK: &str = "PERJURY_PROGRAM";
@@ -38,9 +39,7 @@ impl Program {
         capture: &LogCapture,
         guard: &Arc<Guard>,
     ) -> Result<Program, SpawnError> {
-        let own = ProcessIdentity::of(std::process::id()).map_or(0, |own| own.start_ticks);
-        let number = STARTED.fetch_add(1, Ordering::Relaxed);
-        let value = format!("{}-{own}-{number}", std::process::id());
+        let value = new_mark();
         let mark = format!("{MARK}={value}");
         spec.env.insert(MARK.into(), value);
         let spawned = Spawned::start(&spec, &BTreeSet::new(), capture)?;
@@ -139,25 +138,49 @@ impl Program {
     /// # Errors
     /// If it cannot be started, or does not end within `limit`. Then it is killed with its process group.
     pub async fn output(spec: &ProcessSpec, limit: Duration) -> io::Result<Output> {
-        struct Unfinished(Option<ProcessIdentity>);
-        impl Drop for Unfinished {
-            fn drop(&mut self) {
-                self.0.map(signal::kill_group_remnants);
-            }
-        }
-        let mut command = tokio::process::Command::new(&spec.program);
-        command.args(&spec.args).envs(&spec.env).process_group(0).kill_on_drop(true);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        if let Some(dir) = &spec.current_dir {
-            command.current_dir(dir);
-        }
-        let child = without_forks(|| command.spawn())?;
-        let mut unfinished = Unfinished(child.id().and_then(ProcessIdentity::of));
+        let (child, mut unfinished) = piped(spec, Stdio::null())?;
         let late = |_| io::Error::other(format!("it did not end within {} s", limit.as_secs()));
         let output = tokio::time::timeout(limit, child.wait_with_output()).await.map_err(late)?;
         unfinished.0 = None;
         output
     }
+
+    /// Starts a program that is spoken to through its standard streams, and that is to end with its input.
+    ///
+    /// # Errors
+    /// If it cannot be started.
+    pub fn converse(mut spec: ProcessSpec) -> io::Result<(Child, Unfinished)> {
+        spec.env.insert(MARK.into(), new_mark());
+        piped(&spec, Stdio::piped())
+    }
+}
+
+fn new_mark() -> String {
+    let own = ProcessIdentity::of(std::process::id()).map_or(0, |own| own.start_ticks);
+    let number = STARTED.fetch_add(1, Ordering::Relaxed);
+    format!("{}-{own}-{number}", std::process::id())
+}
+
+/// Dropping it kills a process group.
+#[derive(Debug)]
+pub struct Unfinished(Option<ProcessIdentity>);
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        self.0.map(signal::kill_group_remnants);
+    }
+}
+
+fn piped(spec: &ProcessSpec, stdin: Stdio) -> io::Result<(Child, Unfinished)> {
+    let mut command = tokio::process::Command::new(&spec.program);
+    command.args(&spec.args).envs(&spec.env).process_group(0).kill_on_drop(true);
+    command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
+    if let Some(dir) = &spec.current_dir {
+        command.current_dir(dir);
+    }
+    let child = without_forks(|| command.spawn())?;
+    let unfinished = Unfinished(child.id().and_then(ProcessIdentity::of));
+    Ok((child, unfinished))
 }
 
 impl Drop for Program {

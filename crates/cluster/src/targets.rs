@@ -5,6 +5,7 @@
 
 use crate::fault::FaultKind;
 use crate::node::NodeId;
+use crate::own_topics::INTERNAL_TOPICS;
 use crate::probe::ClusterMetadata;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -27,6 +28,8 @@ pub enum Target {
     Controller,
     /// A coordinator of groups or transactions: a leader of Kafka's own topics for them.
     Coordinator,
+    /// A node that stores the state of share groups.
+    ShareCoordinator,
     /// Any node.
     Random,
     /// The node of the event on which the fault fires.
@@ -35,16 +38,14 @@ pub enum Target {
     Node(NodeId),
 }
 
-/// The topics in which Kafka keeps offsets and transactions.
-pub(crate) const INTERNAL_TOPICS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
-
 /// The roles by their names.
-const ROLES: [(&str, Target); 8] = [
+const ROLES: [(&str, Target); 9] = [
     ("leader", Target::Leader),
     ("follower", Target::Follower),
     ("followers", Target::Followers),
     ("controller", Target::Controller),
     ("coordinator", Target::Coordinator),
+    ("share-coordinator", Target::ShareCoordinator),
     ("random", Target::Random),
     ("all", Target::All),
     ("involved", Target::Involved),
@@ -86,7 +87,10 @@ impl Target {
                 ("follower", followers.collect())
             }
             Self::Controller => ("controller", Vec::from_iter(metadata.controller)),
-            Self::Coordinator => ("coordinator", coordinators(metadata)),
+            Self::Coordinator => ("coordinator", coordinators(metadata, &INTERNAL_TOPICS)),
+            Self::ShareCoordinator => {
+                ("share coordinator", coordinators(metadata, &["__share_group_state"]))
+            }
             Self::All | Self::Random => ("there", nodes.to_vec()),
             Self::Involved => ("involved", Vec::new()),
             Self::Node(node) => ("there", vec![node]),
@@ -95,7 +99,10 @@ impl Target {
             return Err(format!("no node is {role} now"));
         }
         found.sort_unstable();
-        if matches!(self, Self::Follower | Self::Coordinator | Self::Random) {
+        if matches!(
+            self,
+            Self::Follower | Self::Coordinator | Self::ShareCoordinator | Self::Random
+        ) {
             found = vec![found[pick as usize % found.len()]];
         }
         match found.iter().find(|node| !nodes.contains(node)) {
@@ -107,8 +114,8 @@ impl Target {
 
 /// The leaders of the topics that Kafka keeps offsets and transactions in. Their partitions' leaders
 /// coordinate the groups and transactional ids that hash to them.
-fn coordinators(metadata: &ClusterMetadata) -> Vec<NodeId> {
-    let own = metadata.partitions.iter().filter(|p| INTERNAL_TOPICS.contains(&p.topic.as_str()));
+fn coordinators(metadata: &ClusterMetadata, topics: &[&str]) -> Vec<NodeId> {
+    let own = metadata.partitions.iter().filter(|p| topics.contains(&p.topic.as_str()));
     let leaders: BTreeSet<_> = own.filter_map(|p| p.leader).collect();
     leaders.into_iter().collect()
 }

@@ -98,9 +98,12 @@ impl Settings {
             i_own_this_cluster,
             cluster_set,
             properties,
+            client_command,
             label: _,
             // Only a name: the machine says what it runs.
             app: _,
+            client: _,
+            client_version: _,
             cluster: _,
             cluster_version: _,
             upgrade_to: _,
@@ -152,6 +155,7 @@ impl Settings {
         let mut all = BTreeSet::new();
         all.extend(binary.as_deref().map(Access::program));
         all.extend(path("file of commands and programs", layout));
+        all.extend(client_command.as_deref().map(crate::library::access));
         all.extend(path("compose file", compose));
         all.extend(containers.iter().flatten().map(|word| access("container", word)));
         all.extend(path("file of client properties", command_config));
@@ -212,7 +216,7 @@ impl RunPlan {
             placement: _,
             formation_limit_ms: _,
         } = cluster;
-        let settings = Settings {
+        let mut settings = Settings {
             binary: binary.clone(),
             layout: layout.clone(),
             compose: compose.clone(),
@@ -223,13 +227,14 @@ impl RunPlan {
             properties: Some(Pair::all(client_properties(worker))),
             ..Settings::default()
         };
+        settings.name_library(worker.client.library.as_ref());
         let mut all = settings.accesses(driver);
         all.extend(application.iter().flat_map(crate::described_app::accesses));
         all
     }
 }
 
-/// The only part of the worker's plan that can refer to resources. Every field is listed here, so that no new one is
+/// Besides its library, the only part of the worker's plan that can refer to resources. Every field is listed here, so that no new one is
 /// forgotten.
 fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
     let WorkerPlan {
@@ -259,6 +264,7 @@ fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
     let ClientSettings {
         properties,
         skipped: _,
+        library: _,
         acks: _,
         idempotence: _,
         isolation_level: _,

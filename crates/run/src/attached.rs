@@ -77,7 +77,10 @@ pub(crate) fn own_topics(plan: &RunPlan) -> Option<Vec<String>> {
     let worker = &plan.worker;
     let has_coordinators = worker.workload == Workload::Group
         || worker.has_transactions()
-        || worker.schedule.iter().any(|fault| fault.target == Target::Coordinator);
+        || worker
+            .schedule
+            .iter()
+            .any(|fault| matches!(fault.target, Target::Coordinator | Target::ShareCoordinator));
     let internal = ["__consumer_offsets", "__transaction_state"]
         .map(String::from)
         .into_iter()

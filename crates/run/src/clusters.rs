@@ -156,6 +156,12 @@ impl Clusters {
         {
             allowed.extend(settings.resolve(None, 0, self.for_author(Author::User))?.accesses());
         }
+        allowed.extend(
+            self.clients()
+                .unwrap_or_default()
+                .values()
+                .map(|command| crate::library::access(command)),
+        );
         if let Some(name) = plan.application.as_ref().and_then(|app| app.described_as.as_ref()) {
             // Its commands are allowed only together: each could do harm in the role of another.
             let at = plan.application.as_ref().map(|app| app.at.clone()).unwrap_or_default();
@@ -176,14 +182,20 @@ impl Clusters {
         if named.is_empty() {
             return Ok(());
         }
+        let is_client = named.iter().all(|one| one.starts_with(crate::library::access("").kind));
+        let (what, key) = if is_client {
+            ("client in clients.toml beside", "client")
+        } else {
+            ("cluster in", "cluster")
+        };
         let file = if self.path.as_os_str().is_empty() {
             format!("the file that {VARIABLE} names")
         } else {
             self.path.display().to_string()
         };
         Err(format!(
-            "only the configuration of the machine that executes the runs may set this: {}. Describe the cluster in {file} there, and \
-             refer to it here with cluster = \"NAME\"",
+            "only the configuration of the machine that executes the runs may set this: {}. Describe the {what} {file} there, and \
+             refer to it here with {key} = \"NAME\"",
             named.join("; ")
         ))
     }

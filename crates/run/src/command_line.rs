@@ -27,6 +27,7 @@ pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
         again.is_ok_and(|(again, _)| portable(&again) == wanted)
     };
     let mut settings = settings_of(plan);
+    settings.name_library(plan.worker.client.library.as_ref());
     if !makes_it(&settings) {
         return None;
     }

@@ -10,6 +10,7 @@ use crate::judge::{CheckConfig, with_reason};
 use crate::judge_run::{JudgeError, judge_run, memory_limit};
 use crate::live_verdict::{self, First};
 use crate::phases;
+use crate::phases::Run;
 use crate::plan::RunPlan;
 use crate::preflight::prepare;
 use crate::stop::Stop;
@@ -17,11 +18,13 @@ use crate::topics;
 use crate::watch::Watcher;
 use chrono::{SecondsFormat, Utc};
 use perjury_checker::{Report, Verdict};
+use perjury_cluster::ClusterOptions;
 use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::claims::CLAIMS;
 use perjury_history::note::RunNote;
 use perjury_history::{Claim, Header};
 use perjury_store::{RunDir, RunId, Store, StoreError};
+use perjury_worker::driver::ClientDriver;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError, SEGMENT_BYTES};
 use perjury_worker::session::SessionError;
 use serde_json::{Value, json};
@@ -182,10 +185,10 @@ async fn test_cluster(
         .with_placement(plan.cluster.placement);
     let prepared = tokio::select! {
         biased;
-        prepared = prepare(&mut plan, this, context, console) => prepared,
+        prepared = with_clients(&mut plan, this, context, console) => prepared,
         () = stop.early.cancelled() => Err(RunError::Preflight("it was interrupted before the cluster was found".into())),
     };
-    let (driver, options) = match prepared {
+    let ((driver, options), clients) = match prepared {
         Ok(prepared) => prepared,
         Err(error) => {
             dir.mark_interrupted(Utc::now(), &error.to_string().replace('\n', "; "))?;
@@ -197,7 +200,7 @@ async fn test_cluster(
         driver.events().keep_to_topics(&plan.worker.topic.topic);
     }
     topics::note(plan, &dir)?;
-    let header = header(plan, started, driver.as_ref());
+    let header = header(plan, started, driver.as_ref(), clients.as_deref());
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
     let recorder = recorder.with_threads(plan.worker.concurrency);
     let recorder = Arc::new(recorder.with_segments(segment_bytes()));
@@ -206,7 +209,7 @@ async fn test_cluster(
     let first = First { ends_the_run: plan.fail_fast, ..First::default() };
     let history = dir.history_path();
     let cut = tokio::select! {
-        outcome = phases::record(plan, &cluster, &recorder, &first, means) => outcome.err(),
+        outcome = phases::record(Run { plan, cluster: &cluster, recorder: &recorder, clients, first: &first, means }) => outcome.err(),
         () = live_verdict::follow(&history, &recorder, &first, console), if plan.watch.is_none() => None,
     };
     console.progress(&Phase::named("ending the run"));
@@ -234,6 +237,19 @@ async fn test_cluster(
     )
     .await;
     Ok(finished)
+}
+
+/// The cluster's driver, and that of the clients if they have one.
+async fn with_clients(
+    plan: &mut RunPlan,
+    this: &Path,
+    context: RunContext,
+    console: &dyn Console,
+) -> Result<((Arc<dyn Driver>, ClusterOptions), Option<Arc<ClientDriver>>), RunError> {
+    let clients = ClientDriver::of(&plan.worker, &|text| console.print(text))
+        .await
+        .map_err(|error| RunError::Preflight(error.to_string()))?;
+    Ok((prepare(plan, this, context, console).await?, clients))
 }
 
 async fn finish(
@@ -282,7 +298,12 @@ fn segment_bytes() -> u64 {
     wanted.and_then(|bytes| bytes.parse().ok()).unwrap_or(SEGMENT_BYTES)
 }
 
-fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -> Header {
+fn header(
+    plan: &RunPlan,
+    started: chrono::DateTime<Utc>,
+    driver: &dyn Driver,
+    clients: Option<&ClientDriver>,
+) -> Header {
     let mut cluster = driver.describe();
     // The nodes' addresses are not chosen yet; they follow in the history once the cluster is up.
     if let Some(cluster) = cluster.as_object_mut() {
@@ -309,6 +330,10 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         ("librdkafka", json!(librdkafka)),
         (driver.name(), json!(driver.version())),
     ];
+    let library = clients.map(ClientDriver::library).map(|(name, version)| (name, json!(version)));
+    if let Some((name, version)) = clients.map(ClientDriver::library) {
+        written["client_library"] = json!(format!("{name} {version}"));
+    }
     let mut header = Header {
         name: Some(plan.name.clone()),
         started: Some(started.to_rfc3339_opts(SecondsFormat::Millis, true)),
@@ -319,7 +344,11 @@ fn header(plan: &RunPlan, started: chrono::DateTime<Utc>, driver: &dyn Driver) -
         check_options: plan.check_options.clone(),
         plan: written,
         cluster,
-        versions: versions.into_iter().map(|(name, version)| (name.to_owned(), version)).collect(),
+        versions: library
+            .into_iter()
+            .chain(versions)
+            .map(|(name, version)| (name.to_owned(), version))
+            .collect(),
         ..Header::default()
     }
     .claiming(plan.claims());

@@ -64,7 +64,9 @@ pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
         ("topic", Delete | Alter) => workload == Workload::Admin,
         ("topic", Create) => plan.lasting_topic().is_none(),
         ("topic", _) => true,
-        ("group", _) => workload == Workload::Group || workload.is_transactional(),
+        ("group", _) => {
+            matches!(workload, Workload::Group | Workload::Share) || workload.is_transactional()
+        }
         _ => plan.worker.has_transactions(),
     };
     let mut findings = Vec::new();

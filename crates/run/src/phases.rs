@@ -8,6 +8,7 @@ use crate::plan::{RunPlan, Scenario};
 use crate::{attached, failover, forming};
 use perjury_cluster::{Cluster, TopicError};
 use perjury_history::note::{Observation, RunNote, RunPhase};
+use perjury_worker::driver::ClientDriver;
 use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::recorder::{Draft, Recorder};
 use perjury_worker::session::Shared;
@@ -20,21 +21,26 @@ use tokio_util::sync::CancellationToken;
 /// How long a run that was asked to end reads back what was acknowledged.
 const LAST_READS: Duration = Duration::from_secs(45);
 
+/// What all phases of a run work with.
+pub(crate) struct Run<'a> {
+    pub(crate) plan: &'a RunPlan,
+    pub(crate) cluster: &'a Arc<Cluster>,
+    pub(crate) recorder: &'a Arc<Recorder>,
+    pub(crate) clients: Option<Arc<ClientDriver>>,
+    pub(crate) first: &'a First,
+    pub(crate) means: Means<'a>,
+}
+
 /// Forms the cluster and runs all phases.
-pub(crate) async fn record(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    recorder: &Arc<Recorder>,
-    first: &First,
-    means: Means<'_>,
-) -> Result<(), Interruption> {
+pub(crate) async fn record(run: Run<'_>) -> Result<(), Interruption> {
+    let Run { cluster, recorder, .. } = run;
     let current = Arc::new(CurrentFault::default());
     let mut events = cluster.events();
     let observing = {
         let (recorder, current) = (recorder.clone(), current.clone());
         tokio::spawn(async move { observe::record(&recorder, &current, &mut events).await })
     };
-    let phases = phases(plan, cluster, recorder, &current, first, means);
+    let phases = phases(&run, &current);
     let outcome = tokio::select! {
         outcome = phases => outcome,
         () = flushing(recorder) => Ok(()),
@@ -43,7 +49,9 @@ pub(crate) async fn record(
     // Bounded: what the observer has not recorded within a second is not part of this history.
     tokio::time::sleep(Duration::from_millis(200)).await;
     observing.abort();
-    outcome
+    // The failure of a driver says more than that of the call which met it.
+    let health = run.clients.map_or(Ok(()), |driver| driver.health());
+    health.map_err(|error| Interruption::Session(error.into())).and(outcome)
 }
 
 /// Detects stalls of this program, during which nothing observed the cluster. Never returns.
@@ -100,14 +108,8 @@ async fn form(
     Ok(())
 }
 
-async fn phases(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    recorder: &Arc<Recorder>,
-    current: &Arc<CurrentFault>,
-    first: &First,
-    means: Means<'_>,
-) -> Result<(), Interruption> {
+async fn phases(run: &Run<'_>, current: &Arc<CurrentFault>) -> Result<(), Interruption> {
+    let Run { plan, cluster, recorder, means, .. } = *run;
     let Means { stop, console, .. } = means;
     // A watch has to hear of a broker that is away from the start.
     let events = means.watcher.map(|watcher| (watcher, cluster.events()));
@@ -120,7 +122,10 @@ async fn phases(
     if plan.lasting_topic().is_none() {
         create_topics(plan, cluster, console).await?;
     }
-    let shared = Arc::new(shared(plan, cluster, recorder, console));
+    let shared = Arc::new(Shared {
+        driver: run.clients.clone(),
+        ..shared(plan, cluster, recorder, console)
+    });
     let mut in_force = InForce::new(&shared);
     in_force.record(console).await?;
     // A watch asks that whenever it reads back.
@@ -130,7 +135,7 @@ async fn phases(
             Some((watcher, events)) => {
                 Ok((watcher.work(plan, (cluster, events), &shared, means).await?, false))
             }
-            None => work(plan, cluster, &shared, current, first, means).await,
+            None => work(run, &shared, current).await,
         }
     };
     let (ended, is_cut) = tokio::select! {
@@ -170,13 +175,11 @@ fn shared(
 
 /// The main phase and the final reads. Returns how those ended, and whether somebody cut the main phase short.
 async fn work(
-    plan: &RunPlan,
-    cluster: &Arc<Cluster>,
+    run: &Run<'_>,
     shared: &Arc<Shared>,
     current: &Arc<CurrentFault>,
-    first: &First,
-    means: Means<'_>,
 ) -> Result<(FinalPhase, bool), Interruption> {
+    let Run { plan, cluster, first, means, .. } = *run;
     let Means { stop, console, .. } = means;
     shared.recorder.record(Draft::note(RunPhase::Main))?;
     let early = stop.early.child_token();

@@ -337,6 +337,11 @@ impl RunPlan {
         perjury_store::RunId::new(&self.name, "time")
             .map_err(|error| format!("{:?} is not a valid run name: {}", self.name, error.why))?;
         self.cluster.validate()?;
+        if self.worker.workload == perjury_worker::plan::Workload::Share
+            && self.cluster.driver == "testbed"
+        {
+            return Err("the embedded cluster has no share groups: give --cluster kafka".into());
+        }
         if let Some(app) = &self.application {
             app.validate()?;
             if self.cluster.nodes != 1

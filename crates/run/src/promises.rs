@@ -26,11 +26,12 @@ pub enum Promise {
     RecoveryTime,
     ExactlyOnce,
     Deletion,
+    ShareDelivery,
 }
 
 impl Promise {
     /// All of them.
-    pub const ALL: [Promise; 13] = [
+    pub const ALL: [Promise; 14] = [
         Promise::Durability,
         Promise::NoDuplicates,
         Promise::Order,
@@ -44,6 +45,7 @@ impl Promise {
         Promise::RecoveryTime,
         Promise::ExactlyOnce,
         Promise::Deletion,
+        Promise::ShareDelivery,
     ];
 
     /// Its name, what it means, and the anomaly whose rule says whether a configuration makes it.
@@ -89,6 +91,11 @@ impl Promise {
             Promise::Deletion => {
                 ["deletion", "Deleted records are not served again.", "deleted-record-read"]
             }
+            Promise::ShareDelivery => [
+                "share groups",
+                "A share group gets each record until it has settled it, one member at a time.",
+                "undelivered-record",
+            ],
             Promise::RecoveryTime => [
                 "recovery time",
                 "Writes and reads resume in time after a fault.",
@@ -133,6 +140,7 @@ impl Promise {
             Promise::Offsets => workload == Workload::ListOffsets,
             Promise::ExactlyOnce => workload == Workload::ExactlyOnce,
             Promise::Deletion => workload == Workload::Admin,
+            Promise::ShareDelivery => workload == Workload::Share,
         }
     }
 
@@ -150,6 +158,7 @@ impl Promise {
                 Promise::Order
             }
             (Clause::ExactlyOnce, _) => Promise::ExactlyOnce,
+            (Clause::ShareDelivery, _) => Promise::ShareDelivery,
             (Clause::Deletion, _) => Promise::Deletion,
             (Clause::Atomicity | Clause::TransactionTimeout, _) => Promise::AtomicTransactions,
             (Clause::NoAbortedReads | Clause::NoOwnUncommitted | Clause::NoCircularReads, _) => {
@@ -174,7 +183,10 @@ impl Promise {
     pub fn untested_by(workload: Workload) -> Vec<&'static str> {
         Promise::ALL
             .into_iter()
-            .filter(|one| !one.is_tried_by(workload))
+            .filter(|one| {
+                !one.is_tried_by(workload)
+                    && Workload::embedded().any(|other| one.is_tried_by(other))
+            })
             .map(Promise::name)
             .collect()
     }

@@ -2,6 +2,7 @@
 
 use crate::clusters::{Author, ResolveContext};
 use crate::defaults::{Timing, placement};
+use crate::library::SHARE_TIMERS;
 use crate::overrides::Overrides;
 use crate::plan::{ClusterPlan, DRIVERS, RunPlan};
 use crate::scenarios::NamedRun;
@@ -97,12 +98,9 @@ impl Settings {
             settings = settings.with(&overrides.as_settings(driver)?);
         }
         let run = settings.named_plan.as_deref().map(|run| {
-            let known = || {
-                format!(
-                    "there is no predefined run {run:?}; the predefined runs are: {}",
-                    NamedRun::names()
-                )
-            };
+            let names = NamedRun::names();
+            let known =
+                || format!("there is no predefined run {run:?}; the predefined runs are: {names}");
             NamedRun::named(run).ok_or_else(known)
         });
         let run = run.transpose()?;
@@ -110,6 +108,7 @@ impl Settings {
             settings = run.settings(&settings)?;
         }
         let mut plan = settings.plan(driver, seed)?;
+        settings.choose_client(&mut plan, asked.clusters)?;
         plan.cluster.described_as = described.map(|_| named.to_owned());
         let of_machine = described.map(Settings::sources).unwrap_or_default().into_iter();
         plan.sources =
@@ -209,6 +208,12 @@ impl Settings {
         }
         plan.upgrade_to.clone_from(&self.upgrade_to);
         plan.settings = joined(&self.cluster_set);
+        for (name, value) in SHARE_TIMERS
+            .into_iter()
+            .filter(|_| driver == "kafka" && self.workload == Some(Workload::Share))
+        {
+            plan.settings.entry(name.into()).or_insert_with(|| value.into());
+        }
         let open =
             |(name, value): &(&String, &String)| is_secret_name(name) && !is_reference(value);
         if let Some((name, _)) = plan.settings.iter().find(open) {

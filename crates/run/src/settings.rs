@@ -118,6 +118,15 @@ pub struct Settings {
     #[arg(short, long, help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub workload: Option<Workload>,
+    /// Client library: librdkafka, java, or a name in this machine's clients.toml [default: librdkafka; java for the workload share].
+    #[arg(long, value_name = "NAME", help_heading = CLIENTS)]
+    pub client: Option<String>,
+    /// Version of Apache Kafka's Java client. It is downloaded once, with Maven [default: that of --cluster kafka].
+    #[arg(long, value_name = "VERSION", help_heading = CLIENTS)]
+    pub client_version: Option<String>,
+    /// Shell command that starts the driver of another client library. `perjury doctor` tries it.
+    #[arg(long, value_name = "CMD", help_heading = CLIENTS)]
+    pub client_command: Option<String>,
     /// Faults to inject, comma-separated [default: kill].
     ///
     /// Such as kill, pause, partition, one-way, isolate-leader, loss, drop-response, disk-full, clock-skew, reassign. none
@@ -126,7 +135,7 @@ pub struct Settings {
     pub nemesis: Option<Vec<String>>,
     /// Roles to aim faults at, in turn, comma-separated [default: leader,all,leader,follower].
     ///
-    /// leader, follower, followers (all of them), controller, coordinator, random, all, node:NUMBER. Name a role
+    /// leader, follower, followers (all of them), controller, coordinator, share-coordinator, random, all, node:NUMBER. Name a role
     /// twice to hit it twice as often.
     #[arg(long, value_delimiter = ',', help_heading = FAULTS)]
     #[schemars(with = "Option<Vec<String>>")]

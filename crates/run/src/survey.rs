@@ -89,6 +89,9 @@ fn needs(workload: Workload, is_classic: bool) -> Apis {
         Workload::Group => {
             &[(8, "OffsetCommit"), (9, "OffsetFetch"), (68, "ConsumerGroupHeartbeat")]
         }
+        Workload::Share => {
+            &[(76, "ShareGroupHeartbeat"), (78, "ShareFetch"), (79, "ShareAcknowledge")]
+        }
         Workload::Admin => &[(20, "DeleteTopics"), (21, "DeleteRecords"), (37, "CreatePartitions")],
     }
 }

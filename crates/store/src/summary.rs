@@ -184,6 +184,9 @@ pub struct RunSummary {
     pub ledger: Option<RunLedger>,
     /// The workload's name.
     pub workload: Option<String>,
+    /// The client library and its version, unless that is librdkafka or the history is not Perjury's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     /// The faults that were asked for.
     pub nemesis: Vec<String>,
     /// The seed.
@@ -350,6 +353,7 @@ impl Look {
             headline: (!report.headline.is_empty()).then_some(report.headline),
             answer: report.answer,
             ledger: report.ledger,
+            client: text(&header["plan"]["client_library"]),
             workload: text(&header["workload"]),
             nemesis: texts(&header["nemesis"]),
             seed: header["seed"].as_u64(),

@@ -1,7 +1,7 @@
 //! A small Kafka-compatible broker that exists to be broken on purpose.
 //!
 //! One node is one operating-system process ([`run_node`]); three of them make a cluster. Clients
-//! speak the Kafka wire protocol to it over TCP, librdkafka 2.12 included.
+//! speak the Kafka wire protocol to it over TCP, librdkafka included.
 //!
 //! # How it is built
 //!

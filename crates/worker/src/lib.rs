@@ -4,13 +4,15 @@
 //! recorder must not know how it is judged.
 //!
 //! Flow: a [`plan::WorkerPlan`] gives each thread of its workload ([`workloads`]) a seeded stream of operations ([`generator`]); a [`session`] turns
-//! them into invocations and completions of librdkafka calls ([`client`], [`outcome`]); the [`recorder`] puts each
+//! them into invocations and completions of calls ([`client`], [`outcome`]) of [`librdkafka`] or of a [`driver`]; the [`recorder`] puts each
 //! event on disk before anything else happens; the [`nemesis`] breaks the cluster on the plan's schedule.
 
 mod action;
 pub mod client;
+pub mod driver;
 pub mod ends;
 pub mod generator;
+pub mod librdkafka;
 pub mod member;
 pub mod nemesis;
 pub mod observe;
@@ -20,9 +22,9 @@ pub mod payload;
 pub mod plan;
 pub mod progress;
 pub mod properties;
-pub mod reader;
 pub mod recorder;
 pub mod schedule;
+pub mod seam;
 mod segments;
 mod sends;
 pub mod session;

@@ -1,24 +1,12 @@
-//! A member of a consumer group: a librdkafka consumer that subscribes, and its rebalance events.
+//! A member of a consumer group: a consumer that subscribes, and its rebalance events.
 //!
-//! Rebalances happen inside of polls, in librdkafka's callback. A poll ends with the rebalance that it served: what comes
+//! Rebalances happen inside of polls. A poll ends with the rebalance that it served: what comes
 //! afterwards belongs to the next poll, so that no operation holds records of two assignments.
-//!
-//! librdkafka has no call that returns the generation (classic protocol) or the member's epoch (KIP-848) without unsafe
-//! code, so they are taken from its own `cgrp` debug lines, which go through the same queue as the rebalances, before them.
 
-use crate::client::{Polled, consumer_config, enable_debug, set_default};
-use crate::plan::{ClientSettings, TopicSettings};
-use crate::reader::{self, AskError, Reader};
-use parking_lot::Mutex;
-use perjury_history::{Kind, OpError};
-use rdkafka::client::{ClientContext, OAuthToken};
-use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance};
-use rdkafka::error::{KafkaError, KafkaResult};
-use rdkafka::types::RDKafkaErrorCode as Code;
-use rdkafka::{Offset, TopicPartitionList};
+use crate::plan::ClientSettings;
+use crate::seam::{AskError, Polled, Subscriber};
+pub use crate::seam::{CommitError, GroupEvent, Identity};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a group waits for a silent member, and for one that does not poll. Kafka accepts no less by default
@@ -27,216 +15,55 @@ pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long a group's coordinator is asked for committed offsets. A commit waits about as long by itself.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
-/// A rebalance event that a member received during a poll.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupEvent {
-    /// `assigned`, `revoked`, or `lost` where the group decided without the member.
-    pub what: &'static str,
-    /// The partitions.
-    pub partitions: Vec<i32>,
-    /// The generation, or the member's epoch.
-    pub generation: Option<i32>,
-}
-
-/// The member's identity at the coordinator.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Identity {
-    /// The member id.
-    pub member: String,
-    /// The generation, or the member's epoch.
-    pub generation: Option<i32>,
-}
-
-#[derive(Debug, Default)]
-struct MemberState {
-    identity: Identity,
-    events: Vec<GroupEvent>,
-    owned: BTreeSet<i32>,
-}
-
-/// Listens to librdkafka on behalf of a member.
-#[derive(Clone, Default)]
-struct GroupContext {
-    state: Arc<Mutex<MemberState>>,
-}
-
-impl ClientContext for GroupContext {
-    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
-
-    fn generate_oauth_token(
-        &self,
-        config: Option<&str>,
-    ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
-        crate::properties::token::for_librdkafka(config)
-    }
-
-    fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {
-        if let Some(identity) = identity_of(fac, message) {
-            self.state.lock().identity = identity;
-        }
-        tracing::trace!(target: "librdkafka", ?level, fac, "{message}");
-    }
-
-    fn error(&self, error: KafkaError, reason: &str) {
-        tracing::debug!(target: "librdkafka", %error, "{reason}");
-    }
-}
-
-impl ConsumerContext for GroupContext {
-    fn pre_rebalance(&self, consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
-        let (what, list) = match rebalance {
-            Rebalance::Assign(list) => ("assigned", list),
-            Rebalance::Revoke(list) if consumer.assignment_lost() => ("lost", list),
-            Rebalance::Revoke(list) => ("revoked", list),
-            Rebalance::Error(error) => {
-                tracing::debug!(target: "librdkafka", %error, "rebalance");
-                return;
-            }
-        };
-        let partitions: Vec<i32> = list.elements().iter().map(|e| e.partition()).collect();
-        let mut state = self.state.lock();
-        for partition in &partitions {
-            if what == "assigned" {
-                state.owned.insert(*partition);
-            } else {
-                state.owned.remove(partition);
-            }
-        }
-        let generation = state.identity.generation;
-        state.events.push(GroupEvent { what, partitions, generation });
-    }
-}
-
-/// What a debug line of librdkafka's group client says of the member: its id, and its generation or epoch.
-fn identity_of(fac: &str, message: &str) -> Option<Identity> {
-    let after = |text: &str| message.split_once(text).map(|(_, rest)| rest.to_owned());
-    let number = |text: &str| {
-        let digits: String = text.chars().take_while(|c| c.is_ascii_digit()).collect();
-        digits.parse::<i32>().ok()
-    };
-    match fac {
-        "JOINGROUP" => {
-            let generation = number(&after("JoinGroup response: GenerationId ")?)?;
-            let member = after("my MemberId ")?.split(',').next()?.to_owned();
-            message
-                .contains("(no error)")
-                .then_some(Identity { member, generation: Some(generation) })
-        }
-        "HEARTBEAT" => {
-            let rest = after("ConsumerGroupHeartbeat response received for member id \"")?;
-            let (member, rest) = rest.split_once("\" with epoch ")?;
-            Some(Identity { member: member.to_owned(), generation: Some(number(rest)?) })
-        }
-        _ => None,
-    }
-}
-
-/// Why a commit did not succeed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommitError {
-    /// [`Kind::Fail`] or [`Kind::Info`].
-    pub kind: Kind,
-    /// Why.
-    pub error: OpError,
-}
-
 /// A consumer that is member of a group.
 pub struct Member {
-    topic: String,
-    consumer: Reader<GroupContext>,
-    context: GroupContext,
+    consumer: Box<dyn Subscriber>,
+    owned: BTreeSet<i32>,
     /// The next offset to read of each owned partition of which something was read.
     positions: BTreeMap<i32, i64>,
     /// What was committed since.
     committed: BTreeMap<i32, i64>,
-    /// A record that came after a rebalance within one poll.
-    held: Option<Polled>,
 }
 
 /// The property that makes a member static (KIP-345). Each member has one of its own, made from the one that is given.
-const INSTANCE: &str = "group.instance.id";
+pub(crate) const INSTANCE: &str = "group.instance.id";
 
 /// The instance of the member of this thread, if members are static.
 pub(crate) fn instance(settings: &ClientSettings, thread: u32) -> Option<String> {
     settings.properties.get(INSTANCE).map(|given| format!("{given}-{thread}"))
 }
 
-fn config(
-    bootstrap: &str,
-    group: &str,
-    instance: Option<&str>,
-    settings: &ClientSettings,
-) -> ClientConfig {
-    let mut config = consumer_config(bootstrap, settings, group);
-    if let Some(instance) = instance {
-        config.set(INSTANCE, instance);
-    }
-    // A client that commits by itself commits what it handed out.
-    set_default(&mut config, "enable.auto.offset.store", &settings.commits_by_itself().to_string());
-    set_default(&mut config, "enable.partition.eof", "false");
-    set_default(&mut config, "auto.offset.reset", "earliest");
-    let limit = SESSION_TIMEOUT.as_millis().to_string();
-    // librdkafka refuses one that is shorter than the session.
-    let longer = config
-        .get("session.timeout.ms")
-        .filter(|ms| ms.parse().is_ok_and(|ms: u128| ms > SESSION_TIMEOUT.as_millis()));
-    let interval = longer.unwrap_or(&limit).to_owned();
-    set_default(&mut config, "max.poll.interval.ms", &interval);
-    // With the protocol of KIP-848 session and heartbeats are the broker's to set.
-    if config.get("group.protocol") != Some("consumer") {
-        set_default(&mut config, "session.timeout.ms", &limit);
-        set_default(&mut config, "heartbeat.interval.ms", "500");
-    }
-    enable_debug(&mut config, "cgrp");
-    config
-}
-
 impl Member {
-    /// Creates the consumer, static if it is given an instance. No connection is made yet.
-    ///
-    /// # Errors
-    /// When librdkafka refuses a property.
-    pub fn new(
-        bootstrap: &str,
-        group: &str,
-        instance: Option<&str>,
-        topic: &TopicSettings,
-        settings: &ClientSettings,
-    ) -> KafkaResult<Self> {
-        let context = GroupContext::default();
-        Ok(Member {
-            topic: topic.topic.clone(),
-            consumer: Reader::new(&config(bootstrap, group, instance, settings), context.clone())?,
-            context,
+    pub(crate) fn new(consumer: Box<dyn Subscriber>) -> Self {
+        Member {
+            consumer,
+            owned: BTreeSet::new(),
             positions: BTreeMap::new(),
             committed: BTreeMap::new(),
-            held: None,
-        })
+        }
     }
 
     /// Subscribes to the topic. The group's answer comes during polls.
     ///
     /// # Errors
-    /// If librdkafka refuses or does not respond.
+    /// If the client refuses or does not respond.
     pub async fn subscribe(&self) -> Result<(), AskError> {
-        let topic = self.topic.clone();
-        let ask = move |consumer: &BaseConsumer<_>| consumer.subscribe(&[&topic]);
-        Ok(self.consumer.ask(Duration::ZERO, ask).await??)
+        self.consumer.subscribe().await
     }
 
     /// This member's identity at the coordinator.
     pub fn identity(&self) -> Identity {
-        self.context.state.lock().identity.clone()
+        self.consumer.identity()
     }
 
     /// The partitions assigned to it.
     pub fn owned(&self) -> BTreeSet<i32> {
-        self.context.state.lock().owned.clone()
+        self.owned.clone()
     }
 
-    /// Whether it has records that librdkafka handed out and no poll has returned yet.
+    /// Whether it has records that the client handed out and no poll has returned yet.
     pub fn holds_records(&self) -> bool {
-        self.held.as_ref().is_some_and(|held| !held.is_empty())
+        self.consumer.holds_records()
     }
 
     /// The next offset to read of each owned partition that was read further than it was committed.
@@ -247,25 +74,13 @@ impl Member {
 
     /// Waits up to `wait` for a first record, then takes what is there, up to `most` records. A rebalance ends the poll.
     pub async fn poll(&mut self, wait: Duration, most: usize) -> (Polled, Vec<GroupEvent>) {
-        let (topic, context) = (self.topic.clone(), self.context.clone());
-        let mut polled = self.held.take().unwrap_or_default();
-        let asked = self.consumer.ask(wait, move |consumer| {
-            let moved = || !context.state.lock().events.is_empty();
-            let held = reader::poll(consumer, &topic, &mut polled, (wait, most), moved);
-            (polled, held)
-        });
-        let polled = match asked.await {
-            Ok((polled, held)) => {
-                self.held = held;
-                polled
-            }
-            Err(error) => Polled::lost_by(error),
-        };
+        let (polled, events) = self.consumer.poll(wait, most).await;
         self.positions.extend(polled.next_offsets());
-        let events = std::mem::take(&mut self.context.state.lock().events);
-        for partition in events.iter().flat_map(|event| &event.partitions) {
-            self.positions.remove(partition);
-            self.committed.remove(partition);
+        for GroupEvent { what, partitions, .. } in &events {
+            self.positions.retain(|partition, _| !partitions.contains(partition));
+            self.committed.retain(|partition, _| !partitions.contains(partition));
+            self.owned.retain(|partition| !partitions.contains(partition));
+            self.owned.extend(partitions.iter().filter(|_| *what == "assigned"));
         }
         (polled, events)
     }
@@ -273,38 +88,23 @@ impl Member {
     /// Commits offsets, each that of the next record to read, and waits for the answer.
     ///
     /// # Errors
-    /// The commit counts as failed only if librdkafka did not even send it: an error for a second attempt says nothing
+    /// The commit counts as failed only if the client did not even send it: an error for a second attempt says nothing
     /// about the first.
     pub async fn commit(&mut self, offsets: &BTreeMap<i32, i64>) -> Result<(), CommitError> {
-        let local = |error: &KafkaError| CommitError {
-            kind: Kind::Fail,
-            error: OpError { code: "commit".into(), message: error.to_string() },
-        };
-        let mut list = TopicPartitionList::new();
-        for (partition, offset) in offsets {
-            list.add_partition_offset(&self.topic, *partition, Offset::Offset(*offset))
-                .map_err(|error| local(&error))?;
-        }
-        let ask = move |consumer: &BaseConsumer<_>| consumer.commit(&list, CommitMode::Sync);
-        match self.consumer.ask(ANSWER_LIMIT, ask).await {
-            Ok(Ok(())) => {
-                self.committed.extend(offsets);
-                Ok(())
-            }
-            Ok(Err(error)) => Err(of_commit(&error)),
-            Err(error) => Err(CommitError { kind: Kind::Info, error: error.into() }),
-        }
+        self.consumer.commit(offsets, ANSWER_LIMIT).await?;
+        self.committed.extend(offsets);
+        Ok(())
     }
 
     /// The group's committed offsets of these partitions, asked of the coordinator; nothing where there is none.
     ///
     /// # Errors
-    /// librdkafka's error.
+    /// The client's error.
     pub async fn committed(
         &self,
         partitions: &[i32],
     ) -> Result<BTreeMap<i32, Option<i64>>, AskError> {
-        self.consumer.committed(&self.topic, partitions, ANSWER_LIMIT).await
+        self.consumer.committed(partitions, ANSWER_LIMIT).await
     }
 
     /// Stops polling the consumer and tears it down after `silent`; it then leaves its group by itself. Returns at once:
@@ -316,76 +116,5 @@ impl Member {
     /// Leaves the group and ends, within bounded time.
     pub async fn close(self) {
         self.consumer.close().await;
-    }
-}
-
-/// What an error of a commit says of it. Errors that librdkafka raises before it asks are failures; a broker's refusal
-/// may answer the second attempt after a first one that was taken, so it leaves the commit unknown.
-fn of_commit(error: &KafkaError) -> CommitError {
-    let kind = match error.rdkafka_error_code() {
-        Some(Code::NoOffset | Code::InvalidArgument | Code::State | Code::AssignmentLost) => {
-            Kind::Fail
-        }
-        _ => Kind::Info,
-    };
-    CommitError { kind, error: AskError::Kafka(error.clone()).into() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::reader::STUCK;
-    use rdkafka::mocking::MockCluster;
-    use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-    use std::time::Instant;
-
-    #[test]
-    fn debug_lines_of_both_protocols_name_member_and_generation() {
-        let classic = "[thrd:main]: JoinGroup response: GenerationId 12, Protocol range, LeaderId perjury-1 (me), my \
-                       MemberId perjury-1, member metadata count 2: (no error)";
-        let known = |member: &str, generation| {
-            Some(Identity { member: member.into(), generation: Some(generation) })
-        };
-        assert_eq!(identity_of("JOINGROUP", classic), known("perjury-1", 12));
-        let refused = classic.replace("(no error)", "Broker: Unknown member");
-        assert_eq!(identity_of("JOINGROUP", &refused), None);
-        let epoch = "[thrd:main]: ConsumerGroupHeartbeat response received for member id \"Ab-3\" with epoch 4";
-        assert_eq!(identity_of("HEARTBEAT", epoch), known("Ab-3", 4));
-        assert_eq!(identity_of("HEARTBEAT", "Heartbeat for group \"g\" generation id 3"), None);
-    }
-
-    #[tokio::test]
-    async fn a_member_that_commits_by_itself_commits_only_what_it_was_given() {
-        let cluster = MockCluster::new(1).unwrap();
-        let topic = TopicSettings { topic: "t".into(), partitions: 1, ..TopicSettings::default() };
-        cluster.create_topic("t", 1, 1).unwrap();
-        let bootstrap = cluster.bootstrap_servers();
-        let producer: BaseProducer =
-            ClientConfig::new().set("bootstrap.servers", &bootstrap).create().unwrap();
-        for value in ["a", "b", "c"] {
-            producer.send(BaseRecord::<str, str>::to("t").payload(value)).unwrap();
-        }
-        producer.flush(STUCK).unwrap();
-        let properties = [("enable.auto.commit".to_owned(), "true".to_owned())].into();
-        let settings = ClientSettings { properties, ..ClientSettings::default() };
-        let member = || Member::new(&bootstrap, "g", None, &topic, &settings).unwrap();
-        let mut first = member();
-        first.subscribe().await.unwrap();
-        let limit = Instant::now() + 3 * STUCK;
-        while first.poll(Duration::from_millis(100), 1).await.0.is_empty() {
-            assert!(Instant::now() < limit, "it was given nothing");
-        }
-        // The others are fetched already.
-        first.close().await;
-        let state = member().committed(&[0]).await.unwrap();
-        assert_eq!(state, BTreeMap::from([(0, Some(1))]));
-    }
-
-    #[test]
-    fn only_what_was_never_asked_is_a_failed_commit() {
-        let kind = |code| of_commit(&KafkaError::ConsumerCommit(code)).kind;
-        assert_eq!(kind(Code::NoOffset), Kind::Fail);
-        assert_eq!(kind(Code::IllegalGeneration), Kind::Info);
-        assert_eq!(kind(Code::RequestTimedOut), Kind::Info);
     }
 }

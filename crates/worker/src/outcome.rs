@@ -1,4 +1,4 @@
-//! The outcome of an operation that ended with an error of librdkafka. What an error means is in [`ErrorMeaning`].
+//! The outcome of an operation that ended with an error of its client. What an error means is in [`ErrorMeaning`].
 //!
 //! A send is *fail* only when no attempt can have reached the log: the message never left this client, or every broker refuses
 //! it whatever the attempt. Everything else is *info*, because librdkafka retries inside and reports the last attempt only: an
@@ -83,6 +83,11 @@ pub fn of_delivery(error: &KafkaError) -> Outcome {
     let mapped = name.is_some();
     let error =
         OpError { code: name.unwrap_or_else(|| format!("{code:?}")), message: String::new() };
+    Outcome { mapped, ..of_error(error) }
+}
+
+/// The outcome for a message that any client had accepted, by the name of its error.
+pub(crate) fn of_error(error: OpError) -> Outcome {
     let (kind, reason) = match error.meaning() {
         ErrorMeaning::Unacceptable | ErrorMeaning::Refused => {
             (Kind::Fail, "every broker refuses this message, on every attempt")
@@ -90,7 +95,20 @@ pub fn of_delivery(error: &KafkaError) -> Outcome {
         ErrorMeaning::Ambiguous => (Kind::Info, "the message may have been appended"),
         _ => (Kind::Info, "an earlier attempt may have been appended"),
     };
-    Outcome { kind, code: error.code, reason: reason.into(), mapped }
+    let reason = if error.message.is_empty() { reason.into() } else { error.message };
+    Outcome { kind, code: error.code, reason, mapped: true }
+}
+
+pub(crate) fn stuck() -> Outcome {
+    unknown("client-stuck", "the client reported no outcome within its own timeout and 5 s more")
+}
+
+pub(crate) fn abandoned() -> Outcome {
+    unknown("no-answer", "the run ended before the send did")
+}
+
+fn unknown(code: &str, reason: &str) -> Outcome {
+    Outcome { kind: Kind::Info, code: code.into(), reason: reason.into(), mapped: true }
 }
 
 /// What an error of a consumer means for its process.

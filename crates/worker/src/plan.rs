@@ -38,6 +38,9 @@ pub struct ClientSettings {
     /// The names of the properties that were given and have no effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
+    /// The client library, unless it is librdkafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library: Option<crate::driver::Library>,
 }
 
 impl ClientSettings {
@@ -59,6 +62,7 @@ impl Default for ClientSettings {
             record_size: 0,
             properties: BTreeMap::new(),
             skipped: Vec::new(),
+            library: None,
         }
     }
 }
@@ -353,7 +357,11 @@ impl WorkerPlan {
             fsync_before_ack,
             delivery_timeout_ms: Some(self.client.send_timeout_ms),
             auto_commit: Some(false),
-            max_in_flight: Some(if self.client.idempotence { 5 } else { 1_000_000 }),
+            max_in_flight: Some(if self.client.idempotence || self.client.library.is_some() {
+                5
+            } else {
+                1_000_000
+            }),
             retries: Some(i32::MAX.unsigned_abs().into()),
             sources: self.sources(),
             ..Configuration::default()
@@ -382,6 +390,8 @@ impl WorkerPlan {
             Acks::All => given(client.idempotence),
             Acks::None | Acks::Leader => "acks turns it off",
         };
+        let of_library =
+            if client.library.is_some() { given(true) } else { "librdkafka's default" };
         let is_committed = client.isolation_level == IsolationLevel::ReadCommitted;
         let sources = [
             ("acks", given(client.acks == usual.acks)),
@@ -389,8 +399,8 @@ impl WorkerPlan {
             ("isolation_level", given(is_committed == self.has_transactions())),
             ("delivery_timeout_ms", given(client.send_timeout_ms == usual.send_timeout_ms)),
             ("auto_commit", given(true)),
-            ("max_in_flight", "librdkafka's default"),
-            ("retries", "librdkafka's default"),
+            ("max_in_flight", of_library),
+            ("retries", of_library),
             ("replication_factor", "requested for the topic"),
             ("min_insync_replicas", "requested for the topic"),
             ("unclean_leader_election", "requested for the topic"),
@@ -420,6 +430,14 @@ impl WorkerPlan {
             (
                 self.transactions && (self.workload != Workload::Compacted || self.concurrency < 3),
                 "--transactions works only with --workload compacted and at least 3 clients",
+            ),
+            (
+                self.workload == Workload::Share && self.client.library.is_none(),
+                "the workload share needs a share consumer: give --client java",
+            ),
+            (
+                self.workload == Workload::Share && self.concurrency < 4,
+                "the workload share needs a --concurrency of at least 4",
             ),
             (!(1..=10_000).contains(&self.burst), "--burst must be between 1 and 10000 records"),
             (self.client.record_size > 900_000, "--record-size must be at most 900000 bytes"),

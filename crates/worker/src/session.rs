@@ -1,11 +1,14 @@
 //! One thread of a run: a sequence of processes, each invoking and completing operations in the history.
 
-use crate::client::{Client, Epochs, Polled, StartAt, Transactional};
+use crate::client::{Client, Polled, Setup, StartAt, Transactional};
+use crate::driver::{ClientDriver, DriverError};
+use crate::librdkafka::Epochs;
+use crate::librdkafka::pair::LocalPair;
 use crate::pacing::PhaseClock;
 use crate::plan::{ClientSettings, TopicSettings, WorkerPlan};
 use crate::progress::Progress;
-use crate::reader::AskError;
 use crate::recorder::{Draft, Recorder, RecorderError};
+use crate::seam::AskError;
 use crate::sends::InFlight;
 use perjury_cluster::probe::Security;
 use perjury_history::{F, Kind, Mop, Payload, Process, Record, Scalar};
@@ -25,6 +28,12 @@ pub enum SessionError {
     /// librdkafka refuses the client's properties.
     #[error("librdkafka refuses the client settings: {0}")]
     Client(#[from] KafkaError),
+    /// The driver of another client library cannot be used.
+    #[error(transparent)]
+    Driver(#[from] DriverError),
+    /// The cluster does not let a share group be set up.
+    #[error("the share group cannot be set up: {0}")]
+    ShareGroup(String),
     /// A consumer call failed.
     #[error("a consumer cannot be used: {0}")]
     Consumer(#[from] AskError),
@@ -39,6 +48,8 @@ pub struct Shared {
     pub bootstrap: String,
     /// How raw requests are secured: as those of the clients.
     pub security: Security,
+    /// Where the clients run, unless they are librdkafka's.
+    pub driver: Option<Arc<ClientDriver>>,
     /// The history.
     pub recorder: Arc<Recorder>,
     /// Progress counters.
@@ -57,14 +68,32 @@ impl Shared {
         progress: Arc<Progress>,
     ) -> Self {
         let time = PhaseClock::new(Duration::from_millis(plan.time_limit_ms));
-        Shared { plan, bootstrap, security: Security::default(), recorder, progress, time }
+        Shared {
+            plan,
+            bootstrap,
+            security: Security::default(),
+            driver: None,
+            recorder,
+            progress,
+            time,
+        }
     }
 
     /// The same cluster and recorder for another plan.
     #[must_use]
     pub fn with_plan(&self, plan: WorkerPlan, progress: Arc<Progress>) -> Self {
         let other = Shared::new(plan, self.bootstrap.clone(), self.recorder.clone(), progress);
-        Shared { security: self.security.clone(), ..other }
+        Shared { security: self.security.clone(), driver: self.driver.clone(), ..other }
+    }
+
+    /// That of clients of the plan's topic without transactions.
+    pub(crate) fn setup(&self) -> Setup<'_> {
+        Setup {
+            bootstrap: &self.bootstrap,
+            topic: &self.plan.topic,
+            settings: &self.plan.client,
+            transactional: None,
+        }
     }
 }
 
@@ -93,16 +122,15 @@ impl Role {
     }
 
     /// The client of this process.
-    fn client(&self, shared: &Shared, process: u32) -> Result<Client, KafkaError> {
+    fn client(&self, shared: &Shared, process: u32) -> Result<Client, SessionError> {
         let epochs = Epochs::new(shared.recorder.clone(), shared.progress.clone(), process);
         let transactional = self.transactional.as_ref();
-        let mut client = Client::with(
-            &shared.bootstrap,
-            &self.topic,
-            &self.settings,
-            transactional,
-            Some(epochs),
-        )?;
+        let setup =
+            Setup { topic: &self.topic, settings: &self.settings, transactional, ..shared.setup() };
+        let mut client = match &shared.driver {
+            Some(driver) => Client::with(setup, Box::new(driver.pair(setup)?)),
+            None => Client::with(setup, Box::new(LocalPair::new(setup, Some(epochs))?)),
+        };
         client.ahead_ms = shared.plan.workload.timestamps_ahead_ms();
         Ok(client)
     }

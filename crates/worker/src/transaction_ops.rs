@@ -93,7 +93,7 @@ type Verdict = (Kind, Option<OpError>);
 
 /// The error of a transaction that was to be aborted. That the coordinator had ended it otherwise is what explains its records.
 fn aborted(ended: Result<(), TxnError>) -> TxnError {
-    let refusal = ended.err().filter(|error| error.code == "INVALID_TXN_STATE");
+    let refusal = ended.err().filter(|error| OpError::from(error.clone()).says_transaction_ended());
     refusal.unwrap_or_else(|| TxnError::own(Class::Abortable, "aborted", "on purpose"))
 }
 
@@ -241,7 +241,7 @@ impl Session {
     }
 
     async fn attempt(&mut self, request: &Request, answers: &mut Answers) -> Verdict {
-        if let Err(trouble) = self.client.begin_transaction() {
+        if let Err(trouble) = self.client.begin_transaction().await {
             answers.usable = false;
             return verdict(Kind::Fail, trouble);
         }

@@ -30,12 +30,16 @@ pub(crate) fn run() -> Result<()> {
 /// Nothing else needs Go or a Java compiler, so a machine without one is told, and not set up.
 pub(crate) fn examples() -> Result<()> {
     let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
-                javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java";
+                javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java ../../../worker/drivers/java/*.java";
     // To vet the example, Go compiles its libraries, which need not be optimised.
     let go =
         "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l -dwarf=false' .";
     let (has_go, has_java) = (exists_as("go", "version"), exists("mvn") && exists("javac"));
-    for (folder, has_tools, script) in [("go", has_go, go), ("java", has_java, java)] {
+    for (folder, has_tools, script) in [
+        ("app/examples/go", has_go, go),
+        ("worker/drivers/go", has_go, go),
+        ("app/examples/java", has_java, java),
+    ] {
         if !has_tools {
             println!("lint: the examples in {folder} are not checked, for want of its tools");
             continue;
@@ -47,7 +51,7 @@ pub(crate) fn examples() -> Result<()> {
                 .env("JDK_JAVA_OPTIONS", BRIEF_JVM)
                 // The compiler's garbage collector is slow, and cgo would compile C.
                 .envs([("GOGC", "off"), ("GOMEMLIMIT", "1GiB"), ("CGO_ENABLED", "0")])
-                .current_dir(root().join("crates/app/examples").join(folder)),
+                .current_dir(root().join("crates").join(folder)),
         )?;
     }
     Ok(())

@@ -90,8 +90,7 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
               </td>
               <td class="nowrap">
                 {integer(known.runs)} of {plural(known.of, "run")}
-                {known.versions.length > 1 &&
-                  known.versions.map((v) => (
+                {[...(known.versions.length > 1 ? known.versions : []), ...known.clients].map((v) => (
                     <span key={v.version} class="run-line">
                       {v.version || "version not stated"}: {integer(v.runs)} of {integer(v.of)}
                     </span>

@@ -5,7 +5,9 @@ use super::strike::{State, Strike};
 use perjury_history::Acks;
 use perjury_run::RunPlan;
 use perjury_worker::plan::FaultKind::{Kill, LoseTail, Pause};
-use perjury_worker::plan::Target::{All, Coordinator, Followers, Involved, Leader};
+use perjury_worker::plan::Target::{
+    All, Coordinator, Followers, Involved, Leader, ShareCoordinator,
+};
 use perjury_worker::plan::Trigger::{
     Ack, Commit, Election, EndTxn, IsrGrow, LostAck, LostEndTxn, Recovery,
 };
@@ -47,6 +49,11 @@ pub(super) fn of(workload: Workload) -> Vec<Strike> {
         Workload::ListOffsets => {
             vec![on(Ack, Kill, Involved), plain(Pause, Leader), before_catching_up]
         }
+        Workload::Share => vec![
+            on(Commit, Kill, Involved),
+            on(Commit, Kill, ShareCoordinator),
+            plain(Pause, Leader),
+        ],
         Workload::Compacted | Workload::Admin => vec![plain(Kill, Leader)],
     }
 }

@@ -21,7 +21,7 @@ pub use scorecard::{Breach, Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
 use crate::matrix::Resolved;
 use outcome::Outcome;
 use perjury_report::catalogue::brief::brief;
-use perjury_run::{ResolveContext, RunPlan, Settings, Span, Survey};
+use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::RunDir;
 use perjury_worker::plan::{Action, ClientSettings, FaultKind, WorkerPlan, Workload};
 use schemars::JsonSchema;
@@ -138,10 +138,7 @@ impl AuditPlan {
         }
         let faults = settings.nemesis.as_deref().map(search::faults_named).transpose()?;
         let (mut bases, mut ruled_out) = (Vec::new(), BTreeMap::new());
-        for workload in search::ORDER
-            .into_iter()
-            .filter(|one| settings.workload.is_none_or(|only| only == *one))
-        {
+        for workload in workloads(settings) {
             let of_run = Settings {
                 workload: Some(workload),
                 schedule: Some(Vec::new()),
@@ -182,6 +179,14 @@ impl AuditPlan {
     }
 }
 
+/// Share groups need Java, so they are tried only if that or they were asked for.
+fn workloads(settings: &Settings) -> impl Iterator<Item = Workload> {
+    let has_java = settings.client.as_deref() == Some("java") || settings.client_version.is_some();
+    search::ORDER.into_iter().filter(move |one| {
+        settings.workload.map_or(has_java || *one != Workload::Share, |only| only == *one)
+    })
+}
+
 /// Raises the usual timeout of sends. A transaction's own timeout bounds its sends.
 fn outlast_faults(worker: &mut WorkerPlan) {
     let usual = ClientSettings::default().send_timeout_ms;
@@ -202,6 +207,13 @@ impl Audit {
     #[must_use]
     pub fn spent_ms(&self) -> u64 {
         self.outcomes().map(|(_, outcome)| outcome.took_ms).sum()
+    }
+
+    /// The promises that its scorecard has.
+    fn promises(&self) -> impl Iterator<Item = Promise> {
+        let has_share = self.bases.iter().any(|base| base.worker.workload == Workload::Share)
+            || self.ruled_out.contains_key(Workload::Share.as_str());
+        Promise::ALL.into_iter().filter(move |one| has_share || *one != Promise::ShareDelivery)
     }
 
     fn outcomes(&self) -> impl Iterator<Item = (&Round, &Outcome)> + Clone {

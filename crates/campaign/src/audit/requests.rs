@@ -18,6 +18,8 @@ pub(super) enum Api {
     JoinGroup,
     SyncGroup,
     DeleteRecords,
+    ShareAcknowledge,
+    ShareFetch,
 }
 
 impl Api {
@@ -35,13 +37,22 @@ impl Api {
             Workload::ExactlyOnce => &[Api::EndTxn, Api::TxnOffsetCommit],
             Workload::Fencing => &[Api::InitProducerId, Api::Produce],
             Workload::Group => &[Api::OffsetCommit, Api::JoinGroup, Api::SyncGroup],
+            Workload::Share => &[Api::ShareAcknowledge, Api::ShareFetch],
             Workload::Admin => &[Api::DeleteRecords],
         }
     }
 
     /// Whether Kafka promises that a late or a second copy does no harm. It does for the requests of producers (KIP-98).
     fn tolerates_copies(self) -> bool {
-        !matches!(self, Api::OffsetCommit | Api::JoinGroup | Api::SyncGroup | Api::DeleteRecords)
+        !matches!(
+            self,
+            Api::OffsetCommit
+                | Api::JoinGroup
+                | Api::SyncGroup
+                | Api::DeleteRecords
+                | Api::ShareAcknowledge
+                | Api::ShareFetch
+        )
     }
 
     /// Whether a fault of this kind can be aimed at it.

@@ -186,8 +186,7 @@ impl Scorecard {
     pub fn of(campaign: &Campaign) -> Option<Scorecard> {
         let audit = campaign.audit.as_deref()?;
         let is_over = campaign.state.is_over();
-        let rows: Vec<Row> =
-            Promise::ALL.into_iter().map(|promise| row(audit, promise, is_over)).collect();
+        let rows: Vec<Row> = audit.promises().map(|promise| row(audit, promise, is_over)).collect();
         let has = |standing| rows.iter().any(|row| row.standing == standing);
         let is_harmed = audit.outcomes().any(|(_, one)| one.lost + one.duplicated > 0);
         let unless_harmed = |tone| if is_harmed { Tone::Warning } else { tone };

@@ -15,9 +15,10 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 /// The order of the first pass, in which a short audit tries the most promises.
-pub(super) const ORDER: [Workload; 8] = [
+pub(super) const ORDER: [Workload; 9] = [
     Workload::Queue,
     Workload::Txn,
+    Workload::Share,
     Workload::Group,
     Workload::Compacted,
     Workload::ListOffsets,
@@ -77,7 +78,7 @@ pub(super) fn faults_named(names: &[String]) -> Result<Vec<Action>, String> {
 fn share(workload: Workload) -> u64 {
     match workload {
         Workload::Queue => 6,
-        Workload::Txn | Workload::Group => 3,
+        Workload::Txn | Workload::Group | Workload::Share => 3,
         Workload::ListOffsets | Workload::ExactlyOnce => 2,
         Workload::Fencing | Workload::Compacted | Workload::Admin => 1,
     }
@@ -198,7 +199,7 @@ impl<'a> Search<'a> {
     fn lead_and_least(&self) -> (u64, u64) {
         match self.workload {
             // A group takes some seconds to form, and to lose and gain its first members.
-            Workload::Group => (3_000, 9_000),
+            Workload::Group | Workload::Share => (3_000, 9_000),
             // So does the first topic to be created, used and deleted.
             Workload::Admin => (3_000, 7_000),
             _ => (1_000, 3_000),

@@ -42,6 +42,7 @@ impl Threat {
             }
             Promise::Isolation => &[Crash, Late(Api::EndTxn)],
             Promise::Fencing => &[Outage, Late(Api::Produce)],
+            Promise::ShareDelivery => &[Crash, LostAnswer(Api::ShareAcknowledge)],
             Promise::GroupOwnership => &[Outage],
         }
     }

@@ -3,6 +3,7 @@
 use super::cells::Cell;
 use perjury_run::{Author, Clients, Clusters, Pair, RunPlan, Settings, Span};
 use perjury_testbed::Bug;
+use perjury_worker::driver::Library;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -42,6 +43,9 @@ pub struct Design {
     /// The duration of runs, in percent of what an idle machine needs.
     #[serde(alias = "pace")]
     pub time_scale: u32,
+    /// The client library, unless it is librdkafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library: Option<Library>,
 }
 
 /// Why a calibration design is invalid.
@@ -58,6 +62,8 @@ pub struct Trial {
     pub cell: Cell,
     /// The seed of all its random choices.
     pub seed: u64,
+    /// As in its design.
+    pub library: Option<Library>,
 }
 
 impl Trial {
@@ -97,6 +103,7 @@ impl Trial {
         let clusters = Clusters::default();
         let asked = clusters.for_author(Author::User);
         let mut plan = settings.resolve(Some(name), self.seed, asked).map_err(wrong)?;
+        plan.worker.client.library.clone_from(&self.library);
         plan.worker.schedule = self.cell.schedule(self.seed).map_err(wrong)?;
         plan.cluster.placement.proxy |= plan.worker.triggers().any(|event| event.is_on_the_wire());
         Ok(plan)
@@ -107,7 +114,7 @@ impl Design {
     /// The workloads, in the order in which clean runs take turns.
     #[must_use]
     pub fn workloads() -> Vec<&'static str> {
-        Workload::ALL.into_iter().map(Workload::as_str).collect()
+        Workload::embedded().map(Workload::as_str).collect()
     }
 
     /// What `--quick` means: every bug in its best cell with five seeds, and 200 clean runs.
@@ -121,6 +128,7 @@ impl Design {
             seeds: 5,
             clean: 200,
             time_scale: 100,
+            library: None,
         }
     }
 
@@ -169,6 +177,7 @@ impl Design {
             bug: Some(*bug),
             cell: *cell,
             seed: self.seed.wrapping_add(n),
+            library: self.library.clone(),
         });
         // Each at its share of the way, so that both kinds end together.
         let shared = |trials: Vec<Trial>| {
@@ -193,7 +202,7 @@ impl Design {
             let cell =
                 of_workload[n / cells.len() % of_workload.len()].time_scaled(self.time_scale);
             let seed = self.seed.wrapping_add(CLEAN_SEEDS).wrapping_add(n as u64);
-            Trial { bug: None, cell, seed }
+            Trial { bug: None, cell, seed, library: self.library.clone() }
         };
         (0..self.clean).map(trial).collect()
     }

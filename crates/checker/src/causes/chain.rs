@@ -51,6 +51,8 @@ pub(super) fn who(ctx: &Context<'_>, row: usize) -> String {
         Op::Send | Op::Txn | Op::InitTransactions => PRODUCER,
         Op::Poll
         | Op::Peek
+        | Op::ShareFetch
+        | Op::ShareAcknowledge
         | Op::Assign
         | Op::Subscribe
         | Op::Commit
@@ -114,7 +116,11 @@ pub(super) fn of_row(
     known: Option<String>,
 ) -> Link {
     let f = ctx.history.f(row);
-    let step = if *f == F::Poll { Step::Read } else { Step::Acknowledged };
+    let step = if matches!(ctx.history.op(row), Op::Poll | Op::ShareFetch) {
+        Step::Read
+    } else {
+        Step::Acknowledged
+    };
     let name = example.key.as_deref().unwrap_or_default();
     let plain = || {
         let described = locked(&ctx.described).get(&row).cloned();
@@ -134,7 +140,36 @@ pub(super) fn of_row(
             _ => done,
         }
     };
-    did(ctx, step, row, None, known.or_else(|| observed(ctx, name, row)).unwrap_or_else(plain))
+    did(
+        ctx,
+        step,
+        row,
+        None,
+        known
+            .or_else(|| of_share_group(ctx, example, row))
+            .or_else(|| observed(ctx, name, row))
+            .unwrap_or_else(plain),
+    )
+}
+
+/// What an operation of a share group did with the example's record.
+fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
+    let (name, offset) = (example.key.as_deref()?, example.offset?);
+    let partition = ctx.history.deliveries.partitions.get(name)?;
+    if let Some((_, start)) = partition.starts.iter().find(|(at, _)| *at == row) {
+        return Some(format!(
+            "was told that the share group is done below offset {start} of {name}"
+        ));
+    }
+    partition.records.get(&offset)?.iter().find_map(|one| match one.answer {
+        _ if one.row == row => {
+            Some(format!("received offset {offset} of {name} (delivery {})", one.count))
+        }
+        Some(answer) if answer.ended == Some(row) => {
+            Some(format!("{} offset {offset} of {name}", answer.how.done()))
+        }
+        _ => None,
+    })
 }
 
 /// What an operation did with a group's offset or assignment, or learnt of the ends of a log.

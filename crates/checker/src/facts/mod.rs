@@ -29,6 +29,7 @@ pub(crate) mod retention;
 pub(crate) mod risks;
 mod seeks;
 mod sentences;
+pub(crate) mod sharing;
 mod sightings;
 pub(crate) mod survey;
 pub(crate) mod suspicions;

@@ -23,6 +23,9 @@ impl Context<'_> {
             Op::InitTransactions => "initialisation",
             Op::Assign => "assignment",
             Op::Subscribe => "subscription",
+            Op::ShareFetch => "poll",
+            Op::ShareAcknowledge => "acknowledgement",
+            Op::ShareState => "offset query",
             Op::Peek => "uncommitted read",
             _ => self.history.spelling(row),
         };

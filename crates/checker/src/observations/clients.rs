@@ -78,6 +78,10 @@ impl Recording<'_> {
 
     /// Whether clients are built on librdkafka.
     pub(crate) fn uses_librdkafka(&self) -> bool {
+        // Beside another library, Perjury uses librdkafka only for what observes the logs.
+        if let Some(library) = self.header.plan["client_library"].as_str() {
+            return library.split(' ').any(is_librdkafka);
+        }
         self.recorder == Recorder::Perjury
             || self.header.versions.keys().any(|name| is_librdkafka(name))
     }

@@ -226,7 +226,7 @@ impl Recording<'_> {
         })
     }
 
-    /// Whether a client shows that it is a member of a share group.
+    /// Whether a client shows that it is a member of a share group whose deliveries are not followed.
     pub(crate) fn has_share_groups(&self) -> bool {
         let shares = |(name, value): (&String, &Value)| {
             (SHARE_FIELDS.contains(&&*normal(name)) && value != false)
@@ -234,9 +234,10 @@ impl Recording<'_> {
         };
         let mut rows =
             self.client_ops(|op| matches!(op, Op::Subscribe | Op::Acknowledge), |_| true);
-        rows.any(|row| {
-            self.op(row) == Op::Acknowledge
-                || self.extra(row).is_some_and(|extra| extra.ext.iter().any(shares))
-        })
+        self.has_op(Op::is_of_share_group) && !self.has_deliveries()
+            || rows.any(|row| {
+                self.op(row) == Op::Acknowledge
+                    || self.extra(row).is_some_and(|extra| extra.ext.iter().any(shares))
+            })
     }
 }

@@ -324,7 +324,7 @@ impl Observed {
                 };
                 self.inits.entry(id.into()).or_default().push(Init { process, invoked, row });
             }
-            (Op::Peek, Kind::Ok) => self.peeks.push(row),
+            (Op::Peek | Op::ShareFetch, Kind::Ok) => self.peeks.push(row),
             (Op::DeleteRecords, _) => self.deletion(history, row),
             _ => {}
         }

@@ -31,6 +31,10 @@ pub(crate) enum Op {
     Close,
     /// A member of a share group settles records (KIP-932).
     Acknowledge,
+    /// The workload `share`: a member's poll, its acknowledgements, and a query for the group's start offsets.
+    ShareFetch,
+    ShareAcknowledge,
+    ShareState,
     DeleteRecords,
     CreateTopics,
     DeleteTopics,
@@ -61,7 +65,7 @@ pub(crate) enum Op {
 }
 
 /// The names of the operations that have no variant in [`F`], in their [`normal`] form.
-const NAMES: [(Op, &str); 31] = [
+const NAMES: [(Op, &str); 34] = [
     (
         Op::Remark,
         "dumpedbatch passedover abortedread markerread sharepoll sharesettled sharerefused",
@@ -84,6 +88,9 @@ const NAMES: [(Op, &str); 31] = [
     (Op::Resume, "resume"),
     (Op::Close, "close unsubscribe"),
     (Op::Acknowledge, "acknowledge"),
+    (Op::ShareFetch, "sharefetch"),
+    (Op::ShareAcknowledge, "shareacknowledge"),
+    (Op::ShareState, "sharestate"),
     (Op::DeleteRecords, "deleterecords"),
     (Op::CreateTopics, "createtopic createtopics"),
     (Op::DeleteTopics, "deletetopic deletetopics"),
@@ -148,6 +155,11 @@ impl Op {
                 | Op::OtherRemoval
                 | Op::Opaque
         )
+    }
+
+    /// Whether it is one of the workload `share`.
+    pub(crate) fn is_of_share_group(self) -> bool {
+        matches!(self, Op::ShareFetch | Op::ShareAcknowledge | Op::ShareState)
     }
 
     /// Whether it moves its consumer on purpose.

@@ -1,6 +1,7 @@
 //! A history together with what its names mean and what its recorder guarantees.
 
 use super::Share;
+use super::deliveries::Deliveries;
 use super::printed::Printed;
 use super::{FaultTimeline, Op, Recorder};
 use crate::options::Options;
@@ -20,6 +21,8 @@ pub(crate) struct Recording<'h> {
     pub(super) amid: Claims,
     /// What printed files show besides sends and polls.
     pub(crate) printed: Printed,
+    /// What the share group of the workload `share` received.
+    pub(crate) deliveries: Deliveries,
     /// Which rows of a larger history these are, in a check in stages.
     pub(crate) share: Option<&'h Share<'h>>,
 }
@@ -44,8 +47,10 @@ pub(crate) fn read_share<'h>(
         claims,
         amid: claims,
         printed: Printed::default(),
+        deliveries: Deliveries::default(),
         share,
     };
+    recording.deliveries = Deliveries::read(&recording);
     recording.printed = Printed::read(&recording);
     let around = FaultTimeline::read(&recording);
     recording.withdraw_refuted(&around);

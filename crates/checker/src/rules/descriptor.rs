@@ -72,11 +72,13 @@ impl Contents<'_> {
     }
 
     pub(super) fn has_share_poll(&self) -> bool {
-        self.history
-            .printed
-            .remarks
-            .iter()
-            .any(|(_, remark)| matches!(remark, Remark::SharePoll(_)))
+        self.history.has_deliveries()
+            || self
+                .history
+                .printed
+                .remarks
+                .iter()
+                .any(|(_, remark)| matches!(remark, Remark::SharePoll(_)))
     }
 }
 

@@ -36,7 +36,9 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
-        case.rows.iter().all(|row| ctx.history.op(*row) != observations::Op::Peek)
+        case.rows.iter().all(|row| {
+            !matches!(ctx.history.op(*row), observations::Op::Peek | observations::Op::ShareFetch)
+        })
     }),
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),

@@ -13,6 +13,7 @@ pub(crate) mod cycles;
 mod deleted_record_read;
 mod descriptor;
 mod diverged_replicas;
+mod double_acquisition;
 mod double_ownership;
 mod duplicate;
 mod duplicate_sequence;
@@ -61,6 +62,7 @@ mod stuck_client;
 mod torn_transaction;
 mod truncated_log;
 mod unassigned_read;
+mod undelivered_record;
 mod unseen;
 mod wrong_acknowledged_offset;
 mod wrong_offset_for_time;
@@ -132,6 +134,8 @@ pub(crate) static RULES: &[Rule] = &[
     skipped_record::RULE,
     nonmonotonic_share_poll::RULE,
     redelivery_after_acknowledgement::RULE,
+    undelivered_record::RULE,
+    double_acquisition::RULE,
 ];
 
 impl Rule {

@@ -2,12 +2,12 @@
 //! Within a poll of a share consumer the offsets of a partition do not increase (KIP-932).
 //!
 //! # How it is found
-//! From the logs of verifiable share consumers. One case for each step back.
+//! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
 use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
-use perjury_history::printed::{Remark, Shared};
+use perjury_history::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_SHARE_POLL,
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
     confirmation: Confirmation::None,
     is_exercised: |has| has.has_share_poll(),
     definite: None,
@@ -23,19 +23,26 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
-    for (row, remark) in &ctx.history.printed.remarks {
-        let Remark::SharePoll(poll) = remark else { continue };
-        for [before, next] in poll.offsets.array_windows().filter(|[before, next]| next <= before) {
+    let printed = ctx.history.printed.remarks.iter().filter_map(|(row, remark)| match remark {
+        Remark::SharePoll(poll) => Some((*row, &poll.key, &poll.offsets, Some(&poll.file))),
+        _ => None,
+    });
+    let partitions = ctx.history.deliveries.partitions.iter();
+    let recorded = partitions.flat_map(|(key, own)| {
+        own.polls.iter().map(move |(row, offsets)| (*row, key, offsets, None))
+    });
+    for (row, key, offsets, file) in printed.chain(recorded) {
+        for [before, next] in offsets.array_windows().filter(|[before, next]| next <= before) {
             tally.add(
-                Case::new(ctx.at_named(*row, &poll.key), &[*row]).offset(Some(*next)),
-                (*row, poll, before, next),
+                Case::new(ctx.at_named(row, key), &[row]).offset(Some(*next)),
+                (row, key, file, before, next),
             );
         }
     }
-    tally.told(move |(row, Shared { key, file, .. }, before, next)| {
-        let text = format!(
-            "Within one poll in {file}, offset {before} of {key} was followed by offset {next}."
-        );
+    tally.told(move |(row, key, file, before, next)| {
+        let poll = file.map_or_else(|| ctx.op(row), |file| format!("one poll in {file}"));
+        let text =
+            format!("Within {poll}, offset {before} of {key} was followed by offset {next}.");
         ctx.note(Some(key), Some(*next), [row], text)
     })
 }

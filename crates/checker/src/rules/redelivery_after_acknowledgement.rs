@@ -4,12 +4,17 @@
 //! # How it is found
 //! From the logs of verifiable share consumers, one case for each such delivery. One to another member is sound only if both are known to
 //! be of one group, and that member's acknowledgement is confirmed too: it may have printed late a record whose lock it had lost.
+//!
+//! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
+//! have been acquired after the confirmation, by the time or by its delivery count.
 
 use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
+use crate::facts::sharing;
 use crate::facts::suspicions::outside::late_delivery;
+use crate::observations::Delivery;
 use perjury_history::Claim;
 use perjury_history::printed::{Remark, Shared};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -20,7 +25,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
     confirmation: Confirmation::None,
     is_exercised: |has| has.has_share_poll(),
     definite: None,
@@ -38,6 +43,43 @@ enum Settler {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    if ctx.history.has_deliveries() { recorded(ctx) } else { printed(ctx) }
+}
+
+fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let limit = ctx.history.deliveries.limits.map_or(0, |(_, limit)| limit);
+    let mut tally = Tally::new(ctx, RULE);
+    for sharing::Shared { key, offset, deliveries, .. } in sharing::records(ctx) {
+        let confirmation =
+            |one: &Delivery| one.settling().filter(|answer| answer.is_confirmed)?.ended;
+        let Some((confirmed, first)) =
+            deliveries.iter().filter_map(|one| Some((confirmation(one)?, one.row))).min()
+        else {
+            continue;
+        };
+        let settlers = deliveries
+            .iter()
+            .filter(|one| one.settling().is_some_and(|answer| answer.asked < confirmed));
+        let settled = settlers.map(|one| one.count).max().unwrap_or(0);
+        // Such a record may have been given up before anybody settled it.
+        let is_at_limit = deliveries.iter().any(|one| one.count >= limit);
+        for again in deliveries.iter().filter(|one| one.row > confirmed) {
+            let is_new = again.count > settled && !is_at_limit
+                || ctx.history.time(confirmed).is_some_and(|time| time < again.not_before);
+            // A leader that has been replaced may still deliver, but cannot store an acknowledgement.
+            let is_proved = is_new && again.answer.is_some_and(|answer| answer.is_confirmed);
+            let rows = [first, confirmed, again.row];
+            let case = Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset));
+            tally.add(case.excuse((!is_proved).then(late_delivery)), (key, offset, rows));
+        }
+    }
+    tally.told(move |(key, offset, rows @ [_, confirmed, again])| {
+        let text = format!("The broker confirmed {} of offset {offset} of {key}, and {} received that record again.", ctx.op(confirmed), ctx.op(again));
+        ctx.note(Some(key), Some(offset), rows, text)
+    })
+}
+
+fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let remarks = &ctx.history.printed.remarks;
     let mut settled: FxHashMap<(&str, i64, Settler), (usize, &Shared)> = FxHashMap::default();
     let mut refused = FxHashSet::default();

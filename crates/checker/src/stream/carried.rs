@@ -33,6 +33,9 @@ pub(super) fn is_routine(f: &F) -> bool {
                 | Op::ListOffsets
                 | Op::OffsetsForTimes
                 | Op::Peek
+                | Op::ShareFetch
+                | Op::ShareAcknowledge
+                | Op::ShareState
                 | Op::Assigned
                 | Op::Revoked
                 | Op::InitTransactions

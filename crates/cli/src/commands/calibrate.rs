@@ -13,7 +13,7 @@ use perjury_campaign::audit::real::Real;
 use perjury_campaign::calibrate::{
     Calibration, CalibrationError, CalibrationRunner, Calibrations, Design, summarise, text,
 };
-use perjury_run::{Console, Span};
+use perjury_run::{Author, Clusters, Console, Settings, Span};
 use perjury_testbed::Bug;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -56,6 +56,9 @@ pub(crate) struct Args {
     /// Use only these workloads, comma-separated.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
+    /// Client library: librdkafka, java, or a name in this machine's clients.toml [default: librdkafka].
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["audits", "resume", "show"])]
+    client: Option<String>,
     /// Number of seeds for each combination of bug, workload and fault.
     #[arg(long)]
     seeds: Option<u64>,
@@ -242,5 +245,15 @@ fn design(args: &Args) -> Result<Design> {
     design.seeds = args.seeds.unwrap_or(design.seeds);
     design.clean = args.clean.unwrap_or(design.clean);
     design.time_scale = args.time_scale;
+    if args.client.is_some() {
+        let clusters = Clusters::of_this_machine().map_err(|error| usage(error.to_string()))?;
+        let settings = Settings { client: args.client.clone(), ..Settings::default() };
+        design.library = settings
+            .resolve(None, 0, clusters.for_author(Author::User))
+            .map_err(usage)?
+            .worker
+            .client
+            .library;
+    }
     Ok(design)
 }

@@ -147,12 +147,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             }
             Err(error) => return Err(error.into()),
         };
-        let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
         perjury_run::adapt(&mut plan, driver.as_ref()).await.map_err(usage)?;
         let options = perjury_run::options(&plan.cluster, &plan.worker.client)?;
         let so_far = way_in(&plan, driver.as_ref(), &options.probe.security()).await;
         let cluster = Arc::new(Cluster::new(driver, options));
-        Ok(examine(&cluster, so_far, limit, args.no_start, &stop, &console).await)
+        Ok(examine(&cluster, so_far, &plan, args.no_start, &stop, &console).await)
     });
     drop(folder);
     let mut diagnosis = diagnosis?;
@@ -220,7 +219,7 @@ async fn way_in(plan: &RunPlan, driver: &dyn Driver, security: &Security) -> Dia
 async fn examine(
     cluster: &Cluster,
     mut diagnosis: Diagnosis,
-    limit: Duration,
+    plan: &RunPlan,
     no_start: bool,
     stop: &CancellationToken,
     console: &dyn Console,
@@ -233,6 +232,7 @@ async fn examine(
         return diagnosis;
     }
     console.print(&format!("forming {} nodes of {}", driver.nodes().len(), driver.name()));
+    let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
     let formed = tokio::select! {
         formed = perjury_run::form(cluster, limit, console) => Some(formed),
         () = stop.cancelled() => None,
@@ -240,6 +240,21 @@ async fn examine(
     match formed {
         Some(Ok(formation)) => {
             diagnosis.formation_ms = Some(formation.formation_ms);
+            match stop
+                .run_until_cancelled(perjury_run::try_driver(plan, cluster, console))
+                .await
+                .unwrap_or(Ok(None))
+            {
+                Ok(shown) => diagnosis.steps.extend(shown.map(|how| ("client", how))),
+                Err(why) => {
+                    let cause = perjury_cluster::LikelyCause::known(
+                        "client-driver",
+                        why,
+                        "see Client drivers in the manual",
+                    );
+                    diagnosis.findings.push(Finding::new(Severity::Error, cause));
+                }
+            }
             // Complaints such as of a peer that cannot be reached come a little after the cluster has formed.
             tokio::select! {
                 () = tokio::time::sleep(Duration::from_secs(2)) => {}

@@ -7,7 +7,7 @@ use crate::stores;
 use anyhow::Result;
 use chrono::Utc;
 use perjury_campaign::{CampaignStore, expired, policy};
-use perjury_run::{CheckConfig, Clusters, Point, RunPlan};
+use perjury_run::{CheckConfig, Clusters, Point, RunPlan, Settings};
 use perjury_store::{Index, Policy, Retention};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -60,6 +60,15 @@ pub(crate) struct Replay {
     /// For an application: try only this crash point. Repeatable.
     #[arg(long, value_name = "POINT")]
     at: Vec<Point>,
+    /// Use this client library instead, to see whether a finding is the client's: librdkafka, java, or a name in clients.toml.
+    #[arg(long, value_name = "NAME", conflicts_with = "at")]
+    client: Option<String>,
+    /// Version of Apache Kafka's Java client.
+    #[arg(long, value_name = "VERSION", conflicts_with = "at")]
+    client_version: Option<String>,
+    /// Use the driver that this shell command starts instead.
+    #[arg(long, value_name = "CMD", conflicts_with = "at")]
+    client_command: Option<String>,
     /// Print the plan and do nothing.
     #[arg(long)]
     dry_run: bool,
@@ -114,9 +123,23 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
         &clusters,
         run::Consent::of(args.yes, args.dry_run),
     )?;
+    let other = Settings {
+        client: args.client.clone(),
+        client_version: args.client_version.clone(),
+        client_command: args.client_command.clone(),
+        ..Settings::default()
+    };
+    let compares = !other.names().is_empty();
+    if compares {
+        if plan.application.is_some() {
+            return Err(usage("an application brings its own client"));
+        }
+        other.choose_client(&mut plan, &clusters).and_then(|()| plan.validate()).map_err(usage)?;
+    }
     if args.dry_run {
         return run::show(&plan);
     }
+    let of_name = format!("{}/", plan.name);
     let job = run::Job {
         plan,
         store: &args.store,
@@ -126,7 +149,30 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
         explain: args.explain,
         until_stdin_closes: false,
     };
-    job.make(quiet).map(|report| exit::of(report.verdict))
+    let report = job.make(quiet)?;
+    if compares {
+        let index = open(&args.store)?;
+        index.refresh()?;
+        for known in index.findings()?.iter().filter(|known| {
+            !known.clients.is_empty()
+                && [&known.first, &known.last].iter().any(|seen| seen.run.starts_with(&of_name))
+        }) {
+            let each = known.clients.iter().map(|one| {
+                format!(
+                    "{} of {} with {}",
+                    one.runs,
+                    crate::style::counted(one.of, "run"),
+                    one.version
+                )
+            });
+            output::write(&format!(
+                "\n{} showed in {}.",
+                known.finding.signature,
+                Vec::from_iter(each).join(", and in ")
+            ))?;
+        }
+    }
+    Ok(exit::of(report.verdict))
 }
 
 /// The plan of a run directory, of a run of the store, or of a bundle.

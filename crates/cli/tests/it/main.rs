@@ -8,6 +8,7 @@ mod bucket;
 mod calibrate;
 mod campaign;
 mod chronik;
+mod clients;
 mod consent;
 mod containers;
 mod convert;

@@ -22,6 +22,8 @@ const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
 pub enum SettingsOf<'a> {
     /// A topic's.
     Topic(&'a str),
+    /// A group's.
+    Group(&'a str),
     /// A broker's. Only that broker can be asked.
     Broker(NodeId),
 }
@@ -71,6 +73,7 @@ impl Connection {
         let version = self.version::<DescribeConfigsRequest>(1, 4)?;
         let (kind, name) = match of {
             SettingsOf::Topic(topic) => (2, topic.to_owned()),
+            SettingsOf::Group(group) => (super::share::GROUP, group.to_owned()),
             SettingsOf::Broker(node) => (4, node.0.to_string()),
         };
         let resource = DescribeConfigsResource::default()

@@ -10,6 +10,7 @@ mod offsets;
 mod replicas;
 mod sasl;
 mod security;
+mod share;
 mod types;
 mod wire;
 

@@ -6,7 +6,8 @@ use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, ConsumerGroupHeartbeatRequest, EndTxnRequest, EndTxnResponse,
     FetchRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest,
     OffsetCommitResponse, ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader,
-    SyncGroupRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+    ShareAcknowledgeRequest, ShareAcknowledgeResponse, SyncGroupRequest, TxnOffsetCommitRequest,
+    TxnOffsetCommitResponse,
 };
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, StrBytes};
 use perjury_history::wire::{Member, Request};
@@ -53,6 +54,13 @@ pub(super) fn request(head: RequestHead, frame: &Frame, oldest: i16) -> Option<R
             let timeout_ms = body.transaction_timeout_ms;
             Some(Request::InitProducerId { transactional_id, timeout_ms })
         }),
+        // Its acknowledgements are what a share group has in place of offsets.
+        ApiKey::ShareAcknowledge => {
+            body::<ShareAcknowledgeRequest>(head, frame).map(|(_, body)| {
+                let group = body.group_id.filter(|_| !body.topics.is_empty())?.to_string();
+                Some(Request::Commit { group, offsets: [].into(), transactional: false })
+            })
+        }
         _ => membership(api, head, frame),
     };
     let why = |problem| format!("{api:?} version {}: {problem}", head.version);
@@ -171,6 +179,7 @@ pub(super) fn error(head: RequestHead, answer: &Frame) -> i16 {
         Ok(ApiKey::Produce) => first!(ProduceResponse, responses, partition_responses),
         Ok(ApiKey::OffsetCommit) => first!(OffsetCommitResponse, topics, partitions),
         Ok(ApiKey::TxnOffsetCommit) => first!(TxnOffsetCommitResponse, topics, partitions),
+        Ok(ApiKey::ShareAcknowledge) => first!(ShareAcknowledgeResponse, responses, partitions),
         Ok(ApiKey::EndTxn) => read::<EndTxnResponse>(head.version, answer).map(|a| a.error_code),
         _ => Some(0),
     };

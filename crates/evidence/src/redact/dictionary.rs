@@ -42,9 +42,9 @@ pub(super) const DERIVED: &str = "derived";
 /// The key with which a record was sent.
 pub(super) const RECORD_KEY: &str = "record_key";
 
-/// The only Kafka operation besides sends and polls that holds records: `{key: [[offset, value], …]}`.
+/// The only Kafka operations besides sends and polls that hold records: `{key: [[offset, value], …]}`.
 pub(super) fn is_peek(f: &F) -> bool {
-    f.as_str().trim_start_matches(':') == "peek"
+    matches!(f.as_str().trim_start_matches(':'), "peek" | "share-fetch")
 }
 
 /// Originals and their pseudonyms.

@@ -139,7 +139,8 @@ pub const REDELIVERY_AFTER_ACKNOWLEDGEMENT: Entry = Entry {
     clause: Clause::ShareDelivery,
     meaning: "A member of a share group received a record after the broker had confirmed that it was accepted or rejected.",
     impact: "Work that was confirmed as done is done again.",
-    how: "Perjury follows the polls and the confirmed acknowledgements in the logs of VerifiableShareConsumer. A release, a renewal or a failed \
+    how: "Perjury follows the polls and the confirmed acknowledgements of the workload share, or in the logs of \
+          VerifiableShareConsumer. A release, a renewal or a failed \
           acknowledgement settles nothing. The logs name no group, so two members count together only if the user says so.",
     causes: &[
         "share state that was lost with a leader or a share coordinator",

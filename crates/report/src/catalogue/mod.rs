@@ -19,6 +19,7 @@ pub mod models;
 pub mod order;
 pub mod published;
 mod selection;
+pub mod share;
 pub mod transactions;
 
 pub use clause::{Budget, Clause};
@@ -73,7 +74,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 52] = [
+const RANKED: [&Entry; 54] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -104,7 +105,9 @@ const RANKED: [&Entry; 52] = [
     &groups::COMMIT_REGRESSION,
     &groups::PHANTOM_COMMIT,
     &groups::REDELIVERY_OUTSIDE_WINDOW,
+    &share::UNDELIVERED_RECORD,
     &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
+    &share::DOUBLE_ACQUISITION,
     &groups::MISPLACED_COMMIT,
     &groups::UNASSIGNED_READ,
     &transactions::PRECOMMITTED_READ,

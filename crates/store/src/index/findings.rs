@@ -33,6 +33,8 @@ pub struct KnownFinding {
     pub of: u64,
     /// The same counts for each version of the cluster, including versions on which no run shows it.
     pub versions: Vec<VersionSeen>,
+    /// The same counts for each client library, if any of these runs used another than librdkafka.
+    pub clients: Vec<VersionSeen>,
     /// Its triage status.
     pub status: Status,
     /// The address of its ticket.
@@ -67,6 +69,7 @@ struct Row {
     name: String,
     run: String,
     started_ms: i64,
+    client: Option<String>,
 }
 
 impl Index {
@@ -86,7 +89,13 @@ impl Index {
         for ((cluster, signature), rows) in groups {
             let (Some(first), Some(last)) = (rows.first(), rows.last()) else { continue };
             let finding = newest(&db, &last.run, &signature)?;
-            let versions = versions(&cluster, &rows, &judged);
+            let versions = counted(&cluster, &rows, &judged, |one| cluster_parts(&one.cluster).1);
+            let mut clients = counted(&cluster, &rows, &judged, |one| {
+                one.client.as_deref().unwrap_or(USUAL_CLIENT)
+            });
+            if clients.iter().all(|one| one.version == USUAL_CLIENT) {
+                clients.clear();
+            }
             let triage = Triage::on(&triages, &last.subject, &signature);
             let seen = KnownFinding {
                 finding,
@@ -95,6 +104,7 @@ impl Index {
                 runs: rows.len() as u64,
                 of: versions.iter().map(|version| version.of).sum(),
                 versions,
+                clients,
                 status: Triage::status(triage, last.started_ms),
                 ticket: triage.and_then(|triage| triage.ticket.clone()),
                 cluster,
@@ -131,7 +141,7 @@ fn seen(row: &Row) -> SeenRun {
 /// The runs that break a promise, oldest first, a row for each finding. Of the copies of a run, the first stands for all.
 fn rows(db: &Connection) -> Result<Vec<Row>, IndexError> {
     let mut statement = db.prepare_cached(
-        "SELECT signature, coalesce(cluster, ''), name, id, min(started_ms), summary ->> 'tested'
+        "SELECT signature, coalesce(cluster, ''), name, id, min(started_ms), summary ->> 'tested', summary ->> 'client'
          FROM findings JOIN runs ON id = run
          GROUP BY 1, 2, 6, coalesce(summary ->> '$.evidence.run', id) ORDER BY 5, id",
     )?;
@@ -143,6 +153,7 @@ fn rows(db: &Connection) -> Result<Vec<Row>, IndexError> {
             name: row.get(2)?,
             run: row.get(3)?,
             started_ms: row.get(4)?,
+            client: row.get(6)?,
         })
     })?;
     Ok(rows.collect::<Result<_, _>>()?)
@@ -154,28 +165,45 @@ struct Judged {
     cluster: String,
     name: String,
     of: u64,
+    client: Option<String>,
 }
 
 fn judged(db: &Connection) -> Result<Vec<Judged>, IndexError> {
     let mut statement = db.prepare_cached(
-        "SELECT coalesce(cluster, ''), name, count(DISTINCT coalesce(summary ->> '$.evidence.run', id)), summary ->> 'tested'
-         FROM runs WHERE verdict IN ('valid', 'invalid') GROUP BY 1, 2, 4",
+        "SELECT coalesce(cluster, ''), name, count(DISTINCT coalesce(summary ->> '$.evidence.run', id)), summary ->> 'tested', summary ->> 'client'
+         FROM runs WHERE verdict IN ('valid', 'invalid') GROUP BY 1, 2, 4, 5",
     )?;
     let rows = statement.query_map([], |row| {
         let of = u64::try_from(row.get::<_, i64>(2)?).unwrap_or(0);
         let cluster: String = row.get(0)?;
-        Ok(Judged { subject: subject_of(row.get(3)?, &cluster), cluster, name: row.get(1)?, of })
+        Ok(Judged {
+            subject: subject_of(row.get(3)?, &cluster),
+            cluster,
+            name: row.get(1)?,
+            of,
+            client: row.get(4)?,
+        })
     })?;
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-fn versions(tested: &str, rows: &[Row], judged: &[Judged]) -> Vec<VersionSeen> {
+const USUAL_CLIENT: &str = "librdkafka";
+
+fn counted(
+    tested: &str,
+    rows: &[Row],
+    judged: &[Judged],
+    by: fn(&Judged) -> &str,
+) -> Vec<VersionSeen> {
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
     let mut versions: BTreeMap<&str, VersionSeen> = BTreeMap::new();
-    for Judged { subject, cluster, name, of } in judged {
-        let (_, version) = cluster_parts(cluster);
+    for one @ Judged { subject, cluster, name, of, client } in judged {
+        let version = by(one);
         if subject.name == tested && names.contains(name.as_str()) {
-            let runs = rows.iter().filter(|r| r.cluster == *cluster && r.name == *name).count();
+            let runs = rows
+                .iter()
+                .filter(|r| r.cluster == *cluster && r.name == *name && r.client == *client)
+                .count();
             let seen = versions.entry(version).or_insert_with(|| VersionSeen {
                 version: version.to_owned(),
                 runs: 0,

@@ -216,7 +216,7 @@ pub(super) async fn commit_offsets(
         group: request.group_id.to_string(),
         member_id: request.member_id.to_string(),
         instance: request.group_instance_id.as_ref().map(ToString::to_string),
-        generation: if answer.version >= 3 { request.generation_id } else { -1 },
+        generation: if answer.version >= 3 { request.generation_id_or_member_epoch } else { -1 },
     };
     let mut commits = Vec::new();
     for topic in &request.topics {

@@ -6,11 +6,13 @@
 //! `sasl.jaas.config`).
 
 mod jaas;
+mod java;
 mod names;
 mod security;
 mod stores;
 pub(crate) mod token;
 
+pub(crate) use java::for_java;
 pub use security::{for_librdkafka, security, uses_tokens};
 
 use jaas::JAAS;

@@ -98,6 +98,18 @@ pub(super) fn ours(name: &str) -> &str {
     RENAMED.iter().find(|(other, _)| *other == name).map_or(name, |(_, ours)| ours)
 }
 
+/// Java's name for a property that is kept under this one: the last of its other names, unless that is librdkafka's too.
+pub(super) fn javas(name: &str) -> &str {
+    match name {
+        "acks" | "auto.offset.reset" | "linger.ms" | "max.in.flight.requests.per.connection" => {
+            name
+        }
+        "compression.codec" => "compression.type",
+        "message.send.max.retries" => "retries",
+        _ => RENAMED.iter().rfind(|(_, ours)| *ours == name).map_or(name, |(other, _)| other),
+    }
+}
+
 /// Java's name, or another one of librdkafka's, → librdkafka's.
 const RENAMED: [(&str, &str); 20] = [
     ("metadata.broker.list", "bootstrap.servers"),

@@ -6,8 +6,9 @@
 
 use super::list_offsets::ask_for_bounds;
 use super::{Description, queue, threads};
-use crate::client::{LogContext, StartAt, base_config};
+use crate::client::StartAt;
 use crate::generator::OpStream;
+use crate::librdkafka::{LogContext, base_config};
 use crate::pacing::Pacer;
 use crate::plan::TopicSettings;
 use crate::session::{Session, SessionError, Shared};

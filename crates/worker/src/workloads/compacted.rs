@@ -193,7 +193,7 @@ mod tests {
         let shared = Shared::new(plan, "127.0.0.1:1".into(), recorder, Arc::default());
         let mut session = Session::new(Arc::new(shared), 0).unwrap();
         session.assign_whole(&[0, 1]).await.unwrap();
-        assert_eq!(session.client().assigned_offsets().await, [(0, Some(0)), (1, Some(0))]);
+        assert_eq!(session.client().starts, [(0, Some(0)), (1, Some(0))].into());
         session.close().await;
     }
 

@@ -12,6 +12,7 @@ mod group;
 mod list_offsets;
 mod observers;
 mod queue;
+mod share;
 mod stable_offsets;
 mod stream;
 mod transactional;
@@ -66,11 +67,13 @@ pub enum Workload {
     ListOffsets,
     /// Topics are created, extended and deleted, and records deleted, under load.
     Admin,
+    /// A share group accepts, releases and rejects what others send.
+    Share,
 }
 
 impl Workload {
     /// All of them.
-    pub const ALL: [Workload; 8] = [
+    pub const ALL: [Workload; 9] = [
         Workload::Queue,
         Workload::Txn,
         Workload::Group,
@@ -79,7 +82,13 @@ impl Workload {
         Workload::Compacted,
         Workload::ListOffsets,
         Workload::Admin,
+        Workload::Share,
     ];
+
+    /// Those that librdkafka and the embedded cluster can run.
+    pub fn embedded() -> impl Iterator<Item = Workload> {
+        Workload::ALL.into_iter().filter(|one| *one != Workload::Share)
+    }
 
     /// Its description.
     pub fn describe(self) -> &'static Description {
@@ -92,6 +101,7 @@ impl Workload {
             Workload::Compacted => &compacted::DESCRIPTION,
             Workload::ListOffsets => &list_offsets::DESCRIPTION,
             Workload::Admin => &admin::DESCRIPTION,
+            Workload::Share => &share::DESCRIPTION,
         }
     }
 
@@ -110,6 +120,7 @@ impl Workload {
             | Workload::Fencing
             | Workload::Group
             | Workload::ListOffsets
+            | Workload::Share
             | Workload::Admin => vec![plan.topic.clone()],
         }
     }
@@ -117,7 +128,11 @@ impl Workload {
     /// What its clients add to the configuration by which a run is judged.
     pub(crate) fn configure(self, configuration: &mut Configuration) {
         match self {
-            Workload::Queue | Workload::Compacted | Workload::ListOffsets | Workload::Admin => {
+            Workload::Queue
+            | Workload::Compacted
+            | Workload::ListOffsets
+            | Workload::Admin
+            | Workload::Share => {
                 configuration.transactional = Some(false);
                 configuration.sub_via = vec![SubVia::Assign];
                 configuration.compacted = (self == Workload::Compacted).then_some(true);
@@ -141,7 +156,7 @@ impl Workload {
     /// The consumer group that it is about, if it is about one.
     pub(crate) fn group(self, plan: &WorkerPlan) -> Option<String> {
         match self {
-            Workload::Group => Some(group::name(plan).into()),
+            Workload::Group | Workload::Share => Some(group::name(plan).into()),
             Workload::ExactlyOnce => Some(exactly_once::group(plan)),
             _ => None,
         }
@@ -151,7 +166,9 @@ impl Workload {
     pub fn has(self, event: Trigger) -> bool {
         match event {
             Trigger::EndTxn | Trigger::LostEndTxn => self.is_transactional(),
-            Trigger::Commit => matches!(self, Workload::Group | Workload::ExactlyOnce),
+            Trigger::Commit => {
+                matches!(self, Workload::Group | Workload::ExactlyOnce | Workload::Share)
+            }
             Trigger::Rebalance => self == Workload::Group,
             _ => true,
         }
@@ -193,6 +210,7 @@ pub async fn main_phase(shared: Arc<Shared>, stop: CancellationToken) -> Result<
         Workload::ExactlyOnce => exactly_once::main_phase(shared, stop).await,
         Workload::Group => group::main_phase(shared, stop).await,
         Workload::Admin => admin::main_phase(shared, stop).await,
+        Workload::Share => share::main_phase(shared, stop).await,
     }
 }
 
@@ -205,7 +223,18 @@ pub async fn final_phase(
     cluster: Option<&Cluster>,
     stop: CancellationToken,
 ) -> Result<FinalPhase, SessionError> {
+    let tested = shared;
+    tested.driver.as_ref().map_or(Ok(()), |driver| driver.health())?;
+    // What the logs hold is always read by librdkafka, so that a bug of another library cannot hide itself.
+    let shared = Arc::new(Shared {
+        driver: None,
+        ..tested.with_plan(tested.plan.clone(), tested.progress.clone())
+    });
     match shared.plan.workload {
+        Workload::Share => {
+            let read = final_reads::final_phase(shared, stop.clone()).await?;
+            share::drain(tested, &stop).await.map(|()| read)
+        }
         Workload::Txn | Workload::ExactlyOnce | Workload::Fencing => {
             txn_final::final_phase(shared, stop).await
         }

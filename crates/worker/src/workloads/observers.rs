@@ -9,7 +9,7 @@ use super::{threads, transactional};
 use crate::client::{Client, StartAt};
 use crate::pacing::Pacer;
 use crate::plan::ClientSettings;
-use crate::reader::AskError;
+use crate::seam::AskError;
 use crate::session::{Role, Session, SessionError, Shared};
 use perjury_history::{F, IsolationLevel, Kind, Payload};
 use serde_json::{Map, Value, json};

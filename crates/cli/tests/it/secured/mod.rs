@@ -124,7 +124,7 @@ fn every_workload_does_its_work_under_prefixed_acls() {
     let (store, alice) =
         (store.path(), format!("--command-config {} --topic-prefix team.a", alices_file(&broker)));
     allow(&broker, store, &alice);
-    for workload in perjury_run::Workload::ALL.map(perjury_run::Workload::as_str) {
+    for workload in perjury_run::Workload::embedded().map(perjury_run::Workload::as_str) {
         let (report, said) =
             completed(store, &format!("{alice} -w {workload} -c 6 --time-limit 15s"));
         assert_eq!(

@@ -49,7 +49,7 @@ fn every_workload_reaches_a_verdict_under_the_faults_of_the_proxy() {
         (store.path(), format!("--command-config {} --topic-prefix team.a", alices_file(&broker)));
     allow(&broker, store, &alice);
     let faults = ["drop-response leader at 4s for 2s", "hold-request leader at 9s for 1s"];
-    for workload in perjury_run::Workload::ALL.map(perjury_run::Workload::as_str) {
+    for workload in perjury_run::Workload::embedded().map(perjury_run::Workload::as_str) {
         proxied(store, &format!("{alice} -w {workload} --time-limit 14s"), &faults, |_| ());
     }
     secrets_are_kept(store, &broker);

@@ -19,6 +19,7 @@ use self::acts::{Act, Acts, members};
 use super::final_reads::{self, FinalPhase};
 use super::{Description, threads};
 use crate::generator::{OpStream, Planned};
+use crate::librdkafka::member::LocalMember;
 use crate::member::{self, CommitError, GroupEvent, Identity, Member, SESSION_TIMEOUT};
 use crate::pacing::Pacer;
 use crate::plan::WorkerPlan;
@@ -183,8 +184,11 @@ impl GroupThread {
     }
 
     fn member(shared: &Shared, instance: Option<&str>) -> Result<Member, SessionError> {
-        let plan = &shared.plan;
-        Ok(Member::new(&shared.bootstrap, name(plan), instance, &plan.topic, &plan.client)?)
+        let (setup, group) = (shared.setup(), name(&shared.plan));
+        Ok(match &shared.driver {
+            Some(driver) => Member::new(Box::new(driver.member(setup, group, instance)?)),
+            None => Member::new(Box::new(LocalMember::new(setup, group, instance)?)),
+        })
     }
 
     fn draft(&self, kind: Kind, f: &str, value: Payload) -> Draft {

@@ -5,12 +5,14 @@
 //! 5476). Runs kill leaders all the time, so only the consumer's own thread makes its calls. Callers wait with a timeout; a
 //! stuck consumer is abandoned with its thread, and its process ends.
 
-use crate::client::{Polled, take};
 use crate::outcome::{self, PollError};
+use crate::payload;
+use crate::seam::{AskError, Polled, Received, STUCK};
 use perjury_history::OpError;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult};
+use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList, TopicPartitionListElem};
 use std::collections::BTreeMap;
 use std::io;
@@ -19,40 +21,10 @@ use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
-/// How far a call may exceed its timeout before the consumer counts as stuck.
-pub(crate) const STUCK: Duration = Duration::from_secs(10);
 /// Long enough for the events that wait in a new consumer.
 const FIRST_POLL: Duration = Duration::from_millis(20);
 /// How long a client may take to end before it is left to its thread.
 pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
-
-/// Why a consumer call failed.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum AskError {
-    /// librdkafka did not return. The consumer is unusable.
-    #[error("librdkafka did not return within its own time limit and {} s more", STUCK.as_secs())]
-    Stuck,
-    /// librdkafka returned an error.
-    #[error(transparent)]
-    Kafka(#[from] KafkaError),
-}
-
-impl AskError {
-    /// A short stable name.
-    pub(crate) fn code(&self) -> String {
-        match self {
-            AskError::Stuck => "client-stuck".into(),
-            AskError::Kafka(error) => code_of(error),
-        }
-    }
-}
-
-impl From<AskError> for OpError {
-    fn from(error: AskError) -> Self {
-        OpError { code: error.code(), message: error.to_string() }
-    }
-}
 
 type Job<C> = Box<dyn FnOnce(&BaseConsumer<C>) + Send>;
 
@@ -203,6 +175,18 @@ pub(crate) fn poll<C: ConsumerContext>(
     None
 }
 
+fn take(polled: &mut Polled, topic: &str, message: &BorrowedMessage<'_>) {
+    let header = || message.headers()?.iter().find(|header| header.key == payload::HEADER)?.value;
+    let received = Received {
+        partition: message.partition(),
+        offset: message.offset(),
+        timestamp: message.timestamp().to_millis(),
+        key: message.key(),
+        payload: message.payload().or_else(header),
+    };
+    polled.take(topic, received);
+}
+
 /// Runs blocking code on its own thread. Unlike the runtime's threads it is not awaited at exit: a client whose cluster is
 /// gone may never finish shutting down.
 ///
@@ -229,15 +213,10 @@ pub(crate) fn known(reply: &TopicPartitionListElem<'_>) -> KafkaResult<Option<i6
     })
 }
 
-/// A short stable name of librdkafka's error.
-pub(crate) fn code_of(error: &KafkaError) -> String {
-    error.rdkafka_error_code().map_or_else(|| "unmapped".into(), |code| format!("{code:?}"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::LogContext;
+    use crate::librdkafka::LogContext;
 
     #[tokio::test]
     async fn a_consumer_that_does_not_come_back_is_left_to_its_thread() {

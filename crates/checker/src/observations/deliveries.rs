@@ -1,0 +1,199 @@
+//! What the one share group of Perjury's workload `share` received and acknowledged. Times are in nanoseconds.
+
+use super::{Op, Recorder, Recording};
+use perjury_history::{Kind, Process};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+const MS: i64 = 1_000_000;
+/// By how much a busy client may notice a timeout late.
+const LATE: i64 = 1_000 * MS;
+
+#[derive(Debug, Default)]
+pub(crate) struct Deliveries {
+    pub(crate) partitions: BTreeMap<String, Partition>,
+    /// The duration of a lock, and the delivery limit.
+    pub(crate) limits: Option<(i64, u64)>,
+    /// When each member began and ended its polls.
+    pub(crate) polls: BTreeMap<u32, Vec<(i64, i64)>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Partition {
+    /// The deliveries of each offset, in order.
+    pub(crate) records: BTreeMap<i64, Vec<Delivery>>,
+    /// The group's start offsets with their rows, as far as they rose.
+    pub(crate) starts: Vec<(usize, i64)>,
+    /// The offsets of each poll, with its row.
+    pub(crate) polls: Vec<(usize, Vec<i64>)>,
+}
+
+/// One record in one poll.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Delivery {
+    pub(crate) row: usize,
+    pub(crate) member: u32,
+    /// The broker's delivery count.
+    pub(crate) count: u64,
+    /// The broker acquired it after this time. A client may hold a response for long, but has none before it exists, and none older than
+    /// its request timeout after a poll that found nothing.
+    pub(crate) not_before: i64,
+    /// That timeout.
+    pub(crate) timeout: i64,
+    pub(crate) answer: Option<Answer>,
+}
+
+/// A member's acknowledgement of a delivery.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Answer {
+    pub(crate) how: Acknowledged,
+    pub(crate) asked: usize,
+    pub(crate) ended: Option<usize>,
+    pub(crate) is_confirmed: bool,
+    /// Whether the broker took it within the member's session, even if it was not the member's to acknowledge.
+    pub(crate) is_in_session: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Acknowledged {
+    Accept,
+    Release,
+    Reject,
+}
+
+impl Acknowledged {
+    pub(crate) fn done(self) -> &'static str {
+        match self {
+            Acknowledged::Accept => "accepted",
+            Acknowledged::Release => "released",
+            Acknowledged::Reject => "rejected",
+        }
+    }
+}
+
+impl Delivery {
+    /// Its acceptance or rejection, confirmed or not.
+    pub(crate) fn settling(&self) -> Option<Answer> {
+        self.answer.filter(|answer| answer.how != Acknowledged::Release)
+    }
+}
+
+impl Recording<'_> {
+    /// Whether it is a run of the workload `share`.
+    pub(crate) fn has_deliveries(&self) -> bool {
+        self.recorder == Recorder::Perjury && self.has_op(Op::is_of_share_group)
+    }
+}
+
+fn by_key<'h>(
+    history: &'h Recording<'_>,
+    row: usize,
+) -> impl Iterator<Item = (&'h String, &'h Value)> {
+    history.json(row).and_then(Value::as_object).into_iter().flatten()
+}
+
+fn field<'h>(history: &'h Recording<'_>, row: usize, name: &str) -> &'h Value {
+    history.extra(row).and_then(|extra| extra.ext.get(name)).unwrap_or(&Value::Null)
+}
+
+impl Deliveries {
+    pub(super) fn read(history: &Recording<'_>) -> Deliveries {
+        let (mut all, mut emptied) = (Deliveries::default(), BTreeMap::new());
+        if !history.has_deliveries() {
+            return all;
+        }
+        for row in history.rows_of_ops(Op::is_of_share_group) {
+            let Some(Process::Client(member)) = history.process(row) else { continue };
+            match (history.op(row), history.kind(row)) {
+                (Op::ShareAcknowledge, Kind::Invoke) => all.acknowledge(history, row, member),
+                (Op::ShareFetch, Kind::Ok | Kind::Info) => {
+                    all.fetch(history, row, member, emptied.entry(member).or_insert(0))
+                }
+                (Op::ShareState, Kind::Ok) => all.state(history, row),
+                _ => {}
+            }
+        }
+        all
+    }
+
+    /// `emptied` is when the member's last poll began that found nothing.
+    fn fetch(&mut self, history: &Recording<'_>, row: usize, member: u32, emptied: &mut i64) {
+        let began = history.pair(row).and_then(|invoked| history.time(invoked)).unwrap_or(0);
+        let polls = self.polls.entry(member).or_default();
+        polls.push((began, history.time(row).unwrap_or(0)));
+        let timeout = field(history, row, "request_timeout_ms")
+            .as_i64()
+            .unwrap_or(i64::MAX)
+            .saturating_mul(MS);
+        let not_before = polls[0].0.max(emptied.saturating_sub(timeout).saturating_sub(LATE));
+        if by_key(history, row).next().is_none() {
+            *emptied = began;
+        }
+        for (key, records) in by_key(history, row) {
+            let partition = self.partitions.entry(key.clone()).or_default();
+            let offsets = Vec::from_iter(
+                records.as_array().into_iter().flatten().filter_map(|record| record[0].as_i64()),
+            );
+            for (at, offset) in offsets.iter().enumerate() {
+                let count = field(history, row, "deliveries")[key][at].as_u64().unwrap_or(0);
+                partition.records.entry(*offset).or_default().push(Delivery {
+                    row,
+                    member,
+                    count,
+                    not_before,
+                    timeout,
+                    answer: None,
+                });
+            }
+            partition.polls.push((row, offsets));
+        }
+    }
+
+    fn acknowledge(&mut self, history: &Recording<'_>, asked: usize, member: u32) {
+        let ended = history.pair(asked);
+        let answered = ended.filter(|row| history.kind(*row) == Kind::Ok);
+        // The error is that of one partition.
+        let is_one_refused = answered.is_some_and(|row| {
+            let error = history.extra(row).and_then(|extra| extra.error.as_ref());
+            error.is_some_and(|error| error.code == "InvalidRecordStateException")
+                && by_key(history, row).count() + 1 == by_key(history, asked).count()
+        });
+        for (key, lists) in by_key(history, asked) {
+            let Some(partition) = self.partitions.get_mut(key) else { continue };
+            let is_confirmed = answered.and_then(|row| history.json(row)?.get(key)).is_some();
+            for (name, how) in [
+                ("accept", Acknowledged::Accept),
+                ("release", Acknowledged::Release),
+                ("reject", Acknowledged::Reject),
+            ] {
+                for offset in lists[name].as_array().into_iter().flatten().filter_map(Value::as_i64)
+                {
+                    if let Some(own) = partition
+                        .records
+                        .get_mut(&offset)
+                        .and_then(|all| all.iter_mut().rfind(|one| one.member == member))
+                    {
+                        own.answer = Some(Answer {
+                            how,
+                            asked,
+                            ended,
+                            is_confirmed,
+                            is_in_session: is_confirmed || is_one_refused,
+                        });
+                    }
+                }
+            }
+        }
+    }
+
+    fn state(&mut self, history: &Recording<'_>, row: usize) {
+        let lock = field(history, row, "lock_ms").as_i64().map(|ms| ms.saturating_mul(MS));
+        self.limits = lock.zip(field(history, row, "delivery_limit").as_u64());
+        for (key, start) in by_key(history, row) {
+            let starts = &mut self.partitions.entry(key.clone()).or_default().starts;
+            let higher =
+                start.as_i64().filter(|start| starts.last().is_none_or(|(_, last)| last < start));
+            starts.extend(higher.map(|start| (row, start)));
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Anomalies of share groups that only a recorded run can show.
+
+use super::{Clause, Entry, Origin};
+
+const SOURCE: &str = "KIP-932; KafkaShareConsumer, record delivery and acknowledgement.";
+
+/// A record that a share group has passed over.
+pub const UNDELIVERED_RECORD: Entry = Entry {
+    name: "undelivered-record",
+    counted: ("record passed over by a share group", "records passed over by a share group"),
+    title: "a share group passed over a record",
+    origin: Origin::Perjury,
+    clause: Clause::ShareDelivery,
+    meaning: "The start offset of a share group is beyond a record that no member accepted or rejected, and that is below its delivery limit.",
+    impact: "The record is in the log, but its work is never done.",
+    how: "Perjury follows every delivery and acknowledgement, and asks for the group's start offsets twice a second. It allows for deliveries \
+          that no member saw, since these count towards the limit too.",
+    causes: &[
+        "share state that was restored wrongly after a failover",
+        "a client that reports records as gaps, or drops them",
+    ],
+    advice: "Look for a change of the partition's leader or of the share coordinator after the send.",
+    legal_if: "",
+    source: SOURCE,
+};
+
+/// A record with two holders.
+pub const DOUBLE_ACQUISITION: Entry = Entry {
+    name: "double-acquisition",
+    counted: ("record held by two members", "records held by two members"),
+    title: "two members of a share group held one record",
+    origin: Origin::Perjury,
+    clause: Clause::ShareDelivery,
+    meaning: "A member of a share group received a record that was locked for another.",
+    impact: "Two workers do the same work at the same time.",
+    how: "Perjury looks for two deliveries within one lock duration of the send, with no acknowledgement between them. Near a fault or an \
+          election nothing is promised, since locks are not stored.",
+    causes: &[
+        "two fetches that acquire a record at once",
+        "a session that is released while its member lives",
+    ],
+    advice: "Look in the leader's log for the end of the first member's share session.",
+    legal_if: "",
+    source: SOURCE,
+};

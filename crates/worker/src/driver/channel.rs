@@ -1,0 +1,229 @@
+//! The pipes to a driver. One that ends, hangs or breaks the protocol is killed, and all its requests end without an outcome.
+
+use super::DriverError;
+use super::messages::{Envelope, Greeting, PROTOCOL, Reply, Request};
+use futures::StreamExt;
+use parking_lot::Mutex;
+use perjury_cluster::{ProcessSpec, Program};
+use perjury_history::OpError;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{ChildStderr, ChildStdin, ChildStdout};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+/// Long enough for a command that compiles its driver first.
+const GREETING: Duration = Duration::from_secs(120);
+/// For how many seconds a driver may leave a ping unanswered.
+const SILENT_SECONDS: u32 = 8;
+const LINE_BYTES_MAX: usize = 512 << 20;
+const QUOTED_LINES: usize = 3;
+const QUOTED_CHARS: usize = 200;
+
+type Lines = FramedRead<ChildStdout, LinesCodec>;
+
+#[derive(Debug)]
+pub(super) struct Channel {
+    pub(super) state: Arc<State>,
+    _running: AbortOnDropHandle<()>,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    lines: mpsc::UnboundedSender<Vec<u8>>,
+    requests: Mutex<Requests>,
+    failed: CancellationToken,
+    /// Its last lines on standard error.
+    output: Mutex<VecDeque<String>>,
+}
+
+#[derive(Debug, Default)]
+struct Requests {
+    last: u64,
+    /// Nobody waits for the answer to an `open`: a refusal fails the driver.
+    waiting: BTreeMap<u64, Option<oneshot::Sender<Reply>>>,
+    failure: Option<DriverError>,
+}
+
+fn quoted(text: &str) -> String {
+    let text = perjury_cluster::inherited().mask(text);
+    perjury_secrets::Secrets::new()
+        .text(&text)
+        .chars()
+        .filter(|c| !c.is_control())
+        .take(QUOTED_CHARS)
+        .collect()
+}
+
+impl Channel {
+    pub(super) async fn open(spec: ProcessSpec) -> Result<(Channel, Greeting), DriverError> {
+        let (mut child, group) = Program::converse(spec)
+            .map_err(|error| DriverError(format!("cannot be started: {error}")))?;
+        let (Some(stdin), Some(stdout), Some(stderr)) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take())
+        else {
+            return Err(DriverError("has no pipes".into()));
+        };
+        let (lines, queue) = mpsc::unbounded_channel();
+        let state = Arc::new(State {
+            lines,
+            requests: Mutex::default(),
+            failed: CancellationToken::new(),
+            output: Mutex::default(),
+        });
+        let listening = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&state).listen(stderr)));
+        let mut replies = FramedRead::new(stdout, LinesCodec::new_with_max_length(LINE_BYTES_MAX));
+        let silent = |_| format!("printed no greeting within {} s", GREETING.as_secs());
+        let greeting: Greeting = timeout(GREETING, state.next(&mut replies))
+            .await
+            .map_err(silent)
+            .flatten()
+            .map_err(DriverError)?;
+        if greeting.protocol != PROTOCOL {
+            return Err(DriverError(format!(
+                "speaks protocol {}, and not {PROTOCOL}",
+                greeting.protocol
+            )));
+        }
+        let own = Arc::clone(&state);
+        let running = async move {
+            let _killed_at_the_end = (group, child, listening);
+            tokio::select! {
+                Err(why) = own.read(replies) => own.fail(why),
+                // The reader or the ping says why a write failed.
+                Ok(()) = write(queue, stdin) => {}
+                why = own.ping() => own.fail(why),
+                () = own.failed.cancelled() => {}
+            }
+        };
+        Ok((Channel { state, _running: AbortOnDropHandle::new(tokio::spawn(running)) }, greeting))
+    }
+
+    pub(super) fn health(&self) -> Result<(), DriverError> {
+        self.state.requests.lock().failure.clone().map_or(Ok(()), Err)
+    }
+}
+
+async fn write(
+    mut queue: mpsc::UnboundedReceiver<Vec<u8>>,
+    mut stdin: ChildStdin,
+) -> std::io::Result<()> {
+    let mut lines = Vec::new();
+    while queue.recv_many(&mut lines, 64).await > 0 {
+        stdin.write_all(&std::mem::take(&mut lines).concat()).await?;
+    }
+    Ok(())
+}
+
+impl State {
+    /// A number that no other request or client has.
+    pub(super) fn number(&self) -> u64 {
+        let mut requests = self.requests.lock();
+        requests.last += 1;
+        requests.last
+    }
+
+    /// Sends a request. The receiver fails if the driver does.
+    pub(super) fn ask(
+        &self,
+        client: u64,
+        request: Request<'_>,
+        limit: Duration,
+    ) -> oneshot::Receiver<Reply> {
+        let ((sender, receiver), id) = (oneshot::channel(), self.number());
+        let sender = (!matches!(request, Request::Open { .. })).then_some(sender);
+        let timeout_ms = limit.as_millis().try_into().unwrap_or(u64::MAX);
+        let mut line =
+            serde_json::to_vec(&Envelope { id, client, timeout_ms, request }).unwrap_or_default();
+        line.push(b'\n');
+        let mut requests = self.requests.lock();
+        if requests.failure.is_none() {
+            requests.waiting.insert(id, sender);
+            let _ = self.lines.send(line);
+        }
+        receiver
+    }
+
+    pub(super) fn fail(&self, why: String) {
+        let mut requests = self.requests.lock();
+        requests.failure.get_or_insert(DriverError(why));
+        requests.waiting.clear();
+        self.failed.cancel();
+    }
+
+    async fn listen(self: Arc<Self>, stderr: ChildStderr) {
+        let mut chunks = FramedRead::new(stderr, tokio_util::codec::BytesCodec::new());
+        while let Some(Ok(chunk)) = chunks.next().await {
+            // The indented frames of a stack trace say less than the line above them.
+            for line in String::from_utf8_lossy(&chunk)
+                .lines()
+                .filter(|line| !line.starts_with('\t'))
+                .map(quoted)
+            {
+                tracing::debug!(target: "driver", "{line}");
+                let mut output = self.output.lock();
+                output.extend(Some(line).filter(|line| !line.is_empty()));
+                let surplus = output.len().saturating_sub(QUOTED_LINES);
+                output.drain(..surplus);
+            }
+        }
+    }
+
+    async fn next<T: DeserializeOwned>(&self, lines: &mut Lines) -> Result<T, String> {
+        let Some(line) = lines.next().await else {
+            // Its last words come through the other pipe.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            let said = self.output.lock().make_contiguous().join(" | ");
+            return Err(if said.is_empty() {
+                "has ended".into()
+            } else {
+                format!("has ended, and last printed: {said}")
+            });
+        };
+        let line = line.map_err(|error| format!("printed no line of text: {error}"))?;
+        // A line that is no answer may be a log of the client's properties, so only its beginning is shown.
+        let beginning = || quoted(&line).chars().take(40).collect::<String>();
+        serde_json::from_str(&line).map_err(|error| {
+            format!(
+                "broke the protocol with the line {:?}: {}",
+                beginning(),
+                quoted(&error.to_string())
+            )
+        })
+    }
+
+    async fn read(&self, mut lines: Lines) -> Result<(), String> {
+        loop {
+            let reply: Reply = self.next(&mut lines).await?;
+            let waiting = self.requests.lock().waiting.remove(&reply.id);
+            match waiting
+                .ok_or_else(|| format!("answered request {}, which is not open", reply.id))?
+            {
+                // The caller may have given up meanwhile.
+                Some(sender) => drop(sender.send(reply)),
+                None => reply.error.map_or(Ok(()), |error| {
+                    Err(format!("refuses the client settings: {}", OpError::from(error).message))
+                })?,
+            }
+        }
+    }
+
+    /// Returns when the driver hangs. Seconds are counted one by one, so that a stall of this process is not held against it.
+    async fn ping(&self) -> String {
+        let (mut answer, mut silent) = (self.ask(0, Request::Ping, Duration::ZERO), 0);
+        while silent < SILENT_SECONDS {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            silent += 1;
+            if answer.try_recv().is_ok() {
+                (answer, silent) = (self.ask(0, Request::Ping, Duration::ZERO), 0);
+            }
+        }
+        format!("hangs: it has not answered a ping for {SILENT_SECONDS} s")
+    }
+}
