@@ -177,6 +177,11 @@ pub(crate) fn zip(
     let mut zip = open_zip(BufReader::new(file)).map_err(|why| damaged(archive, why))?;
     let names: Vec<String> =
         zip.file_names().filter(|name| !name.ends_with(['/', '\\'])).map(str::to_owned).collect();
+    let has = |member: &str| names.iter().any(|name| name == member);
+    if has("xl/workbook.xml") || has("mimetype") && has("content.xml") {
+        let what = "is a spreadsheet's own file: save the sheet as CSV".to_owned();
+        return Err(IntakeError::NoHistory { name: archive.to_owned(), what });
+    }
     // Some programs for Windows write its separators.
     let paths: Vec<String> = names.iter().map(|name| name.replace('\\', "/")).collect();
     let chosen = choose(archive, &paths)?.into_iter().map(|at| {

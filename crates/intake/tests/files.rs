@@ -296,3 +296,12 @@ fn the_store_file_of_jepsen_says_how_to_get_its_history() {
     written(folder.path(), "history.edn", HISTORY.as_bytes());
     assert_eq!(read(&[folder.path().into()], None, folder.path()).unwrap().0.len(), 2);
 }
+
+#[test]
+fn a_workbook_is_told_to_become_csv() {
+    for members in [["xl/workbook.xml", "xl/styles.xml"], ["mimetype", "content.xml"]] {
+        let workbook = zip(&members.map(|name| (name, &b"<x/>"[..])));
+        let refused = taken("orders", &workbook).unwrap_err().to_string();
+        assert!(refused.contains("save the sheet as CSV"), "{refused}");
+    }
+}
