@@ -29,6 +29,13 @@ struct Record {
     final_offsets: BTreeSet<Option<i64>>,
 }
 
+/// What it says about the records with one key.
+#[derive(Default)]
+struct Key {
+    newest: Option<i64>,
+    is_in_final_read: bool,
+}
+
 /// What it says about the whole run.
 #[derive(Default)]
 struct Run {
@@ -103,8 +110,8 @@ impl Run {
         }
     }
 
-    /// Whether the cluster was entitled to remove the record. `newest` is the highest offset of its key.
-    fn may_remove(&self, partition: &str, record: &Record, newest: Option<i64>) -> bool {
+    /// Whether the cluster was entitled to remove the record. A tombstone may go only with all that it deletes.
+    fn may_remove(&self, partition: &str, record: &Record, key: &Key) -> bool {
         let topic = partition.rsplit_once('-').map_or(partition, |(topic, _)| topic);
         let setting = |name: &str| self.settings.get(topic)?["values"][name]["value"].as_str();
         let policy = |word: &str| setting("cleanup.policy").is_some_and(|all| all.contains(word));
@@ -114,7 +121,7 @@ impl Run {
         self.deleted_topics.contains(topic)
             || below(self.deleted_below.get(partition).copied())
             || expires && below(self.final_read_end["beginnings"][partition].as_i64())
-            || policy("compact") && (record.tombstone || below(newest))
+            || policy("compact") && (record.tombstone && !key.is_in_final_read || below(key.newest))
     }
 
     /// Whether the final read got past the record, or to the end of its partition.
@@ -129,17 +136,18 @@ impl Run {
 #[must_use]
 pub fn recount(jsonl: &str) -> Vec<Recounted> {
     let run = Run::read(jsonl);
-    let mut newest = BTreeMap::new();
+    let mut keys = BTreeMap::new();
     for ((partition, _), record) in &run.records {
-        let highest: &mut Option<i64> = newest.entry((partition, &record.key)).or_default();
-        *highest = record.offset.max(*highest);
+        let key: &mut Key = keys.entry((partition, &record.key)).or_default();
+        key.newest = record.offset.max(key.newest);
+        key.is_in_final_read |= !record.final_offsets.is_empty();
     }
     let fate = |partition: &String, record: &Record| -> &'static [&'static str] {
         let missed = record.before_final_read && run.was_sought(partition, record);
         match record.final_offsets.len() {
             1 => &["present"],
             2.. => &["present", "duplicated"],
-            0 if run.may_remove(partition, record, newest[&(partition, &record.key)]) => {
+            0 if run.may_remove(partition, record, &keys[&(partition, &record.key)]) => {
                 &["removed"]
             }
             0 if missed && record.polled => &["lost", "lost_after_read"],

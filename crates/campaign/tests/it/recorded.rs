@@ -178,3 +178,22 @@ fn the_specification_explains_every_valid_run() {
     }
     assert!(explained > 30, "{explained}");
 }
+
+#[test]
+fn the_recount_loses_a_tombstone_only_if_the_value_that_it_deletes_is_still_read() {
+    let fate_of_tombstone = |read: serde_json::Value| {
+        let send = |offset: i64| json!({"process": 0, "type": "ok", "f": "send", "value": [["send", "t-0", [offset, offset]]], "record_key": "k", "tombstone": offset == 1});
+        let rows = [
+            json!({"f": "settings", "value": {"topic": "t", "values": {"cleanup.policy": {"value": "compact"}}}}),
+            send(0),
+            send(1),
+            json!({"f": "final-reads", "value": {"phase": "begin"}}),
+            json!({"process": 1, "type": "invoke", "f": "poll"}),
+            json!({"process": 1, "type": "ok", "f": "poll", "value": [["poll", {"t-0": read}]]}),
+            json!({"f": "final-reads", "value": {"phase": "end", "targets": {"t-0": 2}, "reached": {"t-0": 2}}}),
+        ];
+        recount(&rows.map(|row| row.to_string()).join("\n"))[1].fate
+    };
+    assert_eq!(fate_of_tombstone(json!([])), ["removed"]);
+    assert_eq!(fate_of_tombstone(json!([[0, 0]])), ["lost"]);
+}
