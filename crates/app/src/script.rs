@@ -70,7 +70,10 @@ pub(crate) async fn rehearse(
         if has_state && stage.is_committed() {
             stage.note(Entry::Settled { state: stage.reader.texts.checksums() });
         }
+        let before = stage.reader.version();
         feed_last(stage).await?;
+        // A relay that looks every few seconds has not filtered them.
+        stage.until(stage.patience, |stage| stage.reader.version() != before).await?;
         settle(stage, QUIET, Duration::ZERO).await?;
         // This tells an application that filters the rest of its input, or has nothing to add to its state, from one that has stopped.
         let has_finished = |stage: &Stage<'_>| {

@@ -140,7 +140,11 @@ fn nothing_is_valid_that_was_not_tested() {
         assert_eq!(report.verdict, Verdict::Unknown);
         report.reasons.join(", ")
     };
-    assert_eq!(reason(whole(), std::slice::from_ref(&ended)), "point-not-reached");
+    // The rehearsals commit only after their last records, so this point was the only one at a commit.
+    assert_eq!(
+        reason(whole(), std::slice::from_ref(&ended)),
+        "no-commit-reached, point-not-reached"
+    );
     assert_eq!(
         reason(end(&[(0, &[1, 4])], 4), &[reached.clone(), ended.clone()]),
         "rehearsals-differ"
