@@ -91,10 +91,10 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
               <td class="nowrap">
                 {integer(known.runs)} of {plural(known.of, "run")}
                 {[...(known.versions.length > 1 ? known.versions : []), ...known.clients].map((v) => (
-                    <span key={v.version} class="run-line">
-                      {v.version || "version not stated"}: {integer(v.runs)} of {integer(v.of)}
-                    </span>
-                  ))}
+                  <span key={v.version} class="run-line">
+                    {v.version || "version not stated"}: {integer(v.runs)} of {integer(v.of)}
+                  </span>
+                ))}
               </td>
               <Seen run={known.first} />
               <Seen run={known.last} />

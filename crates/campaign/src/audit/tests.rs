@@ -92,7 +92,10 @@ fn an_audit_spends_its_time_on_all_workloads_and_on_strikes_that_differ() {
         );
         assert_eq!(
             Vec::from_iter(plans[..8].iter().map(|plan| plan.worker.workload)),
-            search::ORDER
+            Vec::from_iter(
+                search::ORDER.into_iter().filter(|workload| *workload != Workload::Share)
+            ),
+            "librdkafka has no share consumer"
         );
         for plan in &plans {
             assert_eq!(plan.validate(), Ok(()), "seed {seed}");

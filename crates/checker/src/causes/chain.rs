@@ -153,7 +153,7 @@ pub(super) fn of_row(
 }
 
 /// What an operation of a share group did with the example's record.
-fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
+pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
     let (name, offset) = (example.key.as_deref()?, example.offset?);
     let partition = ctx.history.deliveries.partitions.get(name)?;
     if let Some((_, start)) = partition.starts.iter().find(|(at, _)| *at == row) {

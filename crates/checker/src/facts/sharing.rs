@@ -6,7 +6,7 @@ use perjury_history::{Kind, MopRef};
 use perjury_report::words;
 
 /// For how many nanoseconds brokers and clients still recover from a fault, and by how many a new leader may be seen late.
-const AFTERMATH: i64 = 10_000_000_000;
+pub(crate) const AFTERMATH: i64 = 10_000_000_000;
 
 /// An acknowledged record.
 #[derive(Debug, Clone, Copy)]
@@ -111,15 +111,6 @@ impl Periods {
         Periods::new(faults.map(|fault| {
             (fault.start.unwrap_or(0), fault.healed.unwrap_or(i64::MAX).saturating_add(AFTERMATH))
         }))
-    }
-
-    pub(crate) fn of_elections(ctx: &Context<'_>) -> Periods {
-        Periods::new(
-            ctx.around
-                .leaders
-                .iter()
-                .filter_map(|(seen, _)| seen.map(|seen| (seen.saturating_sub(AFTERMATH), seen))),
-        )
     }
 
     /// Those in which a member may have let the lock on a fetched record expire, or left without returning it.

@@ -28,8 +28,8 @@ const FAILOVER: &str = "A lock exists only in the memory of the partition's lead
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some((lock, _)) = ctx.history.deliveries.limits else { return Cases::default() };
-    let upsets =
-        [Periods::of_faults(ctx, true), Periods::of_faults(ctx, false), Periods::of_elections(ctx)];
+    // A kill needs no allowance: it ends the sessions on its broker, and leaves the locks of the others alone.
+    let upsets = Periods::of_faults(ctx, false);
     let mut tally = Tally::new(ctx, RULE);
     for Shared { key, offset, sent, deliveries, .. } in sharing::records(ctx) {
         for [first, second] in deliveries.array_windows() {
@@ -43,9 +43,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 && one.is_in_session
                 && other.is_in_session;
             if is_locked && first.member != second.member && second.row < one.asked {
-                let excuse = upsets
-                    .iter()
-                    .any(|periods| periods.within(from, to) > 0)
+                let has_moved = ctx
+                    .around
+                    .next_leader(Some(key), from)
+                    .is_some_and(|seen| seen <= to.saturating_add(sharing::AFTERMATH));
+                let excuse = (has_moved || upsets.within(from, to) > 0)
                     .then_some(Excuse::unspecified(FAILOVER));
                 let rows = [sent, first.row, second.row];
                 tally.add(

@@ -25,7 +25,7 @@ const LATE_REQUEST: Published = Published {
     link: "https://issues.apache.org/jira/browse/KAFKA-17754",
     affected: Some("4.4.0"),
     is_fixed: false,
-    remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890), which librdkafka does not.",
+    remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890): the Java client from 4.0 on does, and librdkafka does not.",
 };
 
 const MISSED_TOMBSTONE: Published = Published {

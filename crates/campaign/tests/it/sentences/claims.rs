@@ -321,6 +321,13 @@ fn record(reader: &Reader<'_>, found: &Captures<'_>, _: Scope<'_>) -> Option<boo
 fn operation(reader: &Reader<'_>, found: &Captures<'_>, _: Scope<'_>) -> Option<bool> {
     let word = found[1].to_lowercase();
     let row = reader.facts.row(numbers(&found[2])[0].unsigned_abs());
-    let f = if word == "transaction" { "txn" } else { &word };
-    Some(row.is_some_and(|row| row["f"] == f || word == "operation" && row["process"] != "cluster"))
+    let functions: &[&str] = match word.as_str() {
+        "transaction" => &["txn"],
+        "poll" => &["poll", "share-fetch"],
+        other => &[other],
+    };
+    Some(row.is_some_and(|row| {
+        functions.iter().any(|f| row["f"] == *f)
+            || word == "operation" && row["process"] != "cluster"
+    }))
 }

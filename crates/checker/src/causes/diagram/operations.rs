@@ -69,6 +69,10 @@ fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
     }
     answer_about_ends(sketch, case, row);
     deletion(sketch, case, row);
+    if let Some(label) = chain::of_share_group(sketch.ctx, case.example, row) {
+        let (log, member) = (sketch.part(case.key), sketch.actor(row));
+        sketch.add(sketch.at(row), member, label).coming_from(log);
+    }
 }
 
 /// A record's slot, with its offset.
