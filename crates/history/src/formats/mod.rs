@@ -185,7 +185,7 @@ fn recognise(first: &[u8], name: &str) -> Option<FileFormat> {
         || (jsonl::is_spread(first) && jsonl::spread::begins_with_header(inside))
     {
         Some(FileFormat::Jsonl)
-    } else if kafka_tools::is_spread(text) {
+    } else if kafka_tools::is_spread(text) || kafka_tools::is_export(text) {
         Some(FileFormat::Verifiable)
     } else if let Some(format) = of_log(text) {
         Some(format)

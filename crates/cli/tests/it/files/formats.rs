@@ -46,6 +46,34 @@ fn an_option_that_applies_to_nothing_is_refused() {
     desk.refuses("h.jsonl --role alone", "do not apply");
 }
 
+/// The layout follows the source of its dialog "Save Messages".
+#[test]
+fn redpanda_consoles_json_is_a_table_in_any_order() {
+    let export = |records: &[(u32, &str)]| {
+        let part = |text: &str| json!({"payload": text, "encoding": "text", "isPayloadNull": text.is_empty()});
+        let message = |(offset, value): &(u32, &str)| json!({"partitionID": 0, "offset": offset, "isTransactional": false, "key": part(""), "value": part(value)});
+        format!("{:#}", json!(Vec::from_iter(records.iter().map(message))))
+    };
+    let whole = export(&[(2, "c"), (0, "a"), (1, "b")]);
+    let desk = Desk::with(&[
+        ("p.log", &producer()),
+        ("whole.json", &whole),
+        ("gap.json", &export(&[(2, "c"), (0, "a")])),
+        ("cut.json", &whole[..whole.len() - 20]),
+    ]);
+    for (line, result) in [
+        ("p.log whole.json", "valid"),
+        ("p.log gap.json --role gap.json=topic", "lost-write"),
+        ("--sent p.log whole.json", "valid"),
+        ("--sent p.log gap.json", "missing-record"),
+        ("--sent p.log gap.json --received-id value.payload", "missing-record"),
+    ] {
+        assert_eq!(desk.result(line), result, "{line}");
+    }
+    desk.refuses("p.log cut.json", "export of Redpanda Console is damaged");
+    desk.refuses("--sent p.log cut.json", "export of Redpanda Console is damaged");
+}
+
 #[test]
 fn a_table_is_the_same_however_it_was_saved() {
     let desk = Desk::with(&[("p.log", &producer())]);

@@ -5,6 +5,7 @@ use super::ids::Id;
 use super::line::{self, Entry, Printed};
 use super::messages::{self, Unexplained};
 use super::pattern::Pattern;
+use super::rows::Tally;
 use super::seen::{Fidelity, Place, Printer, Seen, named};
 use super::source::Source;
 use super::spliced::Spliced;
@@ -12,7 +13,7 @@ use super::spread::Spread;
 use super::stream::Streams;
 use super::table::Table;
 use super::tail::{Tail, open_record};
-use super::{Logs, Row, dump, prefix, whole};
+use super::{Logs, Row, dump, exported, prefix, whole};
 use crate::formats::accounts::Counted;
 use crate::formats::reading::{Field, Reading, Role};
 use crate::formats::{BYTE_ORDER_MARK, text_log};
@@ -88,14 +89,18 @@ impl<'a> Files<'a> {
             return Ok(true);
         }
         let mut streams = Streams::new(own);
-        if self.id.is_none()
-            && let Some(table) = Table::find(
-                counted.fill_buf().map_err(io)?,
-                &self.reading.columns,
-                &[Field::Offset],
-            )
-        {
-            self.table(table, path, &mut counted, &mut streams)?;
+        let first = counted.fill_buf().map_err(io)?;
+        let is_export = exported::is_export(&String::from_utf8_lossy(first));
+        let table = (self.id.is_none() && !is_export)
+            .then(|| Table::find(first, &self.reading.columns, &[Field::Offset]))
+            .flatten();
+        if is_export || table.is_some() {
+            let bytes = whole::read(&mut counted, path, self.options.line_bytes_max)?;
+            let (records, tally) = match table {
+                Some(table) => self.table(table, path, &bytes)?,
+                None => self.export(path, &bytes)?,
+            };
+            self.add_rows(records, &tally, &mut streams);
             self.logs.sources[own].lines = counted.count();
             return Ok(self.logs.rows.len() > begin);
         }
@@ -152,13 +157,11 @@ impl<'a> Files<'a> {
         &mut self,
         table: Table,
         path: &str,
-        source: &mut dyn BufRead,
-        streams: &mut Streams,
-    ) -> Result<(), ReadError> {
+        bytes: &[u8],
+    ) -> Result<(Vec<Seen>, Tally), ReadError> {
         self.apply_columns(&table);
-        let (bytes, mut records) =
-            (whole::read(source, path, self.options.line_bytes_max)?, Vec::<Seen>::new());
-        let tally = table.read(path, &String::from_utf8_lossy(&bytes), &mut |cells, _| {
+        let mut records = Vec::new();
+        let tally = table.read(path, &String::from_utf8_lossy(bytes), &mut |cells, _| {
             let record = self.record(
                 &Cells(cells.0.map(|cell| cell.map(str::trim))),
                 Printer::Table,
@@ -166,6 +169,22 @@ impl<'a> Files<'a> {
             )?;
             Ok(record.map(|record| records.push(record)).is_some())
         })?;
+        Ok((records, tally))
+    }
+
+    fn export(&self, path: &str, bytes: &[u8]) -> Result<(Vec<Seen>, Tally), ReadError> {
+        let mut records = exported::records(bytes).map_err(|error| {
+            let what = format!("this export of Redpanda Console is damaged: {error}");
+            ReadErrorKind::open(what, "Give the whole file, as it was saved").of_file(path)
+        })?;
+        for record in &mut records {
+            self.name(record).map_err(|fault| fault.kind.of_file(path))?;
+        }
+        let used = bytes.split_inclusive(|byte| *byte == b'\n').count() as u64;
+        Ok((records, Tally { used, ..Tally::default() }))
+    }
+
+    fn add_rows(&mut self, mut records: Vec<Seen>, tally: &Tally, streams: &mut Streams) {
         // The order of a table's rows is whatever its query or its user chose.
         records.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
         let source = &mut self.logs.sources[streams.source];
@@ -185,7 +204,6 @@ impl<'a> Files<'a> {
             );
             self.logs.add(streams, Printed::by(String::new(), Entry::Read(record)), false);
         }
-        Ok(())
     }
 
     /// The record in these cells, with its name; nothing if they lack what identifies it.

@@ -16,6 +16,7 @@ mod cells;
 mod client;
 mod commits;
 mod dump;
+mod exported;
 mod files;
 mod gaps;
 mod ids;
@@ -41,6 +42,7 @@ mod text;
 mod values;
 mod whole;
 
+pub(super) use exported::is_export;
 pub use ids::Id;
 pub(super) use line::is_printed;
 pub use pattern::Pattern;

@@ -4,7 +4,7 @@ use super::{Item, Side};
 use crate::formats::kafka_tools::ids::{self, Id};
 use crate::formats::kafka_tools::spliced::Spliced;
 use crate::formats::kafka_tools::table::is_rule;
-use crate::formats::kafka_tools::{json, line, messages, prefix, seen, whole};
+use crate::formats::kafka_tools::{exported, json, line, messages, prefix, seen, whole};
 use crate::read_error::{ReadErrorKind, excerpt};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -17,6 +17,8 @@ pub(super) struct List {
     values: Vec<String>,
     messages: Vec<String>,
     pub(super) is_json: bool,
+    /// Whether it is an export of Redpanda Console, whose objects wrap the records.
+    is_export: bool,
     /// Why a file that begins with several lines of JSON is none.
     damage: Option<serde_json::Error>,
     pub(super) lines_used: u64,
@@ -80,6 +82,7 @@ impl List {
             values: values.unwrap_or_else(|| lines().map(str::to_owned).collect()),
             messages,
             is_json,
+            is_export: exported::is_export(&text),
             damage,
             lines_used,
         }
@@ -98,7 +101,7 @@ impl List {
             {
                 true
             }
-            _ => self.is_json && !values.any(|value| line::is_printed(value)),
+            _ => self.is_json && !self.is_export && !values.any(|value| line::is_printed(value)),
         }
     }
 
