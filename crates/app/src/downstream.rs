@@ -16,6 +16,8 @@ use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;
 
 const CHUNK: usize = 16 << 10;
+/// How much of a held call is read ahead, to see whether its client still waits.
+const HELD_MAX: usize = 1 << 20;
 const UNAVAILABLE: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
 
@@ -81,12 +83,12 @@ impl Connection {
         mut client: ReadHalf<'_>,
         mut server: WriteHalf<'_>,
     ) -> io::Result<&'static [u8]> {
-        let mut chunk = vec![0; CHUNK];
-        while let length @ 1.. = client.read(&mut chunk).await? {
+        let mut chunk = Vec::with_capacity(CHUNK);
+        while client.read_buf(&mut chunk).await? > 0 {
             if self.call.lock().is_none() {
-                let http = is_http(&chunk[..length]);
-                let decision =
-                    self.watch.decide(Request::Call { service: self.service.clone(), http }).await;
+                let http = is_http(&chunk);
+                let call = Request::Call { service: self.service.clone(), http };
+                let decision = self.watch.decide(call, hung_up(&mut client, &mut chunk)).await;
                 if let Some(action @ (Action::Refuse | Action::Outage | Action::Down)) =
                     decision.action
                 {
@@ -99,7 +101,8 @@ impl Connection {
                 }
                 *self.call.lock() = Some(decision);
             }
-            server.write_all(&chunk[..length]).await?;
+            server.write_all(&chunk).await?;
+            chunk.clear();
         }
         // A client that has sent everything may still read.
         server.shutdown().await?;
@@ -122,6 +125,16 @@ impl Connection {
         }
         Ok(())
     }
+}
+
+/// Ends when the client closes its connection, and keeps what it sends until then.
+async fn hung_up(client: &mut ReadHalf<'_>, call: &mut Vec<u8>) {
+    while call.len() < HELD_MAX {
+        if !matches!(client.read_buf(call).await, Ok(1..)) {
+            return;
+        }
+    }
+    std::future::pending().await
 }
 
 fn is_http(call: &[u8]) -> bool {

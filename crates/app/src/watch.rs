@@ -165,14 +165,28 @@ impl Watch {
         Decision { exchange, action: Some(action) }
     }
 
-    /// Holds a request until it may move.
-    pub(crate) async fn decide(&self, request: Request) -> Decision {
+    /// Holds a request until it may move. If its client hangs up meanwhile, the request has failed.
+    pub(crate) async fn decide(
+        &self,
+        request: Request,
+        hung_up: impl Future<Output = ()>,
+    ) -> Decision {
         let kind = discriminant(&request);
         let decision = self.take(request);
         if decision.action != Some(Action::KillAfter) {
             let passes = |gate: &Gate| *gate != Gate::Closed && *gate != Gate::Holds(kind);
             // The sender is this one's own, so waiting cannot fail.
-            let _ = self.gate.subscribe().wait_for(passes).await;
+            let opened = || async { drop(self.gate.subscribe().wait_for(passes).await) };
+            tokio::select! {
+                biased;
+                () = opened() => return decision,
+                () = hung_up => {}
+            }
+            // A kill closes connections too.
+            if *self.gate.borrow() != Gate::Closed {
+                self.answer(decision.exchange, Some("ClientHungUp"));
+            }
+            opened().await;
         }
         decision
     }
@@ -185,7 +199,7 @@ impl Watch {
 #[async_trait]
 impl Tap for Watch {
     async fn request(&self, _node: perjury_cluster::NodeId, request: Request) -> Passage {
-        let Decision { exchange, action } = self.decide(request).await;
+        let Decision { exchange, action } = self.decide(request, std::future::pending()).await;
         let fate = match action {
             Some(Action::Refuse | Action::Outage) => Fate::Refuse,
             Some(Action::Fail) => Fate::Fail,

@@ -160,11 +160,22 @@ impl<'t> Case<'t> {
         }
     }
 
+    /// Whether it gave up a held call before the commit. That commit then shows no work that was still to come.
+    fn has_timed_out(&self) -> bool {
+        let trial = self.wire.trial;
+        let is_held =
+            matches!(trial.point, Some(Point::At(Action::Hold, Moment { api: Api::Call(_), .. })));
+        let Some((commit, _)) = self.passing_commit().filter(|_| is_held) else { return false };
+        let mut calls =
+            trial.exchanges.iter().filter(|one| matches!(one.request, Request::Call { .. }));
+        calls.any(|call| call.answer.is_some_and(|(at, is_ok)| !is_ok && at < commit.at))
+    }
+
     /// The struck process went past a record whose write or call had failed.
     fn ignored_failure(&self) -> Option<Cause> {
         let trial = self.wire.trial;
-        let point =
-            trial.point.as_ref().filter(|_| trial.action().is_some_and(Action::is_failure))?;
+        let has_failed = trial.action().is_some_and(Action::is_failure) || self.has_timed_out();
+        let point = trial.point.as_ref().filter(|_| has_failed)?;
         let has_aborted =
             trial.requests().any(|request| *request == Request::EndTxn { commit: false });
         match point.api()? {
