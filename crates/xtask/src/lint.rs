@@ -30,7 +30,7 @@ pub(crate) fn run() -> Result<()> {
 /// Nothing else needs Go or a Java compiler, so a machine without one is told, and not set up.
 pub(crate) fn examples() -> Result<()> {
     let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
-                javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java ../../../worker/drivers/java/*.java";
+                javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java connect/*.java ../../../worker/drivers/java/*.java";
     // To vet the example, Go compiles its libraries, which need not be optimised.
     let go =
         "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l -dwarf=false' .";

@@ -19,5 +19,23 @@
       <artifactId>spring-kafka</artifactId>
       <version>4.2.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-api</artifactId>
+      <version>4.4.0</version>
+    </dependency>
   </dependencies>
+  <profiles>
+    <!-- What runs the sink, and is not needed to compile it. -->
+    <profile>
+      <id>connect</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>connect-runtime</artifactId>
+          <version>4.4.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

@@ -3,7 +3,11 @@
 //! `PERJURY_SWEEPS` repeats the wrong ones, and `PERJURY_TRIALS` repeats each right one until it has had so many trials.
 
 use crate::support::{alone, binary, ended_within, stderr, stdout};
+use axum::http::Uri;
 use serde_json::Value;
+use std::fs::File;
+use std::io::Write;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -139,15 +143,30 @@ fn go() {
     is_right("go", &format!("'{program}' flush"), &[AT_LEAST_ONCE, &["--instances", "2"]].concat());
 }
 
+#[test]
+#[ignore = "installs KafkaJS: cargo xtask applications"]
+fn kafkajs() {
+    let into = built("kafkajs");
+    prepare(
+        "frameworks",
+        &format!("npm install --prefix '{into}' kafkajs@2.2.4; cp with_kafkajs.mjs '{into}'"),
+    );
+    let (run, file) =
+        (format!("node '{into}/with_kafkajs.mjs'"), ["--effects", "file:{dir}/invoices"]);
+    is_wrong("frameworks", &run, &file, "commit-on-shutdown");
+    is_right("frameworks", &format!("{run} each"), &file);
+}
+
 /// Compiles the examples, and returns the command that runs one.
 fn compiled(name: &str) -> impl Fn(&str) -> String {
     let into = built(name);
-    let fetch =
-        format!("mvn --quiet --batch-mode dependency:copy-dependencies '-DoutputDirectory={into}'");
-    prepare("java", &format!("{fetch}; javac -cp '{into}/*' -d '{into}' *.java"));
+    let fetch = format!(
+        "mvn --quiet --batch-mode -Pconnect dependency:copy-dependencies '-DoutputDirectory={into}'"
+    );
+    prepare("java", &format!("{fetch}; javac -cp '{into}/*' -d '{into}' *.java connect/*.java"));
     move |words| {
         format!(
-            "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir={{dir}} -cp '{into}:{into}/*' {words}"
+            "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir={{dir}} -cp '.:{into}:{into}/*' {words}"
         )
     }
 }
@@ -162,6 +181,37 @@ fn java() {
     }
     is_wrong("java", &run("Streams at_least_once"), EXACTLY_ONCE, "no-transaction");
     is_right("java", &run("Streams exactly_once_v2"), EXACTLY_ONCE);
+}
+
+/// A service that appends each body to the file which the request's path names. Returns its address.
+fn shop() -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let append = |path: Uri, body: String| async move {
+        let mut file = File::options().append(true).create(true).open(path.path()).unwrap();
+        file.write_all(format!("{body}\n").as_bytes()).unwrap();
+    };
+    listener.set_nonblocking(true).unwrap();
+    let serve = async move {
+        let listener = tokio::net::TcpListener::from_std(listener).unwrap();
+        axum::serve(listener, axum::Router::new().fallback(append)).await
+    };
+    std::thread::spawn(|| tokio::runtime::Runtime::new().unwrap().block_on(serve));
+    address
+}
+
+#[test]
+#[ignore = "needs a JDK and Maven: cargo xtask applications"]
+fn kafka_connect() {
+    let connect = compiled("connect")(
+        "org.apache.kafka.connect.cli.ConnectStandalone worker.properties sink.properties",
+    );
+    let run = |policy| format!("ON_ERROR={policy} URL=http://{{shop}}{{dir}}/invoices {connect}");
+    let shop = format!("shop={}", shop());
+    // Connect commits once a minute, so a whole sweep takes a quarter of an hour.
+    let at = |point| ["--effects", "file:{dir}/invoices", "--downstream", &shop, "--at", point];
+    is_wrong("java/connect", &run("log"), &at("hold-call:shop@1"), "failed-call-ignored");
+    is_right("java/connect", &run("retry"), &at("down-call:shop@1"));
 }
 
 #[test]
