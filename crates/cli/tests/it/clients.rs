@@ -1,4 +1,4 @@
-//! Client libraries other than librdkafka, and share groups.
+//! Client libraries other than librdkafka.
 
 use crate::support::{
     alone, binary, caught, ended, kept, latest, left_out, perjury, run, stderr, stdout, turn,
@@ -159,22 +159,4 @@ fn a_late_end_of_a_transaction_does_no_harm_under_the_new_protocol() {
         "{}",
         stdout(&again)
     );
-}
-
-#[test]
-#[ignore = "needs Apache Kafka: cargo xtask slow"]
-fn a_share_group_keeps_its_promises_under_a_kill() {
-    let args = [
-        "--cluster",
-        "kafka",
-        "-w",
-        "share",
-        "--rate",
-        "200",
-        "--schedule",
-        "kill share-coordinator at 5s for 3s",
-    ];
-    kept(1, 25, &args, |_, ran| {
-        assert!(ran.report["notes"].to_string().contains("passed over 0;"), "{:#}", ran.report)
-    });
 }

@@ -35,6 +35,7 @@ mod segments;
 mod serve;
 mod settings;
 mod shards;
+mod share;
 mod shrink;
 mod support;
 mod tansu;
