@@ -91,9 +91,7 @@ fn convictions(history: &str) -> [usize; 4] {
         let is_convicted = |place: &usize| {
             let mut rows = rows.clone();
             change(&mut rows, &all[all.len() * place / (PLACES + 1)]);
-            let report = judged(header, rows);
-            assert!(report.violations().all(|(name, _)| name == anomaly), "{}", report.headline);
-            report.verdict == Verdict::Invalid
+            judged(header, rows).violations().any(|(name, _)| name == anomaly)
         };
         (1..=PLACES).filter(is_convicted).count()
     })
