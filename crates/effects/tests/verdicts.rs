@@ -1,4 +1,4 @@
-//! What convicts an application, and what does not. The histories are model-labelled, but for the recorded one.
+//! What convicts an application, and what does not. The histories are model-labelled, but for the recorded ones.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use perjury_history::{Event, Header, History, HistoryBuilder};
@@ -286,13 +286,25 @@ fn a_record_that_the_successor_read_again_was_lost_by_no_commit() {
     assert_eq!(report.findings[0].cause.as_deref(), Some("read-again-and-skipped"));
 }
 
+fn recorded(jsonl: &str) -> (Header, Vec<Event>) {
+    let mut lines = jsonl.lines();
+    let header = serde_json::from_str(lines.next().unwrap()).unwrap();
+    (header, lines.map(|line| serde_json::from_str(line).unwrap()).collect())
+}
+
+/// The application waits 0.1 s for each call, ignores a failure, and commits after its batch. The history is unedited.
+#[test]
+fn a_commit_after_a_held_call_has_timed_out_is_no_early_commit() {
+    let (header, rows) = recorded(include_str!("timed-out.jsonl"));
+    let report = check(&history(header, rows));
+    assert_eq!(report.findings[0].cause.as_deref(), Some("failed-call-ignored"));
+}
+
 /// `perjury app --run 'python consumer.py no-flush' --input orders --effects topic:invoices --records 20 --no-confirm --at delay-commit@1
 /// --at hold-produce:invoices@1`, unedited.
 #[test]
 fn a_recorded_loss_has_its_cause_and_is_proved_by_its_effects_alone() {
-    let mut lines = include_str!("no-flush.jsonl").lines();
-    let header: Header = serde_json::from_str(lines.next().unwrap()).unwrap();
-    let rows: Vec<Event> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    let (header, rows) = recorded(include_str!("no-flush.jsonl"));
     let report = check(&history(header.clone(), rows.clone()));
     assert_eq!(report.findings[0].cause.as_deref(), Some("commit-before-flush"));
 
