@@ -26,6 +26,7 @@ pub(crate) struct Hit {
     pub(crate) life: u32,
     /// The position of its request among the exchanges.
     pub(crate) exchange: Option<usize>,
+    pub(crate) time: Instant,
 }
 
 #[derive(Debug)]
@@ -39,6 +40,8 @@ pub(crate) struct Board {
     pub(crate) first_fed: Option<Instant>,
     /// The furthest progress of a commit, and when that arrived.
     pub(crate) last_commit: Option<(u64, Instant)>,
+    /// The furthest progress of a fetch.
+    pub(crate) fetched: u64,
     /// How many calls each service has got, and how many writes to files were seen.
     pub(crate) steps: BTreeMap<Api, u64>,
     pub(crate) armed: Option<(Action, Moment)>,
@@ -60,6 +63,7 @@ impl Board {
             committed: Offsets::new(),
             first_fed: None,
             last_commit: None,
+            fetched: 0,
             steps: BTreeMap::new(),
             armed: None,
             hit: None,
@@ -89,6 +93,7 @@ impl Board {
                 Api::Commit if *at > self.last_commit.map_or(0, |(most, _)| most) => {
                     self.last_commit = Some((*at, Instant::now()))
                 }
+                Api::Fetch => self.fetched = *at,
                 Api::Call(_) => self.steps.extend([(api.clone(), *at)]),
                 _ => {}
             }
@@ -96,9 +101,9 @@ impl Board {
         made
     }
 
-    pub(crate) fn reach(&mut self, hit: Hit) {
+    pub(crate) fn reach(&mut self, action: Action, life: u32, exchange: Option<usize>) {
         self.note(Entry::Reached {});
-        self.hit = Some(hit);
+        self.hit = Some(Hit { action, life, exchange, time: Instant::now() });
     }
 
     pub(crate) fn is_committed(&self, input: &Input) -> bool {

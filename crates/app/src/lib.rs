@@ -3,7 +3,7 @@
 //! ```text
 //!  sweep    rehearses twice, enumerates the crash points (points), and runs a trial for each
 //!  trials   their order: the waits, confirmations and repetitions before a conviction
-//!  script   one trial: until the crash point (pacing, files), the fault (strike), the last records, rest
+//!  script   one trial: until the crash point (pacing, files, stalls), the fault (strike), the last records, rest
 //!  stage    its cluster and processes (lives), the input (input, feeder), the results (reader, ids)
 //!  watch    the tap of one process's proxies (downstream), which stops it before a request moves
 //!  board    the trial's rows in the history, and what they add up to
@@ -29,6 +29,7 @@ mod schemas;
 mod script;
 mod shell;
 mod stage;
+mod stalls;
 mod strike;
 mod sweep;
 mod trials;

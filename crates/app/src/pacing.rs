@@ -1,13 +1,14 @@
 //! Feeds the input so that a fault meets the work.
 
-use crate::board::Hit;
 use crate::diagnosis::{Trouble, harness};
 use crate::files::WriteTrap;
 use crate::points::Lesson;
 use crate::stage::Stage;
+use crate::stalls::Stalls;
 use perjury_cluster::ProcessSignal;
 use perjury_effects::Action;
 use perjury_history::wire::{Api, Moment};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -17,6 +18,8 @@ pub(crate) const STEPS_MAX: u64 = 16;
 /// After this long without a step, the work on a record is taken to be done. The first step may take three times as long.
 const DONE: Duration = Duration::from_millis(400);
 const GLANCE: Duration = Duration::from_millis(3);
+/// How late a fault may be that is aimed at the records in hand.
+pub(crate) const REACTION: Duration = Duration::from_millis(40);
 
 /// Feeds a single record, so that the calls and writes that follow are those of one round of work, however the application batches. Feeds
 /// further ones until there was a step, or in a trial until its crash point.
@@ -66,7 +69,7 @@ fn count_write(stage: &Stage<'_>, life: u32) -> bool {
     let at = *board.steps.entry(Api::Write).and_modify(|writes| *writes += 1).or_insert(1);
     let reached =
         board.armed.take_if(|(_, moment)| moment.is_among(&[Moment { api: Api::Write, at }]));
-    reached.map(|(action, _)| board.reach(Hit { action, life, exchange: None })).is_some()
+    reached.map(|(action, _)| board.reach(action, life, None)).is_some()
 }
 
 /// Learns the clock of the commits from two single records. The others then flow from `lead` before the next commit until just after it,
@@ -79,7 +82,7 @@ pub(crate) async fn flow(
     stage.wave = None;
     stage.until(Duration::MAX, Stage::is_ready).await?;
     let last = |stage: &Stage<'_>| stage.board.lock().last_commit;
-    let mut times = Vec::new();
+    let (stalls, mut times) = (Stalls::watch(), Vec::new());
     while times.len() < 2 && stage.cx.feed.wave_end(stage.feeder.ordered, 1) < stage.cx.feed.main {
         let before = last(stage);
         stage.feed(1);
@@ -90,20 +93,67 @@ pub(crate) async fn flow(
     }
     let now = Instant::now();
     let due = if let [first, second] = times[..] { second + (second - first) } else { now };
-    let lead = lead.min(due.saturating_duration_since(now));
+    let (margin, lead) = (lead / 4, lead.min(due.saturating_duration_since(now)));
     let at = last(stage).map_or(0, |(progress, _)| progress) + 1;
     stage.board.lock().armed = Some((Action::KillAfter, Moment { api: Api::Commit, at }));
     stage.feed_within(stage.cx.feed.main, due - lead..due + lead / 4);
+    stage.until(stage.patience, Stage::is_hit).await?;
+    let Some((committed, time)) = last(stage) else { return Ok(()) };
+    stage.was_late(stalls.before(time), margin.max(REACTION));
+    // The commit has missed the flow. That is the application's own doing only if the flow was on time.
+    if committed >= stage.cx.feed.main as u64 {
+        let of_clock = times.iter().map(|time| stalls.before(*time));
+        stage.was_late(of_clock.fold(stalls.during(due - lead..due), Duration::max), margin);
+    }
     Ok(())
 }
 
-/// Feeds all but the last records at once, and returns with their first result: the application then has the others in hand.
-pub(crate) async fn burst(stage: &mut Stage<'_>, lesson: &Lesson) {
+/// Reaches the first fetch with a single record and lets the application finish that, so that all others are left for a [`burst`].
+pub(crate) async fn first_fetch(stage: &mut Stage<'_>, lesson: &Lesson) -> Result<(), Trouble> {
+    let wave = stage.wave.take();
+    stage.until(Duration::MAX, Stage::is_ready).await?;
+    stage.feed(1);
+    stage.until(stage.patience, Stage::is_hit).await?;
+    stage.until(3 * DONE + lesson.longest_gap, |stage| stage.has_result).await?;
+    stage.until(DONE, |_| false).await?;
+    stage.wave = wave;
+    Ok(())
+}
+
+/// When a [`burst`] ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// With the first result, which is at the start of a batch.
+    Begun,
+    /// With the first result after all records were fetched. Not every client fetches ahead, so at the latest with a third of the effects.
+    Fetched,
+}
+
+/// Feeds all but the last records at once, and returns while the application has them in hand.
+pub(crate) async fn burst(stage: &mut Stage<'_>, lesson: &Lesson, until: Until) {
+    let records = &stage.cx.feed.records[..stage.cx.feed.main];
+    let ids = BTreeSet::from_iter(records.iter().map(|record| record.id));
+    let due: u64 = ids.into_iter().map(|id| lesson.expected.borrow().total(id)).sum();
     stage.reader.read(true).await;
-    let (before, began) = (stage.reader.version(), Instant::now());
     stage.feed(usize::MAX);
-    while stage.reader.version() == before && began.elapsed() < 3 * DONE + lesson.longest_gap {
+    let (began, mut late) = (Instant::now(), Duration::ZERO);
+    let mut fed = None;
+    while fed.map_or(began + stage.patience, |fed| fed + 3 * DONE + lesson.longest_gap)
+        > Instant::now()
+    {
+        let (before, slept) = (stage.reader.version(), Instant::now());
+        let is_fetched = stage.board.lock().fetched >= records.len() as u64;
         tokio::time::sleep(Duration::from_millis(1)).await;
+        late = slept.elapsed();
         stage.reader.read(true).await;
+        let is_far = until == Until::Begun || is_fetched || 3 * stage.reader.len() as u64 >= due;
+        if is_far && stage.reader.version() != before {
+            break;
+        }
+        fed = fed.or((stage.feeder.status().fed >= records.len()).then_some(slept));
+    }
+    // While most of the work is still to do, a late look has done no harm.
+    if 2 * stage.reader.len() as u64 >= due {
+        stage.was_late(late, REACTION);
     }
 }

@@ -174,6 +174,9 @@ async fn fault(stage: &mut Stage<'_>, lesson: &Lesson, point: &Point) -> Result<
     match point {
         Point::Flow(ms) => pacing::flow(stage, lesson, Duration::from_millis((*ms).into())).await?,
         Point::At(_, Moment { api: Api::Write, .. }) => pacing::singly(stage, true).await?,
+        Point::At(Action::Pause | Action::Term, Moment { api: Api::Fetch, at: 1 }) => {
+            pacing::first_fetch(stage, lesson).await?
+        }
         Point::At(Action::KillAfter | Action::Cut, Moment { api, at })
             if lesson.round.get(api) >= Some(at) =>
         {

@@ -178,6 +178,12 @@ impl<'a> Stage<'a> {
         self.board.lock().hit.is_some()
     }
 
+    /// Takes note of how long Perjury was kept waiting while it aimed the fault, if that is too long for the trial to count.
+    pub(crate) fn was_late(&mut self, by: Duration, tolerated: Duration) {
+        let ms = u64::try_from(by.as_millis()).ok().filter(|_| by > tolerated);
+        self.end.stalled_ms = self.end.stalled_ms.max(ms);
+    }
+
     /// How the trial would end now.
     pub(crate) fn ending(&self) -> End {
         let committed = self.board.lock().committed.clone();

@@ -2,9 +2,10 @@
 
 use crate::board::Hit;
 use crate::diagnosis::Trouble;
-use crate::pacing;
+use crate::pacing::{self, REACTION, Until};
 use crate::points::Lesson;
 use crate::stage::Stage;
+use crate::stalls::Stalls;
 use crate::watch::Gate;
 use perjury_cluster::ProcessSignal;
 use perjury_effects::{Action, Entry, Input, Point, Strike};
@@ -12,7 +13,7 @@ use perjury_history::wire::{Api, Moment, Request};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the answer to a request is waited for.
+/// How long an answer is waited for that may never come.
 const ANSWER: Duration = Duration::from_secs(2);
 /// How long a process goes on while its request is delayed: longer than producers linger.
 const DELAY: Duration = Duration::from_millis(600);
@@ -75,15 +76,20 @@ async fn answered(stage: &mut Stage<'_>, hit: Hit) -> Result<(), Trouble> {
     let has_answer = |stage: &Stage<'_>| {
         hit.exchange.is_none_or(|at| stage.board.lock().trial.exchanges[at].answer.is_some())
     };
-    stage.within(ANSWER, has_answer).await
+    // A kill before a slow broker has taken the request would test another point.
+    let is_owed = hit.exchange.is_some_and(|at| {
+        let request = &stage.board.lock().trial.exchanges[at].request;
+        matches!(request, Request::Commit { .. } | Request::EndTxn { .. } | Request::Produce { .. })
+    });
+    stage.within(if is_owed { stage.patience } else { ANSWER }, has_answer).await
 }
 
-/// Kills the process that reaches the moment which was just armed. Returns whether one did before the limit.
-async fn kill_after_next(stage: &mut Stage<'_>, limit: Duration) -> Result<bool, Trouble> {
+/// Kills the process that reaches the moment which was just armed. Returns its hit, if one came before the limit.
+async fn kill_after_next(stage: &mut Stage<'_>, limit: Duration) -> Result<Option<Hit>, Trouble> {
     stage.until(limit, Stage::is_hit).await?;
-    let Some(hit) = stage.board.lock().disarm() else { return Ok(false) };
+    let Some(hit) = stage.board.lock().disarm() else { return Ok(None) };
     answered(stage, hit).await?;
-    stage.replace(hit.life).await.map(|()| true)
+    stage.replace(hit.life).await.map(|()| Some(hit))
 }
 
 fn is_gone(stage: &Stage<'_>, life: u32) -> bool {
@@ -93,7 +99,7 @@ fn is_gone(stage: &Stage<'_>, life: u32) -> bool {
 async fn term(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), Trouble> {
     stage.life(life).into_iter().for_each(|life| life.is_ending = true);
     if stage.board.lock().trial.strikes.is_empty() {
-        pacing::burst(stage, lesson).await;
+        pacing::burst(stage, lesson, Until::Begun).await;
         stage.note(Entry::Struck { life, strike: Strike::Term });
         stage.life(life).inspect(|life| life.watch.signal(ProcessSignal::Terminate));
     }
@@ -151,20 +157,21 @@ async fn twice(stage: &mut Stage<'_>, hit: Hit, lesson: &Lesson) -> Result<(), T
 /// Effects outside Kafka cannot be held back. But a pause makes a commit by the clock fall due while records are still in hand.
 async fn pause(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), Trouble> {
     let Some(watch) = stage.life(life).map(|life| Arc::clone(&life.watch)) else { return Ok(()) };
-    pacing::burst(stage, lesson).await;
-    stage.note(Entry::Struck { life, strike: Strike::Pause });
+    pacing::burst(stage, lesson, Until::Fetched).await;
     watch.stop();
+    stage.note(Entry::Struck { life, strike: Strike::Pause });
     let Some(every) = lesson.commit_every else { return stage.replace(life).await };
     stage.within(every.mul_f32(1.25) + DELAY, |_| false).await?;
     stage.note(Entry::Struck { life, strike: Strike::Resume });
     stage.board.lock().armed = Some((Action::KillAfter, Moment { api: Api::Commit, at: 1 }));
+    let stalls = Stalls::watch();
     watch.resume();
     stage.stir();
-    if kill_after_next(stage, lesson.commit_due()).await? {
-        Ok(())
-    } else {
-        stage.replace(life).await
-    }
+    let Some(hit) = kill_after_next(stage, lesson.commit_due()).await? else {
+        return stage.replace(life).await;
+    };
+    stage.was_late(stalls.before(hit.time), REACTION);
+    Ok(())
 }
 
 async fn zombie(stage: &mut Stage<'_>, life: u32) -> Result<(), Trouble> {

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// After so many trials that did not come to rest, the others run one at a time.
 const TROUBLES_MAX: usize = 3;
+/// How many more trials a point gets if the machine keeps delaying its fault.
+const STALLS_MAX: usize = 4;
 
 enum Job {
     Test(Point),
@@ -48,14 +50,13 @@ pub(crate) async fn run(cx: &Context<'_>, lesson: &Lesson, points: &[Point], job
     trials.run(points.iter().cloned().collect(), jobs, TROUBLES_MAX).await;
     trials.repeat_unconfirmed().await;
     // Alone, a trial cannot be starved or disturbed by others. If it still does not come to rest, the verdict is open anyway.
-    let is_broken = trials.broken().is_some();
-    let open = points.iter().filter(|point| {
-        let mut own = trials.ended.iter().filter(|(trial, _)| trial.point.as_ref() == Some(point));
-        own.all(|(trial, outcome)| {
-            !is_broken && outcome.verdict(&cx.application, trial) == Verdict::Unknown
-        })
-    });
-    trials.run(open.cloned().collect(), 1, 1).await;
+    trials.run(trials.undecided(points, |_| true), 1, 1).await;
+    for _ in 0..STALLS_MAX {
+        let has_stalled = |trial: &Trial| {
+            trial.is_over() && trial.ended().is_some_and(|end| end.stalled_ms.is_some())
+        };
+        trials.run(trials.undecided(points, |last| last.is_some_and(has_stalled)), 1, 1).await;
+    }
 }
 
 async fn perform(cx: &Context<'_>, lesson: &Lesson, job: Job) -> Trial {
@@ -84,6 +85,23 @@ impl Trials<'_> {
             troubles += usize::from(!trial.is_over());
             self.take(trial);
         }
+    }
+
+    /// The points that the verdict still depends on, if their last trial makes another one worth its time.
+    fn undecided(
+        &self,
+        points: &[Point],
+        is_worth: impl Fn(Option<&Trial>) -> bool,
+    ) -> VecDeque<Point> {
+        let is_broken = self.broken().is_some();
+        let open = points.iter().filter(|point| {
+            let own = || self.ended.iter().filter(|(trial, _)| trial.point.as_ref() == Some(point));
+            is_worth(own().next_back().map(|(trial, _)| trial))
+                && own().all(|(trial, outcome)| {
+                    !is_broken && outcome.verdict(&self.cx.application, trial) == Verdict::Unknown
+                })
+        });
+        open.cloned().collect()
     }
 
     /// The first trial that breaks a promise.

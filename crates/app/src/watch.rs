@@ -1,6 +1,6 @@
 //! The tap of one process of the application. It acts in the moment in which a request arrives, before that moves on.
 
-use crate::board::{Board, Hit};
+use crate::board::Board;
 use async_trait::async_trait;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
@@ -135,7 +135,7 @@ impl Watch {
         let Some((action, Moment { api, .. })) = reached else {
             return Decision { exchange, action: failure.map(|(_, action)| action) };
         };
-        board.reach(Hit { action, life, exchange });
+        board.reach(action, life, exchange);
         let (gate, strike) = match action {
             // The rest of a call may still have to be sent.
             Action::KillAfter if is_call => (Gate::Open, None),

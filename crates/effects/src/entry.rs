@@ -246,6 +246,9 @@ pub struct End {
     /// The longest silence after which missing results still came, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub late_ms: Option<u64>,
+    /// For how many milliseconds the machine kept Perjury waiting, if that may have made the fault miss the work.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stalled_ms: Option<u64>,
     /// A result that differs from the rehearsal's, quoted beside that one. No verdict depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quote: Option<String>,

@@ -209,6 +209,12 @@ impl Outcome {
                 "effects-without-order",
                 "The effects of one key are in several partitions, where they have no order. Write them with the key of their input.",
             ),
+            (Some(End { stalled_ms: Some(ms), .. }), _) => reason(
+                "fault-too-late",
+                &format!(
+                    "The machine delayed Perjury by {ms} ms, so the fault may have missed the work. Repeat it when the machine is less busy."
+                ),
+            ),
             _ => None,
         }
     }

@@ -219,6 +219,13 @@ fn results_that_came_later_in_another_trial_withdraw_a_loss() {
 }
 
 #[test]
+fn a_fault_that_came_late_convicts_but_does_not_acquit() {
+    let late = |ids| judged(&["at-least-once"], ALL, with(end(&[(0, ids)], 4), "stalled_ms", 200));
+    assert_eq!(late(ALL), (Verdict::Unknown, "fault-too-late".into()));
+    assert_eq!(late(&[1, 4]), (Verdict::Invalid, "lost-effect 2".into()));
+}
+
+#[test]
 fn contents_are_compared_only_if_every_rehearsal_agrees_on_all_of_them() {
     let of = |checksums: [u32; 4]| {
         with(end(&[], 4), "effects", json!([{"source": 0, "ids": ALL, "checksums": checksums}]))

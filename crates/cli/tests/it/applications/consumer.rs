@@ -6,7 +6,7 @@ use rdkafka::{ClientConfig, ClientContext, Message};
 use std::io::{Read, Write};
 use std::time::Duration;
 
-/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first` and `webhook`.
+/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first`, `worker` and `webhook`.
 pub(super) fn command(mode: &str) -> String {
     let this = std::env::current_exe().unwrap();
     let name = "applications::consumer::main";
@@ -38,6 +38,23 @@ fn call() -> std::io::Result<bool> {
     service.read_exact(&mut status).map(|()| !status.ends_with(b"503"))
 }
 
+/// Commits by the clock what it has only handed to another thread.
+fn worker(mut config: ClientConfig, dir: &str) {
+    config.set("enable.auto.commit", "true").set("auto.commit.interval.ms", "1000");
+    let consumer: BaseConsumer = config.create().unwrap();
+    consumer.subscribe(&["orders"]).unwrap();
+    let ((queue, queued), path) = (std::sync::mpsc::channel(), format!("{dir}/invoices"));
+    std::thread::spawn(move || {
+        for order in queued {
+            std::thread::sleep(Duration::from_millis(50));
+            append(&path, &format!("{order}\n"));
+        }
+    });
+    for order in consumer.iter().flatten() {
+        queue.send(order.payload_view::<str>().unwrap().unwrap().to_owned()).unwrap();
+    }
+}
+
 /// Filters every third order, and writes two invoices for each of the others.
 #[test]
 #[ignore = "not a test: the application that other tests start"]
@@ -54,6 +71,9 @@ fn main() {
         if mode == "uncommitted" { "read_uncommitted" } else { "read_committed" },
     );
     let dir = std::env::var("PERJURY_DIR").unwrap();
+    if mode == "worker" {
+        return worker(config, &dir);
+    }
     let consumer: BaseConsumer = config.create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
     for order in consumer.iter().flatten() {

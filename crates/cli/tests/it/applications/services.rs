@@ -60,6 +60,19 @@ fn a_kill_between_two_writes_to_files_leaves_a_wrong_state_that_exports_do_not_q
 }
 
 #[test]
+fn a_pause_meets_a_worker_with_all_but_the_first_record_in_its_queue() {
+    let home = Home::new();
+    let options = ["--effects", "file:{dir}/invoices", "--at", "pause-fetch@1"];
+    assert_eq!(found(&home.sweep(&command("worker"), &[&SMALL, &options])).0, "lost-effect");
+    let history =
+        std::fs::read_to_string(latest(&home.path().join("store")).join("history.jsonl")).unwrap();
+    let rows = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let fed = rows.filter(|row| row["f"] == "fed");
+    let sizes = Vec::from_iter(fed.map(|row| row["value"]["records"].as_array().unwrap().len()));
+    assert!(sizes.ends_with(&[1, 31, 8]), "{sizes:?}");
+}
+
+#[test]
 fn aborted_input_needs_no_fault_to_show() {
     let swept = Home::new().sweep(&command("uncommitted"), &[&SMALL, &TOPIC, &["--aborted"]]);
     assert_eq!(found(&swept), ("aborted-effect", "reads-aborted-input"));
