@@ -118,6 +118,16 @@ impl Nemesis<'_> {
         }
     }
 
+    /// A node that another fault has killed cannot be paused, which must not make the pause of the others count for nothing.
+    fn without_the_dead(&self, fault: &PlannedFault, nodes: Vec<NodeId>) -> Vec<NodeId> {
+        let holds = self.holds.lock();
+        let is_alive = |node: &NodeId| {
+            !holds.iter().any(|(_, kind, at)| (*kind, at) == (FaultKind::Kill, node))
+        };
+        let alive = Vec::from_iter(nodes.iter().copied().filter(is_alive));
+        if fault.f == FaultKind::Pause && !alive.is_empty() { alive } else { nodes }
+    }
+
     async fn one(&self, fault: &PlannedFault, began: Instant) -> Result<(), RecorderError> {
         let fired = match fault.on {
             Some(event) => self.wait_for(event, fault).await.map(Some),
@@ -136,6 +146,7 @@ impl Nemesis<'_> {
             Ok(()) => resolve(self.cluster, self.shared, fault, involved, self.stop).await,
             Err(why) => Err(why),
         };
+        let nodes = nodes.map(|nodes| self.without_the_dead(fault, nodes));
         // Events come when they come, and delay the faults after theirs.
         let by_clock =
             self.shared.plan.triggers().next().is_none() && self.recovery_limit().is_none();

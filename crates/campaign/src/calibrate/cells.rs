@@ -194,7 +194,7 @@ impl Cell {
     /// How many faults a run has.
     #[must_use]
     pub fn faults_per_run(&self) -> usize {
-        self.aimed_at.map_or(self.shape.faults.len(), |bug| bug.schedule().len())
+        self.aimed_at.map_or(self.shape.faults.len(), |bug| aimed_faults(bug).len())
     }
 
     /// The faults of its run with this seed, which moves each by up to 200 ms.
@@ -212,7 +212,7 @@ impl Cell {
                 let duration_ms = self.stretched(fault.duration_ms);
                 Ok(PlannedFault { fault: n, at_ms, duration_ms, ..fault })
             };
-            return (0..).zip(bug.schedule()).map(fault).collect();
+            return (0..).zip(aimed_faults(bug)).map(fault).collect();
         }
         let (f, target): (FaultKind, Target) = (self.fault.parse()?, self.target.parse()?);
         let partition = i32::try_from(moved % partitions).unwrap_or(0);
@@ -230,6 +230,21 @@ impl Cell {
         };
         Ok((0..).zip(self.shape.faults).map(fault).collect())
     }
+}
+
+/// The faults of a narrow bug's run.
+fn aimed_faults(bug: Bug) -> Vec<&'static str> {
+    let further: &[&str] = match bug {
+        // Their own schedules restart the old leader and pause it. The Java client gets to the new one in time only if the old one stays down.
+        Bug::EarlyRetryDuplicated | Bug::EarlyStableOffset => &[
+            "kill leader at 4s on ack for 2500ms",
+            "pause followers at 4s on election for 700ms",
+            "kill at 8500ms on lost-ack for 2500ms",
+            "pause followers at 8500ms on election for 700ms",
+        ],
+        _ => &[],
+    };
+    [&bug.schedule(), further].concat()
 }
 
 /// The target that a fault must hit to show this bug.
@@ -292,6 +307,11 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
             Shape { time_limit_ms: 12_000, delivery_ms: Some(3_000), ..GROUP_AT_REST }
         }
         Bug::SequenceTableLost => Shape { polls: 0.2, ..FAILOVER },
+        Bug::EarlyRetryDuplicated => Shape { time_limit_ms: 12_500, ..AIMED },
+        // With two partitions, most transactions are open on the one that fails over.
+        Bug::EarlyStableOffset => {
+            Shape { faults: &[], time_limit_ms: 12_500, partitions: 2, ..STEPS }
+        }
         Bug::RecoverySkipped => Shape { time_limit_ms: 8_500, ..AIMED },
         _ if bug.is_narrow() => match workload {
             "queue" => AIMED,

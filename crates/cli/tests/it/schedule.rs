@@ -73,3 +73,22 @@ fn wrong_schedules_and_plans_are_named_with_what_to_do() {
     assert_eq!(plan["schedule"][0]["target"], "follower");
     assert_eq!(plan["topic"]["unclean_leader_election"], true);
 }
+
+#[test]
+fn a_pause_of_the_followers_counts_while_one_of_them_is_dead() {
+    let _turn = turn();
+    let store = tempfile::tempdir().unwrap();
+    let mut args = Vec::from_iter(
+        "--partitions 1 --rate 20 --concurrency 2 --time-limit 6s --seed 1".split(' '),
+    );
+    args.extend([
+        "--schedule",
+        "kill follower at 0s for 5s",
+        "--schedule",
+        "pause followers at 3s for 1s",
+    ]);
+    let ran = run(store.path(), &args);
+    let pause = &ran.report["availability"]["faults"][1];
+    assert_eq!((&pause["f"], &pause["witnessed"]), (&"pause".into(), &true.into()), "{pause:#}");
+    assert_eq!(pause["nodes"].as_array().unwrap().len(), 1);
+}
