@@ -62,6 +62,8 @@ impl Setup<'_> {
 pub struct Sending {
     answers: BoxStream<'static, Answer>,
     count: usize,
+    /// How long an answer may take after the one before it, for which its record may have waited.
+    limit: Duration,
     until: tokio::time::Instant,
     /// Ends the wait early.
     pub(crate) give_up: Option<CancellationToken>,
@@ -79,6 +81,9 @@ impl Sending {
         for _ in 0..self.count {
             let mut answer = self.answers.next().now_or_never();
             if answer.is_none() {
+                if !fresh.is_empty() {
+                    self.until = tokio::time::Instant::now() + self.limit;
+                }
                 stamp(&mut fresh);
                 let waiting =
                     tokio::time::timeout_at(self.until, self.answers.next()).map(Result::ok);
@@ -110,6 +115,8 @@ pub struct Client {
     record_size: usize,
     /// By up to how many milliseconds the timestamps of its records are ahead, so that they are not in the order of their offsets.
     pub(crate) ahead_ms: Option<u32>,
+    /// Whether it waits for records that were enqueued together before it enqueues more.
+    pub(crate) awaits_bursts: bool,
     /// The next offset to read of each assigned partition, once known.
     positions: BTreeMap<i32, Option<i64>>,
     /// Where its last assignment began.
@@ -138,6 +145,7 @@ impl Client {
             send_limit: Duration::from_millis(setup.send_timeout_ms()) + Duration::from_secs(5),
             record_size: setup.settings.record_size,
             ahead_ms: None,
+            awaits_bursts: false,
             positions: BTreeMap::new(),
             starts: Positions::new(),
             sequence: 0,
@@ -168,11 +176,13 @@ impl Client {
             sequence,
             record_size,
             ahead_ms,
+            is_awaited: self.awaits_bursts,
         });
         self.sequence += values.len() as u64;
         Sending {
             answers,
             count: values.len(),
+            limit: self.send_limit,
             until: tokio::time::Instant::now() + self.send_limit,
             give_up: None,
         }

@@ -88,6 +88,8 @@ pub(crate) struct Batch<'a> {
     pub(crate) sequence: u64,
     pub(crate) record_size: usize,
     pub(crate) ahead_ms: Option<u32>,
+    /// Whether nothing else is sent until all of them are answered, if they are several.
+    pub(crate) is_awaited: bool,
 }
 
 impl Batch<'_> {

@@ -5,7 +5,7 @@ use crate::driver::{ClientDriver, DriverError};
 use crate::librdkafka::Epochs;
 use crate::librdkafka::pair::LocalPair;
 use crate::pacing::PhaseClock;
-use crate::plan::{ClientSettings, TopicSettings, WorkerPlan};
+use crate::plan::{ClientSettings, Shape, TopicSettings, WorkerPlan};
 use crate::progress::Progress;
 use crate::recorder::{Draft, Recorder, RecorderError};
 use crate::seam::AskError;
@@ -132,6 +132,7 @@ impl Role {
             None => Client::with(setup, Box::new(LocalPair::new(setup, Some(epochs))?)),
         };
         client.ahead_ms = shared.plan.workload.timestamps_ahead_ms();
+        client.awaits_bursts = shared.plan.shape == Shape::Mixed;
         Ok(client)
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod member;
 pub(crate) mod pair;
 mod reader;
+mod sending;
 
 use crate::plan::ClientSettings;
 use crate::progress::Progress;

@@ -5,19 +5,20 @@
 //! unusable, which is an error like any other.
 
 use super::reader::{self, CLOSE_LIMIT, Reader, spawn_detached};
-use super::{Epochs, LogContext, base_config, consumer_config, enable_debug, listed, set_default};
+use super::{
+    Epochs, LogContext, base_config, consumer_config, enable_debug, listed, sending, set_default,
+};
 use crate::client::Setup;
+use crate::outcome;
 use crate::seam::{
     Answer, AskError, Batch, Class, Pair, Polled, Positions, TxnCall, TxnError, code_of,
 };
-use crate::{outcome, payload};
 use async_trait::async_trait;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, KafkaResult};
-use rdkafka::message::{Header, OwnedHeaders};
-use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
+use rdkafka::producer::{FutureProducer, Producer};
 use rdkafka::{Offset, TopicPartitionList};
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ const STUCK: Duration = Duration::from_secs(3);
 pub(crate) struct LocalPair {
     topic: String,
     producer: Option<FutureProducer<LogContext>>,
+    portion: Option<usize>,
     consumer: Reader<LogContext>,
 }
 
@@ -59,6 +61,7 @@ impl LocalPair {
         Ok(LocalPair {
             topic: topic.topic.clone(),
             producer: Some(producer.create_with_context(LogContext { epochs })?),
+            portion: sending::portion(&producer),
             consumer: Reader::new(&consumer, LogContext::default())?,
         })
     }
@@ -73,30 +76,13 @@ impl LocalPair {
 #[async_trait]
 impl Pair for LocalPair {
     fn send(&self, batch: Batch<'_>) -> BoxStream<'static, Answer> {
-        let sent = batch.each(|key, body, timestamp| {
-            let record = FutureRecord {
-                timestamp,
-                ..FutureRecord::to(batch.topic).partition(batch.partition).key(key)
-            };
-            let record = match batch.tombstone {
-                true => record.headers(
-                    OwnedHeaders::new().insert(Header { key: payload::HEADER, value: Some(body) }),
-                ),
-                false => record.payload(body),
-            };
-            let sent =
-                self.producer().and_then(|own| own.send_result(record).map_err(|(error, _)| error));
-            sent.map_err(|error| Box::new(outcome::of_send(&error)))
-        });
-        let answers = futures::stream::iter(sent).then(|sent| async {
-            match sent?.await {
-                Ok(Ok(delivery)) => Ok((delivery.offset >= 0).then_some(delivery.offset)),
-                Ok(Err((error, _))) => Err(outcome::of_delivery(&error).into()),
-                // A producer that is gone reports nothing.
-                Err(_) => Err(outcome::stuck().into()),
+        match self.producer() {
+            Ok(producer) => sending::send(producer, batch, self.portion),
+            Err(error) => {
+                let refused = Err(outcome::of_send(&error).into());
+                futures::stream::repeat(refused).take(batch.values.len()).boxed()
             }
-        });
-        answers.boxed()
+        }
     }
 
     async fn transact(&self, call: TxnCall<'_>, wait: Duration) -> Result<(), TxnError> {

@@ -1,0 +1,146 @@
+//! Hands records to a producer of librdkafka.
+//!
+//! An idempotent producer sends no further batch while five *records* of a partition are in flight, and its thread spins for as long as
+//! one waits (`rd_kafka_toppar_producer_serve`). Behind a paused leader, a few clients would take every core from the cluster. So where the
+//! order allows it, a batch waits here until librdkafka would send it.
+
+use super::LogContext;
+use crate::outcome::{self, Outcome};
+use crate::payload;
+use crate::seam::{Answer, Batch};
+use futures::StreamExt;
+use futures::stream::BoxStream;
+use rdkafka::ClientConfig;
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord};
+use std::collections::VecDeque;
+
+/// `RD_KAFKA_IDEMP_MAX_INFLIGHT`.
+const IN_FLIGHT_MAX: usize = 5;
+
+type Enqueued = Result<DeliveryFuture, Box<Outcome>>;
+
+/// How many records a producer with this configuration should get at a time, if that matters.
+pub(super) fn portion(config: &ClientConfig) -> Option<usize> {
+    let is_idempotent = config.get("enable.idempotence") == Some("true");
+    config.get("batch.num.messages").filter(|_| is_idempotent)?.parse().ok()
+}
+
+struct Destination {
+    producer: FutureProducer<LogContext>,
+    topic: String,
+    partition: i32,
+    tombstone: bool,
+}
+
+impl Destination {
+    fn enqueue(&self, key: &str, body: &str, timestamp: Option<i64>) -> Enqueued {
+        let record = FutureRecord {
+            timestamp,
+            ..FutureRecord::to(&self.topic).partition(self.partition).key(key)
+        };
+        let record = match self.tombstone {
+            true => record.headers(
+                OwnedHeaders::new().insert(Header { key: payload::HEADER, value: Some(body) }),
+            ),
+            false => record.payload(body),
+        };
+        self.producer.send_result(record).map_err(|(error, _)| outcome::of_send(&error).into())
+    }
+}
+
+async fn answer(enqueued: Enqueued) -> Answer {
+    match enqueued?.await {
+        Ok(Ok(delivery)) => Ok((delivery.offset >= 0).then_some(delivery.offset)),
+        Ok(Err((error, _))) => Err(outcome::of_delivery(&error).into()),
+        // A producer that is gone reports nothing.
+        Err(_) => Err(outcome::stuck().into()),
+    }
+}
+
+pub(super) fn send(
+    producer: &FutureProducer<LogContext>,
+    batch: Batch<'_>,
+    portion: Option<usize>,
+) -> BoxStream<'static, Answer> {
+    let Batch { topic, partition, tombstone, .. } = batch;
+    let to = Destination { producer: producer.clone(), topic: topic.into(), partition, tombstone };
+    let is_needed =
+        |size: &usize| batch.is_awaited && batch.values.len() > IN_FLIGHT_MAX.max(*size);
+    let Some(size) = portion.filter(is_needed) else {
+        let all = batch.each(|key, body, timestamp| to.enqueue(key, body, timestamp));
+        return futures::stream::iter(all).then(answer).boxed();
+    };
+    let records = batch.each(|key, body, timestamp| (key.to_owned(), body.to_owned(), timestamp));
+    let waiting =
+        records.into_iter().map(move |(key, body, timestamp)| to.enqueue(&key, &body, timestamp));
+    let portions = Portions { waiting, size, in_flight: VecDeque::new(), failure: None };
+    futures::stream::unfold(portions, Portions::next).take(batch.values.len()).boxed()
+}
+
+struct Portions<I> {
+    /// Taking a record from here enqueues it.
+    waiting: I,
+    size: usize,
+    in_flight: VecDeque<Enqueued>,
+    /// Records that wait behind one that fails are never sent, and share its outcome.
+    failure: Option<Box<Outcome>>,
+}
+
+impl<I: ExactSizeIterator<Item = Enqueued>> Portions<I> {
+    async fn next(mut self) -> Option<(Answer, Self)> {
+        while self.failure.is_none()
+            && self.in_flight.len() < IN_FLIGHT_MAX
+            && self.waiting.len() > 0
+        {
+            self.in_flight.extend(self.waiting.by_ref().take(self.size));
+        }
+        let next = match self.in_flight.pop_front() {
+            Some(oldest) => answer(oldest).await,
+            None => Err(self.failure.clone()?),
+        };
+        self.failure = self.failure.or_else(|| next.clone().err());
+        Some((next, self))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use rdkafka::mocking::MockCluster;
+    use rdkafka::producer::Producer;
+
+    #[tokio::test]
+    async fn records_wait_until_they_can_be_sent_and_each_has_its_answer() {
+        let cluster = MockCluster::new(1).unwrap();
+        cluster.create_topic("t", 1, 1).unwrap();
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", cluster.bootstrap_servers());
+        config.set("enable.idempotence", "true").set("batch.num.messages", "2");
+        let producer = config.create_with_context(LogContext::default()).unwrap();
+        let values = Vec::from_iter(0..100);
+        let batch = Batch {
+            topic: "t",
+            partition: 0,
+            values: &values,
+            tombstone: false,
+            process: 0,
+            sequence: 0,
+            record_size: 0,
+            ahead_ms: None,
+            is_awaited: true,
+        };
+        cluster.broker_down(1).unwrap();
+        let mut answers = send(&producer, batch, portion(&config));
+        assert!(answers.next().now_or_never().is_none());
+        // The count includes events that wait to be served.
+        assert!((6..50).contains(&producer.in_flight_count()));
+        cluster.broker_up(1).unwrap();
+        let offsets: Vec<_> = answers.map(|answer| answer.unwrap().unwrap()).collect().await;
+        assert_eq!(offsets, values);
+
+        let nowhere = send(&producer, Batch { partition: 7, ..batch }, portion(&config));
+        assert_eq!(nowhere.map(|answer| answer.is_err()).collect::<Vec<_>>().await, [true; 100]);
+    }
+}
