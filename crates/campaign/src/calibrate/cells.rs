@@ -234,12 +234,22 @@ impl Cell {
 
 /// The faults of a narrow bug's run.
 fn aimed_faults(bug: Bug) -> Vec<&'static str> {
+    // The schedules of these two restart the old leader and pause it. A client that has connected to it waits, and looks for no other.
+    // So two failovers follow in which it stays down.
     let further: &[&str] = match bug {
-        // Their own schedules restart the old leader and pause it. The Java client gets to the new one in time only if the old one stays down.
-        Bug::EarlyRetryDuplicated | Bug::EarlyStableOffset => &[
+        // While the last replica is paused, every producer gets a batch to the next leader that is not acknowledged.
+        Bug::EarlyRetryDuplicated => &[
+            "pause node:3 at 3700ms for 400ms",
+            "kill leader at 4s for 2500ms",
+            "pause followers at 4100ms on election for 700ms",
+            "pause node:3 at 8200ms for 400ms",
+            "kill leader at 8500ms for 2500ms",
+            "pause followers at 8600ms on election for 700ms",
+        ],
+        Bug::EarlyStableOffset => &[
             "kill leader at 4s on ack for 2500ms",
             "pause followers at 4s on election for 700ms",
-            "kill at 8500ms on lost-ack for 2500ms",
+            "kill leader at 8500ms on ack for 2500ms",
             "pause followers at 8500ms on election for 700ms",
         ],
         _ => &[],
@@ -308,9 +318,9 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
         }
         Bug::SequenceTableLost => Shape { polls: 0.2, ..FAILOVER },
         Bug::EarlyRetryDuplicated => Shape { time_limit_ms: 12_500, ..AIMED },
-        // With two partitions, most transactions are open on the one that fails over.
+        // Some consumers must still be polling, and not waiting for a send, when the new leader comes.
         Bug::EarlyStableOffset => {
-            Shape { faults: &[], time_limit_ms: 12_500, partitions: 2, ..STEPS }
+            Shape { time_limit_ms: 12_500, clients: 32, rate: 150.0, polls: 0.7, ..AIMED }
         }
         Bug::RecoverySkipped => Shape { time_limit_ms: 8_500, ..AIMED },
         _ if bug.is_narrow() => match workload {
