@@ -7,7 +7,7 @@ use crate::driver::{Driver, DriverError, to_each};
 use crate::events::{ClusterNote, Observation};
 use crate::fault::{FaultDomain, FaultKind, FaultSpec};
 use crate::formation::{Formation, FormationError};
-use crate::forming::{just_started, look_at};
+use crate::forming::{just_started, look_at, with_ports};
 use crate::node::NodeId;
 use crate::observer::{Observer, SharedView, bounded_interval};
 use crate::probe::{self, ClusterMetadata, KafkaProbe, MetadataProbe, NewTopic, ProbeError};
@@ -243,28 +243,35 @@ impl Cluster {
         let elapsed_ms = || whole_ms(started.elapsed());
         let mut ticks = tokio::time::interval(FORMATION_POLL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut last_report = None;
+        let (driver, mut last_report) = (self.driver.as_ref(), None);
         loop {
             ticks.tick().await;
-            let ended = nodes.iter().find_map(|node| Some((*node, self.driver.exit_of(*node)?)));
+            let ended = nodes.iter().find_map(|node| Some((*node, driver.exit_of(*node)?)));
+            let now = progress();
             if let Some((node, exit)) = ended {
-                let driver = self.driver.as_ref();
-                let error = FormationError::ended(driver, node, exit, elapsed_ms(), progress());
+                let error = FormationError::ended(
+                    driver,
+                    node,
+                    exit,
+                    elapsed_ms(),
+                    with_ports(driver, now),
+                );
                 return Err(Box::new(error));
             }
-            let now = progress();
             let ready = now.iter().all(|node| node.waiting_for == FormationStep::Ready);
             if ready || last_report.is_none_or(|at: Instant| at.elapsed() >= PROGRESS_INTERVAL) {
                 last_report = Some(Instant::now());
-                let seen = Observation::FormationProgress { ms: elapsed_ms(), nodes: now.clone() };
-                self.driver.events().emit(None, seen);
-            }
-            if ready {
-                return Ok((elapsed_ms(), now));
+                let (ms, nodes) = (elapsed_ms(), with_ports(driver, now.clone()));
+                driver
+                    .events()
+                    .emit(None, Observation::FormationProgress { ms, nodes: nodes.clone() });
+                if ready {
+                    return Ok((ms, nodes));
+                }
             }
             if started.elapsed() >= timeout {
-                let driver = self.driver.as_ref();
-                return Err(Box::new(FormationError::too_late(driver, elapsed_ms(), now)));
+                let error = FormationError::too_late(driver, elapsed_ms(), with_ports(driver, now));
+                return Err(Box::new(error));
             }
         }
     }

@@ -168,6 +168,19 @@ fn peers_connected(driver: &dyn Driver, node: NodeId, Ports { connected, .. }: &
     others.filter(|other| driver.ports(*other).iter().any(|port| connected.contains(port))).count()
 }
 
+/// Adds the ports and peers of each running node. The kernel goes through all its sockets for that, so it is done only for a report.
+pub(crate) fn with_ports(driver: &dyn Driver, mut nodes: Vec<NodeProgress>) -> Vec<NodeProgress> {
+    for progress in &mut nodes {
+        let node = NodeId(progress.node);
+        if let Some(process) = driver.process_of(node).filter(|_| driver.exit_of(node).is_none()) {
+            let ports = ports_of(process.pid);
+            progress.peers = Some(peers_connected(driver, node, &ports));
+            progress.listening = ports.listening.into_iter().collect();
+        }
+    }
+    nodes
+}
+
 /// Probes the progress of a started node, and its metadata once it has any.
 pub(crate) async fn look_at(
     driver: &dyn Driver,
@@ -179,11 +192,6 @@ pub(crate) async fn look_at(
     if driver.exit_of(node).is_some() {
         progress.waiting_for = FormationStep::StayAlive;
         return (progress, None);
-    }
-    if let Some(ProcessIdentity { pid, .. }) = process {
-        let ports = ports_of(pid);
-        progress.peers = Some(peers_connected(driver, node, &ports));
-        progress.listening = ports.listening.into_iter().collect();
     }
     let Some(address) = driver.address(node) else {
         return (progress, None);
