@@ -136,11 +136,8 @@ pub(crate) async fn burst(stage: &mut Stage<'_>, lesson: &Lesson, until: Until) 
     let due: u64 = ids.into_iter().map(|id| lesson.expected.borrow().total(id)).sum();
     stage.reader.read(true).await;
     stage.feed(usize::MAX);
-    let (began, mut late) = (Instant::now(), Duration::ZERO);
-    let mut fed = None;
-    while fed.map_or(began + stage.patience, |fed| fed + 3 * DONE + lesson.longest_gap)
-        > Instant::now()
-    {
+    let (mut limit, mut late) = (Instant::now() + stage.patience, Duration::ZERO);
+    while Instant::now() < limit && !stage.cx.stop.is_cancelled() {
         let (before, slept) = (stage.reader.version(), Instant::now());
         let is_fetched = stage.board.lock().fetched >= records.len() as u64;
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -150,7 +147,9 @@ pub(crate) async fn burst(stage: &mut Stage<'_>, lesson: &Lesson, until: Until) 
         if is_far && stage.reader.version() != before {
             break;
         }
-        fed = fed.or((stage.feeder.status().fed >= records.len()).then_some(slept));
+        if stage.feeder.status().fed >= records.len() {
+            limit = limit.min(slept + 3 * DONE + lesson.longest_gap);
+        }
     }
     // While most of the work is still to do, a late look has done no harm.
     if 2 * stage.reader.len() as u64 >= due {
