@@ -144,10 +144,12 @@ impl Ran {
     }
 }
 
-/// `perjury run` on the testbed with the verdict as JSON.
+/// `perjury run` with the verdict as JSON, on the testbed unless the arguments name a cluster.
 pub(crate) fn run(store: &Path, args: &[&str]) -> Ran {
-    let mut all =
-        vec!["run", "--cluster", "testbed", "--output", "json", "--store", store.to_str().unwrap()];
+    let mut all = vec!["run", "--output", "json", "--store", store.to_str().unwrap()];
+    if !args.contains(&"--cluster") {
+        all.extend(["--cluster", "testbed"]);
+    }
     all.extend(args);
     let output = perjury(&all);
     let said = stderr(&output);
