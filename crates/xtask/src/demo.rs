@@ -1,6 +1,6 @@
 //! `cargo xtask demo`: builds everything, then `perjury demo`.
 
-use crate::process::{cargo, sh, target};
+use crate::process::{HUGE_PAGES, cargo, command, run as step, sh, target};
 use anyhow::Result;
 
 /// The options of the demo.
@@ -23,7 +23,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         "building the pages (npm, Vite) and the program (cargo); the first time takes some minutes"
     );
     crate::process::openssl()?;
-    sh(&cargo(), &["build", "--profile", "demo", "--package", "perjury", "--no-default-features"])?;
+    let build = ["build", "--profile", "demo", "--package", "perjury", "--no-default-features"];
+    step(command(&cargo(), &build).envs(HUGE_PAGES))?;
     let binary = target("demo").join("perjury");
     let seed = args.seed.to_string();
     let mut words = vec!["demo", "--store", "store", "--seed", &seed, "--bind", &args.bind];

@@ -11,6 +11,12 @@ use wait4::Wait4;
 /// Options for a JVM that ends before optimising its code would pay off.
 pub(crate) const BRIEF_JVM: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC";
 
+/// Huge pages for the allocators of rustc and of the C compiler, which save them most of their page faults.
+pub(crate) const HUGE_PAGES: [(&str, &str); 2] = [
+    ("MALLOC_CONF", "thp:always,metadata_thp:always,dirty_decay_ms:-1,narenas:1"),
+    ("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1"),
+];
+
 /// The root of the workspace.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap_or(Path::new(".")).to_path_buf()

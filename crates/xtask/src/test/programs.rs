@@ -2,7 +2,7 @@
 //! dependencies and compile them again.
 
 use super::steps::Tests;
-use crate::process::{Errors, cargo, command, lines, openssl, root};
+use crate::process::{Errors, HUGE_PAGES, cargo, command, lines, openssl, root};
 use crate::purity::PURE;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -26,7 +26,7 @@ fn linting_cargo(args: &[&str]) -> Command {
     let mut cargo = command(&cargo(), args);
     cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join(".cargo/rustc-for-tests"));
     // Here and not in the script: cargo compiles again if Clippy saw another value than it has itself.
-    cargo.env("CLIPPY_ARGS", "-Dwarnings");
+    cargo.env("CLIPPY_ARGS", "-Dwarnings").envs(HUGE_PAGES);
     cargo
 }
 
