@@ -91,6 +91,12 @@ pub(super) fn last(workload: Workload) -> Vec<Strike> {
         .collect()
 }
 
+/// The same with all retries, so that the records first arrive when their producer has given up on them and aborted.
+pub(super) fn abandoned(workload: Workload) -> Vec<Strike> {
+    let records = last(workload).into_iter().filter(|one| one.api == Some(Api::Produce));
+    records.map(|one| Strike { brief: false, ..one }).collect()
+}
+
 /// Lost and repeated frames, and short disturbances right after a request.
 pub(super) fn quick(workload: Workload) -> Vec<Strike> {
     let kinds = [FaultKind::DropResponse, FaultKind::DuplicateRequest, FaultKind::DropRequest];

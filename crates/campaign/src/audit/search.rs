@@ -1,15 +1,17 @@
 //! Chooses the next run of an audit.
 //!
 //! A run has late requests, then the failovers of its workload that were witnessed least. Once all have been, others follow them: of
-//! several draws, the one that is least like those witnessed so far. Quick strikes fill the time that is left. Nothing here looks at a
-//! cluster's version or at published bugs.
+//! several draws, the one that is least like those witnessed so far. Quick strikes fill the time that is left, and some open each later
+//! run. Nothing here looks at a cluster's version or at published bugs.
 
 use super::requests::{self, Api};
 use super::strike::{Pace, State, Strike};
 use super::{Audit, Outcome, Round, failovers, variety};
 use perjury_history::{FaultDomain, Maintenance};
 use perjury_run::RunPlan;
-use perjury_worker::plan::{Action, FaultKind, PlannedFault, Target, Trigger, Workload};
+use perjury_worker::plan::{
+    Action, ClientSettings, FaultKind, PlannedFault, Target, Trigger, Workload,
+};
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -108,7 +110,7 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
     plan.survey = audit.survey.is_none();
     let mut search = Search::new(audit, &plan);
     variety::vary(audit, &mut plan, runs_of(base));
-    let round = search.fill(&mut plan, runs_of(base) == 0, room);
+    let round = search.fill(&mut plan, runs_of(base), room);
     let fits = round.planned_ms + overhead_ms(audit, base) <= left;
     (fits || audit.rounds.is_empty()).then_some((round, plan))
 }
@@ -285,18 +287,31 @@ impl<'a> Search<'a> {
         all
     }
 
+    /// The requests that arrive after the end. In every second run, producers give up on them before their transactions time out.
+    fn last_strikes(&self, plan: &mut RunPlan, runs_before: u64) -> Vec<Strike> {
+        let abandoned = self.feasible(requests::abandoned);
+        let is_given = plan.worker.client.send_timeout_ms
+            != ClientSettings::default().send_timeout_ms
+            || self.audit.given.iter().any(|name| name == "send_timeout");
+        if runs_before.is_multiple_of(2) || is_given || abandoned.is_empty() {
+            return self.feasible(requests::last);
+        }
+        plan.worker.client.send_timeout_ms = ENDING_MS;
+        abandoned
+    }
+
     /// Gives the plan its schedule and its time, about `room` milliseconds at most.
     ///
     /// The schedule stands still while the cluster recovers. So it has more quick strikes than are expected to fit.
-    fn fill(&mut self, plan: &mut RunPlan, is_first: bool, room: u64) -> Round {
-        let (lead, least) = self.lead_and_least();
+    fn fill(&mut self, plan: &mut RunPlan, runs_before: u64, room: u64) -> Round {
+        let (is_first, (lead, least)) = (runs_before == 0, self.lead_and_least());
         let upgrade = plan
             .cluster
             .upgrade_to
             .as_ref()
             .map(|_| UPGRADE_FAULTS_A_NODE * self.pace.fault * u64::from(plan.cluster.nodes));
         let least = least.max(upgrade.unwrap_or(0));
-        let (quick, last) = (self.quick_strikes(), self.feasible(requests::last));
+        let (quick, last) = (self.quick_strikes(), self.last_strikes(plan, runs_before));
         let share = self.cost(&quick) / if is_first { 1 } else { 4 };
         let main = self.main_strikes(is_first, room.max(least).saturating_sub(lead + share / 2));
         let needed = lead + self.cost(&main) + if last.is_empty() { 0 } else { ENDING_MS / 2 };
@@ -308,7 +323,10 @@ impl<'a> Search<'a> {
             strikes.push((u32::try_from(schedule.len() - 1).unwrap_or(u32::MAX), strike));
         };
         let mut at = lead + self.rng.random_range(0..200);
-        for strike in main.iter().copied().chain(quick.repeat(3)) {
+        // Where brokers restart slowly, the failovers use up every run, and whatever follows them would never be tried.
+        let mut early = quick.repeat(3);
+        let late = early.split_off(if is_first { 0 } else { quick.len().div_ceil(4) });
+        for strike in [early, main.clone(), late].concat() {
             let partition = self.rng.random_range(0..plan.worker.topic.partitions);
             let faults = strike.faults(at, self.pace_of(strike), partition, self.rng.random());
             let end = faults.iter().map(PlannedFault::end_ms).fold(at, u64::max);

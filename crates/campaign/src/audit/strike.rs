@@ -189,7 +189,8 @@ impl Strike {
         );
         second.with.extend(self.api.map(|api| ("api".into(), serde_json::json!(api))));
         if self.action == FaultKind::LateRequest {
-            second.with.insert("frames".into(), LATE_REQUESTS.into());
+            let is_all = self.state == State::Ending && !self.brief;
+            second.with.insert("frames".into(), if is_all { 0 } else { LATE_REQUESTS }.into());
         }
         // While the others are in sync, a broker may as well lose all that it has.
         if self.action == FaultKind::LoseTail && self.state == State::Healthy {
