@@ -45,6 +45,11 @@ pub(crate) fn corrupt(example: &Example) -> Option<&str> {
     example.more.get("corrupt")?.as_str()
 }
 
+/// The topic-partition that a record was sent to, if it was read intact from another one.
+pub(crate) fn meant_for(example: &Example) -> Option<&str> {
+    corrupt(example)?.strip_prefix("partition: sent to ")
+}
+
 /// Which figure of a log went back.
 pub(crate) fn figure(example: &Example) -> Option<&str> {
     example.more.get("figure")?.as_str()

@@ -1,6 +1,7 @@
 //! The names by which reports refer to anomalies, causes and states, for code that compares them.
 
 use crate::catalogue::{availability, durability, groups, log, order, transactions};
+use perjury_report::catalogue::share;
 
 pub(crate) const COMMIT_REGRESSION: &str = groups::COMMIT_REGRESSION.name;
 pub(crate) const CORRUPT_RECORD: &str = log::CORRUPT_RECORD.name;
@@ -15,6 +16,7 @@ pub(crate) const INCONSISTENT_OFFSETS: &str = log::INCONSISTENT_OFFSETS.name;
 pub(crate) const INT_NONMONOTONIC_POLL: &str = order::INT_NONMONOTONIC_POLL.name;
 pub(crate) const INT_NONMONOTONIC_SEND: &str = order::INT_NONMONOTONIC_SEND.name;
 pub(crate) const INT_POLL_SKIP: &str = order::INT_POLL_SKIP.name;
+pub(crate) const LOST_ACKNOWLEDGEMENT: &str = share::LOST_ACKNOWLEDGEMENT.name;
 pub(crate) const LOST_HEAD: &str = durability::LOST_HEAD.name;
 pub(crate) const LOST_LAST_VALUE: &str = durability::LOST_LAST_VALUE.name;
 pub(crate) const LOST_TAIL: &str = durability::LOST_TAIL.name;
@@ -70,6 +72,7 @@ pub(crate) mod cause {
     pub(crate) const ABORTED_POSITION_KEPT: &str = "aborted-position-kept";
     pub(crate) const ABORTED_RECORDS_SERVED: &str = "aborted-records-served";
     pub(crate) const ACKNOWLEDGED_EARLY: &str = "acknowledged-early";
+    pub(crate) const ACKNOWLEDGEMENT_DROPPED: &str = "acknowledgement-dropped";
     pub(crate) const BATCH_WRITTEN_IN_PART: &str = "batch-written-in-part";
     pub(crate) const BATCHES_REORDERED: &str = "batches-reordered";
     pub(crate) const BEGINNING_DELETED: &str = "beginning-deleted";
@@ -80,9 +83,11 @@ pub(crate) mod cause {
     pub(crate) const DEPOSED_LEADER_ANSWERS: &str = "deposed-leader-answers";
     pub(crate) const DIVERGENT_LOG_KEPT: &str = "divergent-log-kept";
     pub(crate) const END_OF_LOG_COMMITTED: &str = "end-of-log-committed";
+    pub(crate) const EXPIRED_BATCH_OVERWRITTEN: &str = "expired-batch-overwritten";
     pub(crate) const FETCH_BEGINS_TOO_LATE: &str = "fetch-begins-too-late";
     pub(crate) const LATE_END_OF_TRANSACTION: &str = "late-end-of-transaction";
     pub(crate) const LATE_OFFSETS_OVERWROTE: &str = "late-offsets-overwrote";
+    pub(crate) const LATE_WRITE_ACCEPTED: &str = "late-write-accepted";
     pub(crate) const LEADER_CUT_ITS_LOG: &str = "leader-cut-its-log";
     pub(crate) const LATE_OFFSET_COMMIT: &str = "late-offset-commit";
     pub(crate) const REPLICA_MISSED_TOMBSTONE: &str = "replica-missed-tombstone";

@@ -22,11 +22,22 @@ pub struct Recall {
     pub fixed: Option<Release>,
 }
 
+/// What an audit runs on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Subject {
+    /// The version of Apache Kafka.
+    pub version: &'static str,
+    /// The client, unless it is the default one. Java's has the same version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client: Option<&'static str>,
+}
+
 /// The audits of one release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Release {
-    /// Its version.
-    pub version: &'static str,
+    /// Its version and its client.
+    #[serde(flatten)]
+    pub subject: Subject,
     /// How many there were.
     pub audits: usize,
     /// After how many milliseconds each of those that found the bug had, ascending.
@@ -43,8 +54,11 @@ impl Real {
     /// # Errors
     /// If there is no such bug.
     pub fn of(names: &[String]) -> Result<Real, String> {
-        let release = |version| Release { version, audits: 0, found_after_ms: Vec::new() };
         let recall = |bug: Published| {
+            let release = |version| {
+                let subject = Subject { version, client: bug.client };
+                Release { subject, audits: 0, found_after_ms: Vec::new() }
+            };
             let (affected, fixed) = (release(bug.affected?), bug.is_fixed.then(|| release(NEWEST)));
             Some(Recall { bug: bug.cause, link: bug.link, affected, fixed })
         };
@@ -62,20 +76,20 @@ impl Real {
 
     /// The releases to audit, each with the causes after which its audit may stop. To show that a bug is absent takes a whole one.
     #[must_use]
-    pub fn releases(&self) -> BTreeMap<&'static str, Vec<String>> {
+    pub fn releases(&self) -> BTreeMap<Subject, Vec<String>> {
         let mut all: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for one in &self.0 {
-            all.entry(one.affected.version).or_default().push(one.bug.to_owned());
+            all.entry(one.affected.subject).or_default().push(one.bug.to_owned());
         }
-        all.extend(self.0.iter().filter_map(|one| Some((one.fixed.as_ref()?.version, Vec::new()))));
+        all.extend(self.0.iter().filter_map(|one| Some((one.fixed.as_ref()?.subject, Vec::new()))));
         all
     }
 
     /// Counts an audit of this release.
-    pub fn count(&mut self, version: &str, card: &Scorecard) {
+    pub fn count(&mut self, subject: Subject, card: &Scorecard) {
         for Recall { bug, affected, fixed, .. } in &mut self.0 {
             let found = card.findings.iter().find(|one| one.signature.as_deref() == Some(bug));
-            for release in fixed.iter_mut().chain([affected]).filter(|one| one.version == version) {
+            for release in fixed.iter_mut().chain([affected]).filter(|one| one.subject == subject) {
                 release.audits += 1;
                 release.found_after_ms.extend(found.and_then(|one| one.found_after_ms));
                 release.found_after_ms.sort_unstable();
@@ -93,15 +107,17 @@ impl Real {
 impl fmt::Display for Real {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |one: &Release| {
-            format!("{} of {} on {}", one.found_after_ms.len(), one.audits, one.version)
+            let Subject { version, client } = one.subject;
+            let with = client.map(|client| format!(", {client}")).unwrap_or_default();
+            format!("{} of {} on {version}{with}", one.found_after_ms.len(), one.audits)
         };
-        write!(f, "{:29}{:19}{:13}With the fix", "Bug", "Found", "Median time")?;
+        write!(f, "{:29}{:25}{:13}With the fix", "Bug", "Found", "Median time")?;
         for Recall { bug, affected, fixed, .. } in &self.0 {
             let times = &affected.found_after_ms;
             let median =
                 times.get(times.len() / 2).map(|ms| format!("{} s", ms / 1000)).unwrap_or_default();
             let fixed = fixed.as_ref().map_or_else(|| "there is none".to_owned(), count);
-            write!(f, "\n{bug:29}{:19}{median:13}{fixed}", count(affected))?;
+            write!(f, "\n{bug:29}{:25}{median:13}{fixed}", count(affected))?;
         }
         Ok(())
     }

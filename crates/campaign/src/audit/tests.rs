@@ -335,6 +335,32 @@ fn settings_vary_by_the_seed_unless_the_user_gives_some() {
 }
 
 #[test]
+fn every_second_run_of_transactions_holds_its_last_writes_until_they_time_out() {
+    let endings = |settings| {
+        let plans = played(settings, 1, &survey(), |_, _| ()).1;
+        [0, 1, 2].map(|at| {
+            let worker = &plans[at].worker;
+            let holds_all = worker.schedule.last().unwrap().with["frames"] == 0;
+            holds_all.then_some(worker.client.send_timeout_ms)
+        })
+    };
+    assert_eq!(endings("workload = 'txn'"), [None, Some(2_500), None]);
+    assert_eq!(endings("workload = 'txn'\nsend_timeout = '7s'"), [None; 3]);
+}
+
+#[test]
+fn answers_are_lost_even_if_every_run_ends_after_its_first_kill() {
+    let (audit, _) = played("workload = 'group'", 1, &survey(), |_, outcome| {
+        let kill = outcome.struck.iter().position(|one| one.kills());
+        outcome.struck.truncate(kill.map_or(0, |at| at + 1));
+    });
+    let mut struck = audit.outcomes().flat_map(|(_, outcome)| &outcome.struck);
+    assert!(struck.any(|one| {
+        one.action == FaultType::DropResponse && one.api == Some(requests::Api::OffsetCommit)
+    }));
+}
+
+#[test]
 fn each_cause_is_listed_once_and_counted_for_its_release() {
     let causes = ["late-offset-commit", "replica-missed-marker"];
     let card = scorecard(
@@ -344,13 +370,15 @@ fn each_cause_is_listed_once_and_counted_for_its_release() {
     let mut real =
         real::Real::of(&[causes[0].into(), "largest-timestamp-misplaced".into()]).unwrap();
     assert_eq!(
-        Vec::from_iter(real.releases().into_iter().map(|(version, until)| (version, until.len()))),
+        Vec::from_iter(real.releases().into_iter().map(|(on, until)| (on.version, until.len()))),
         [("3.6.0", 2), ("4.4.0", 0)]
     );
-    real.count("3.6.0", &card);
+    let on = |version, client| real::Subject { version, client };
+    real.count(on("3.6.0", None), &card);
+    real.count(on("4.4.0", Some("java")), &card);
     assert_eq!([0, 1].map(|at| real.0[at].affected.found_after_ms.clone()), [vec![7000], vec![]]);
     assert!(!real.accuses_a_fix() && real.to_string().contains("0 of 1 on 3.6.0"), "{real}");
-    real.count("4.4.0", &card);
+    real.count(on("4.4.0", None), &card);
     assert!(real.accuses_a_fix());
 }
 

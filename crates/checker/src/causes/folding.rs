@@ -45,7 +45,9 @@ fn broken_by(cause: Option<Cause>) -> &'static [&'static str] {
         }
         Some(cause::BEGINNING_DELETED | cause::RETENTION) => &[names::LOST_HEAD],
         Some(cause::BEGINNING_KEPT) => &[names::DELETED_RECORD_READ],
-        Some(cause::RECORD_CHANGED_BY_LEADER) => &[names::CORRUPT_RECORD],
+        Some(cause::RECORD_CHANGED_BY_LEADER | cause::EXPIRED_BATCH_OVERWRITTEN) => {
+            &[names::CORRUPT_RECORD]
+        }
         Some(cause::BATCHES_REORDERED) => &[names::INT_NONMONOTONIC_SEND, names::NONMONOTONIC_SEND],
         Some(cause::NEW_LEADER_BEHIND | cause::DEPOSED_LEADER_ANSWERS) => {
             &[names::OFFSET_REGRESSION]

@@ -7,6 +7,7 @@
 
 mod answers;
 mod chain;
+mod clients;
 mod compaction;
 mod copies;
 mod diagram;
@@ -409,7 +410,10 @@ fn mechanism(
         names::INT_NONMONOTONIC_SEND | names::NONMONOTONIC_SEND if broken(name) => {
             writes::reordered(ctx, example)
         }
-        names::CORRUPT_RECORD => writes::changed(ctx, example),
+        names::CORRUPT_RECORD => {
+            writes::changed(ctx, example).or_else(|| clients::overwritten(ctx, example))
+        }
+        names::LOST_ACKNOWLEDGEMENT => clients::dropped(ctx, example),
         names::WRONG_OFFSET_FOR_TIME => {
             answers::of_largest(ctx, example).or_else(|| answers::by_time(ctx, example))
         }
@@ -420,11 +424,12 @@ fn mechanism(
         names::HANGING_TRANSACTION if crate::details::group(example).is_some() => {
             transactions::late_offsets(ctx, example)
         }
+        names::HANGING_TRANSACTION if broken(name) => transactions::late_write(ctx, example)
+            .or_else(|| transactions::prove(ctx, violations, name, example)),
         names::G1A
         | names::EARLY_READ
         | names::PRECOMMITTED_READ
         | names::TORN_TRANSACTION
-        | names::HANGING_TRANSACTION
         | names::ZOMBIE_WRITE
             if broken(name) =>
         {

@@ -123,7 +123,7 @@ fn open_until(ctx: &Context<'_>, row: usize) -> usize {
 
 fn delivery(ctx: &Context<'_>, fault: &Fault, api: &str) -> Option<Link> {
     let text =
-        format!("{api} requests that had been delayed in the network reached their coordinators.");
+        format!("{api} requests that had been delayed in the network reached their brokers.");
     Some(chain::operation(
         ctx,
         Step::Fault,
@@ -151,6 +151,41 @@ pub(super) fn late_offsets(ctx: &Context<'_>, example: &Example) -> Option<Proof
          read_committed consumers of the group cannot start."
     );
     Some(Proof::new(cause::LATE_OFFSET_COMMIT, why, key, chain))
+}
+
+/// Proves that a transaction hangs on records that arrived after its abort: it begins beyond all that had been acknowledged by then.
+pub(super) fn late_write(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    const API: &str = "Produce";
+    let (name, offset) = (example.key.as_deref()?, example.offset?);
+    let key = ctx.key_named(name)?;
+    let wrote = |row: usize, is_wanted: &dyn Fn(Option<i64>) -> bool| {
+        let mut any = false;
+        ctx.index.for_each_write(row, |to, _, at| any |= to == key && is_wanted(at));
+        any
+    };
+    let rows = || ctx.index.data_completions();
+    if rows().any(|row| wrote(row, &|at| at == Some(offset))) {
+        return None;
+    }
+    let passed = rows().find(|row| wrote(*row, &|at| at > Some(offset))).unwrap_or(usize::MAX);
+    let fault = ctx.around.faults.iter().rfind(|fault| {
+        fault.delayed(ctx.history, API) && fault.released_in.is_some_and(|row| row < passed)
+    })?;
+    let held = fault.row..fault.released_in?;
+    let is_aborted = |row: &usize| {
+        held.contains(row)
+            && (ctx.history.op(*row), ctx.history.kind(*row)) == (Op::Txn, Kind::Fail)
+            && wrote(*row, &|at| at.is_none())
+    };
+    let done = format!("aborted a transaction whose write to {name} had got no answer");
+    let aborted = did(ctx, Step::Acknowledged, rows().filter(is_aborted).last()?, None, done);
+    let mut chain = chain::of_example(ctx, example);
+    chain.extend([aborted, delivery(ctx, fault, API)?]);
+    let why = format!(
+        "The leader of {name} accepted a {API} request that arrived after its transaction had been aborted. No marker follows it, so \
+         read_committed consumers cannot read past it."
+    );
+    Some(Proof::new(cause::LATE_WRITE_ACCEPTED, why, name.to_owned(), chain))
 }
 
 /// The consumer that read past the example's record.

@@ -50,6 +50,8 @@ pub(crate) struct Answer {
     pub(crate) asked: usize,
     pub(crate) ended: Option<usize>,
     pub(crate) is_confirmed: bool,
+    /// Whether the client completed it with neither a confirmation nor an error.
+    pub(crate) is_unreported: bool,
     /// Whether the broker took it within the member's session, even if it was not the member's to acknowledge.
     pub(crate) is_in_session: bool,
 }
@@ -161,6 +163,8 @@ impl Deliveries {
         for (key, lists) in by_key(history, asked) {
             let Some(partition) = self.partitions.get_mut(key) else { continue };
             let is_confirmed = answered.and_then(|row| history.json(row)?.get(key)).is_some();
+            let unreported = answered.and_then(|row| field(history, row, "unreported").as_array());
+            let is_unreported = unreported.is_some_and(|all| all.iter().any(|one| one == key));
             for (name, how) in [
                 ("accept", Acknowledged::Accept),
                 ("release", Acknowledged::Release),
@@ -178,6 +182,7 @@ impl Deliveries {
                             asked,
                             ended,
                             is_confirmed,
+                            is_unreported,
                             is_in_session: is_confirmed || is_one_refused,
                         });
                     }

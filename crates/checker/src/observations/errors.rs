@@ -21,3 +21,8 @@ pub(crate) fn ends_producer(error: &OpError) -> bool {
 pub(crate) fn says_transaction_ended(error: &OpError) -> bool {
     error.says_transaction_ended()
 }
+
+/// Whether Java's producer gave up on a batch at its delivery timeout. It has the same code for other timeouts.
+pub(crate) fn says_batch_expired(error: &OpError) -> bool {
+    error.message.contains("ms has passed since batch creation")
+}

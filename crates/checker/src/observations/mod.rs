@@ -35,7 +35,9 @@ pub(crate) use clients::{Levels, Settings, configuration};
 pub(crate) use clocks::Clocks;
 pub(crate) use commits::{Commits, Range};
 pub(crate) use deliveries::{Acknowledged, Delivery};
-pub(crate) use errors::{ends_producer, has_failed, leaves_open, says_transaction_ended};
+pub(crate) use errors::{
+    ends_producer, has_failed, leaves_open, says_batch_expired, says_transaction_ended,
+};
 pub(crate) use faults::{Described, Fault, FaultTimeline, FinalRead};
 pub(crate) use fields::{Field, RecordKey};
 pub(crate) use foreign::{Effect, corrupts};

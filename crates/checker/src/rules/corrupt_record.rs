@@ -95,13 +95,17 @@ fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Exa
     let writer = key.writer(slot);
     let sender = writer.map_or_else(String::new, |w| format!(" by {}", ctx.op(w)));
     let (around, fault) = ctx.fault_around(row);
-    let text = format!(
-        "{} returned {}{around}; its {what} is not what was sent{sender}.",
+    let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([row]), String::new());
+    example.more.insert("corrupt".into(), json!(what));
+    let difference = crate::details::meant_for(&example).map_or_else(
+        || format!("its {what} is not what was sent{sender}"),
+        |other| format!("it was sent to {other}"),
+    );
+    example.sentence = format!(
+        "{} returned {}{around}; {difference}.",
         crate::words::capital(&ctx.op(row)),
         ctx.placed(id, slot, offset),
     );
-    let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([row]), text);
-    example.more.insert("corrupt".into(), json!(what));
     example.fault = fault;
     example
 }

@@ -31,6 +31,7 @@ mod int_nonmonotonic_send;
 mod int_poll_skip;
 mod int_send_skip;
 mod jumps;
+mod lost_acknowledgement;
 mod lost_head;
 mod lost_last_value;
 mod lost_tail;
@@ -136,6 +137,7 @@ pub(crate) static RULES: &[Rule] = &[
     redelivery_after_acknowledgement::RULE,
     undelivered_record::RULE,
     double_acquisition::RULE,
+    lost_acknowledgement::RULE,
 ];
 
 impl Rule {

@@ -28,10 +28,11 @@ pub(super) fn run(
     let (releases, mut cards) = (real.releases(), Vec::new());
     let wanted = audits.seeds.len() * releases.len();
     let all = audits.seeds.iter().flat_map(|seed| releases.iter().map(move |one| (*seed, one)));
-    for (seed, (version, until)) in all {
+    for (seed, (&subject, until)) in all {
         let settings = Settings {
             cluster: Some("kafka".into()),
-            cluster_version: Some((*version).into()),
+            cluster_version: Some(subject.version.into()),
+            client: subject.client.map(Into::into),
             ..Settings::default()
         };
         let audit = AuditPlan {
@@ -39,7 +40,8 @@ pub(super) fn run(
             until: until.clone(),
             ..AuditPlan::default()
         };
-        let name = &format!("kafka-{version}");
+        let name =
+            &Vec::from_iter(["kafka", subject.version].into_iter().chain(subject.client)).join("-");
         let ended = execute(Request { name, seed, settings, audit, store: audits.store }, quiet)?;
         let Some(card) = Scorecard::of(&ended).filter(|_| ended.state.is_over()) else { break };
         // An audit that tried nothing says nothing about a fix.
@@ -50,7 +52,7 @@ pub(super) fn run(
         let found = Vec::from_iter(card.findings.iter().filter_map(|one| one.signature.as_deref()));
         let found = if found.is_empty() { "no violation".to_owned() } else { found.join(", ") };
         Stderr { quiet }.print(&format!("{} of {wanted}  {name} · {found}", cards.len() + 1));
-        real.count(version, &card);
+        real.count(subject, &card);
         cards.push(card);
     }
     output::write(&match as_json {

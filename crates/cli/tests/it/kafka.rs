@@ -142,13 +142,16 @@ fn it_keeps_its_promises_through_a_rolling_upgrade() {
     assert_eq!(why.matches("runs 4.4.0").count(), 3, "{why}");
 }
 
-/// Audits recorded these on Apache Kafka: those that are fixed on an older release, the others on 4.4.0.
+/// These were recorded on Apache Kafka: those that are fixed on an older release, the others on 4.4.0.
 #[test]
 fn published_bugs_are_named_by_their_causes() {
     for (cause, link) in [
         ("late-end-of-transaction", "KAFKA-17754"),
         ("last-replica-lost-tail", "eligible-leader-replicas"),
         ("largest-timestamp-misplaced", "KAFKA-16310"),
+        ("late-write-accepted", "KAFKA-14561"),
+        ("expired-batch-overwritten", "KAFKA-19012"),
+        ("acknowledgement-dropped", "KAFKA-20330"),
         ("replica-missed-tombstone", "log-compaction-bug"),
     ] {
         let report = recorded(cause);

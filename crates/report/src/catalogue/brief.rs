@@ -6,10 +6,11 @@ use serde::de::{Deserialize, Deserializer, Error};
 pub type Cause = &'static str;
 
 /// Each cause, as the end of "33 acknowledged records lost: …".
-const BRIEF: [(&str, &str); 46] = [
+const BRIEF: [(&str, &str); 49] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),
+    ("acknowledgement-dropped", "the client gave up on an acknowledgement silently"),
     ("batch-written-in-part", "batches were only partly written"),
     ("batches-reordered", "batches of one producer overtook each other"),
     ("beginning-deleted", "a leader deleted the start of its log"),
@@ -20,12 +21,17 @@ const BRIEF: [(&str, &str); 46] = [
     ("deposed-leader-answers", "a deposed leader kept answering"),
     ("divergent-log-kept", "a replica kept what its leader did not have"),
     ("end-of-log-committed", "the log end was stored instead of the committed offset"),
+    (
+        "expired-batch-overwritten",
+        "the producer overwrote an expired batch that it was still sending",
+    ),
     ("fetch-begins-too-late", "fetches were answered from a later offset"),
     ("largest-timestamp-misplaced", "the largest timestamp came with the offset of a later record"),
     ("last-replica-lost-tail", "the last in-sync replica lost data and led again"),
     ("late-end-of-transaction", "a late request ended the next transaction"),
     ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
     ("late-offsets-overwrote", "a late request replaced the offsets of the next transaction"),
+    ("late-write-accepted", "a write was accepted after its transaction had ended"),
     ("leader-cut-its-log", "a new leader truncated its own log"),
     ("marker-missing", "a partition was not told that its transaction had ended"),
     ("markers-differ", "committed on some partitions, aborted on others"),

@@ -74,7 +74,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 54] = [
+const RANKED: [&Entry; 55] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -108,6 +108,7 @@ const RANKED: [&Entry; 54] = [
     &share::UNDELIVERED_RECORD,
     &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
     &share::DOUBLE_ACQUISITION,
+    &share::LOST_ACKNOWLEDGEMENT,
     &groups::MISPLACED_COMMIT,
     &groups::UNASSIGNED_READ,
     &transactions::PRECOMMITTED_READ,

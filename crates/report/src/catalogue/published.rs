@@ -13,6 +13,8 @@ pub struct Published {
     pub link: &'static str,
     /// The release of Apache Kafka on which `perjury calibrate --real` looks for it.
     pub affected: Option<&'static str>,
+    /// The client that it needs there, unless the default one shows it.
+    pub client: Option<&'static str>,
     /// Whether the newest release has a fix.
     pub is_fixed: bool,
     /// The version that has the fix, and what else helps.
@@ -24,6 +26,7 @@ const LATE_REQUEST: Published = Published {
     owner: "Kafka's transaction protocol",
     link: "https://issues.apache.org/jira/browse/KAFKA-17754",
     affected: Some("4.4.0"),
+    client: None,
     is_fixed: false,
     remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890): the Java client from 4.0 on does, and librdkafka does not.",
 };
@@ -33,12 +36,13 @@ const MISSED_TOMBSTONE: Published = Published {
     owner: "Apache Kafka's brokers",
     link: "https://www.redpanda.com/blog/kafka-log-compaction-bug-fix-streaming",
     affected: Some("4.4.0"),
+    client: None,
     is_fixed: false,
     remedy: "Keep delete.retention.ms, one day by default, above the longest absence of a broker, or let such a broker return without its logs.",
 };
 
 /// All of them.
-pub const PUBLISHED: [Published; 8] = [
+pub const PUBLISHED: [Published; 11] = [
     LATE_REQUEST,
     // The same defect: a request does not say to which transaction it belongs.
     Published { cause: "late-offsets-overwrote", affected: None, ..LATE_REQUEST },
@@ -47,6 +51,7 @@ pub const PUBLISHED: [Published; 8] = [
         owner: "Apache Kafka's brokers",
         link: "https://issues.apache.org/jira/browse/KAFKA-15449",
         affected: Some("3.6.0"),
+        client: None,
         is_fixed: true,
         remedy: "Kafka 3.7.0 has the fix.",
     },
@@ -55,6 +60,7 @@ pub const PUBLISHED: [Published; 8] = [
         owner: "the client, librdkafka",
         link: "https://github.com/confluentinc/librdkafka/issues/4953",
         affected: None,
+        client: None,
         is_fixed: false,
         remedy: "A longer message.timeout.ms makes it rarer; transactions avoid it.",
     },
@@ -65,6 +71,7 @@ pub const PUBLISHED: [Published; 8] = [
         owner: "Kafka's replication protocol",
         link: "https://kafka.apache.org/42/operations/eligible-leader-replicas",
         affected: Some("4.0.0"),
+        client: None,
         is_fixed: true,
         remedy: "KIP-966 fixes it, by default in new clusters from Kafka 4.1 on.",
     },
@@ -73,8 +80,36 @@ pub const PUBLISHED: [Published; 8] = [
         owner: "Apache Kafka's brokers",
         link: "https://issues.apache.org/jira/browse/KAFKA-16310",
         affected: Some("3.6.0"),
+        client: None,
         is_fixed: true,
         remedy: "Kafka 3.8.0 has the fix. Until then, look up the timestamp that the broker returned.",
+    },
+    Published {
+        cause: "expired-batch-overwritten",
+        owner: "Apache Kafka's Java producer",
+        link: "https://issues.apache.org/jira/browse/KAFKA-19012",
+        affected: Some("4.0.0"),
+        client: Some("java"),
+        is_fixed: true,
+        remedy: "The Java client 4.1.2 has the fix.",
+    },
+    Published {
+        cause: "acknowledgement-dropped",
+        owner: "Apache Kafka's Java share consumer",
+        link: "https://issues.apache.org/jira/browse/KAFKA-20330",
+        affected: Some("4.2.0"),
+        client: Some("java"),
+        is_fixed: true,
+        remedy: "The Java client 4.4.0 has the fix. Until then, treat a partition that is missing from the result of commitSync as failed.",
+    },
+    Published {
+        cause: "late-write-accepted",
+        owner: "Apache Kafka's brokers",
+        link: "https://issues.apache.org/jira/browse/KAFKA-14561",
+        affected: Some("3.5.1"),
+        client: Some("java"),
+        is_fixed: true,
+        remedy: "Kafka 3.6.0 has the fix, unless transaction.partition.verification.enable is false. kafka-transactions.sh can abort the transaction.",
     },
 ];
 
@@ -82,7 +117,9 @@ pub const PUBLISHED: [Published; 8] = [
 #[must_use]
 pub fn party(cause: &str) -> &'static str {
     match cause {
-        "producer-epoch-raised" => "client",
+        "producer-epoch-raised" | "expired-batch-overwritten" | "acknowledgement-dropped" => {
+            "client"
+        }
         "late-end-of-transaction" | "late-offsets-overwrote" | "last-replica-lost-tail" => {
             "protocol"
         }

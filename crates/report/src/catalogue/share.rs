@@ -43,3 +43,20 @@ pub const DOUBLE_ACQUISITION: Entry = Entry {
     legal_if: "",
     source: SOURCE,
 };
+
+/// An acknowledgement that failed without an error.
+pub const LOST_ACKNOWLEDGEMENT: Entry = Entry {
+    name: "lost-acknowledgement",
+    counted: ("acknowledgement lost without an error", "acknowledgements lost without an error"),
+    title: "a share consumer lost an acknowledgement without an error",
+    origin: Origin::Perjury,
+    clause: Clause::ShareDelivery,
+    meaning: "A member of a share group accepted or rejected a record, its client reported no outcome for that, and the record was delivered again.",
+    impact: "The application sees no error, and another worker repeats its work.",
+    how: "Perjury commits acknowledgements synchronously, and records the partitions for which the client reports neither a confirmation \
+          nor an error.",
+    causes: &["a client that drops acknowledgements for a broker or a share session that is gone"],
+    advice: "Treat a partition that is missing from the result of a commit as failed.",
+    legal_if: "",
+    source: "KafkaShareConsumer, the result of commitSync.",
+};

@@ -15,9 +15,18 @@ final class Sharing implements Driver.Client {
   private final KafkaShareConsumer<String, String> consumer;
   /** The records of the last poll, by partition and offset. */
   private final Map<String, ConsumerRecord<String, String>> held = new HashMap<>();
+  /** What the client has said of the last acknowledgements, by partition. */
+  private ObjectNode outcomes = Driver.JSON.createObjectNode();
 
   Sharing(Map<String, Object> properties) {
     consumer = new KafkaShareConsumer<>(properties, new StringDeserializer(), new StringDeserializer());
+    // Of a partition that has a new leader, only the callback is told.
+    consumer.setAcknowledgementCommitCallback(
+        (offsets, error) -> {
+          if (error != null) {
+            offsets.keySet().forEach(one -> outcomes.set("" + one.partition(), Driver.error(error)));
+          }
+        });
   }
 
   @Override
@@ -35,9 +44,9 @@ final class Sharing implements Driver.Client {
       case "acknowledge" -> {
         JsonNode offsets = request.get("offsets");
         offsets.fieldNames().forEachRemaining(partition -> acknowledge(partition, offsets.get(partition)));
-        ObjectNode partitions = reply.putObject("partitions");
+        outcomes = reply.putObject("partitions");
         var errors = consumer.commitSync(Driver.timeout(request));
-        errors.forEach((one, error) -> partitions.set("" + one.partition(), error.map(Driver::error).orElse(null)));
+        errors.forEach((one, error) -> outcomes.set("" + one.partition(), error.map(Driver::error).orElse(null)));
       }
       case "close" -> consumer.close(Driver.timeout(request));
       default -> throw new UnsupportedOperationException(op);

@@ -29,6 +29,7 @@ pub(super) const DESCRIPTION: Description = Description {
         "undelivered-record",
         "redelivery-after-acknowledgement",
         "double-acquisition",
+        "lost-acknowledgement",
         "nonmonotonic-share-poll",
         "lost-write",
         "duplicate",
@@ -325,8 +326,15 @@ impl<'s> Member<'s> {
         recorder.record(asked.clone())?;
         match self.consumer.acknowledge(&all, ANSWER_LIMIT).await {
             Ok(errors) => {
+                let unreported = all.keys().filter(|partition| !errors.contains_key(partition));
+                let unreported = Vec::from_iter(
+                    unreported.map(|partition| self.shared.plan.topic.key(*partition)),
+                );
                 all.retain(|partition, _| errors.get(partition) == Some(&None));
                 let mut done = asked.ended(Kind::Ok).with_value(value(&all));
+                if !unreported.is_empty() {
+                    done = done.with("unreported", unreported);
+                }
                 done.error = errors.into_values().flatten().next();
                 recorder.record(done)?;
                 Ok(())

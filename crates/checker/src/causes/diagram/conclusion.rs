@@ -121,6 +121,10 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             ];
             (Says::Instead(label), cells)
         }
+        names::CORRUPT_RECORD if details::meant_for(case.example).is_some() => {
+            let other = details::meant_for(case.example)?;
+            (Says::Also(format!(", but it was sent to {other}")), it("of another partition"))
+        }
         names::CORRUPT_RECORD => {
             let what = details::corrupt(case.example)?.replace("checksum", "content");
             (Says::Also(format!(", but its {what} is not what was sent")), it("changed"))

@@ -168,7 +168,8 @@ const SPECIFICATION: &str = "A partition is one log that consumers read in order
 const LOG_ORDER: &str = "A broker appends each batch at the end of its log, with the next offsets (Kafka implementation, log).";
 
 const SHARE_DELIVERY: &str = "A share group receives each record until it is accepted, rejected or at its delivery limit, and then no more. One \
-                              member holds it at a time, and a poll has increasing offsets (KafkaShareConsumer; KIP-932).";
+                              member holds it at a time, a poll has increasing offsets, and a failed acknowledgement is reported \
+                              (KafkaShareConsumer; KIP-932).";
 
 const HIDES_ABORTED: &str =
     "isolation.level=read_committed never returns a record of an aborted transaction (KIP-98).";

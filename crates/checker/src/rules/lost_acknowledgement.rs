@@ -1,0 +1,47 @@
+//! # What it is
+//! A share consumer's acknowledgement fails, and its application is not told (KafkaShareConsumer).
+//!
+//! # How it is found
+//! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
+//! delivered again.
+
+use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use crate::facts::Context;
+use crate::facts::sharing::{self, Shared};
+use crate::observations::Delivery;
+use perjury_report::catalogue::share;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &share::LOST_ACKNOWLEDGEMENT,
+    detect,
+    premises: &[Premise::Logs],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.has_deliveries()),
+    confirmation: Confirmation::None,
+    is_exercised: |has| has.has_share_poll(),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for Shared { key, offset, deliveries, .. } in sharing::records(ctx) {
+        let unreported = |one: &Delivery| {
+            Some((one.row, one.settling().filter(|answer| answer.is_unreported)?.ended?))
+        };
+        if let Some((first, ended)) = deliveries.iter().find_map(unreported)
+            && let Some(again) = deliveries.iter().find(|one| one.row > ended)
+        {
+            let rows = [first, ended, again.row];
+            let case = Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset));
+            tally.add(case, (key, offset, rows));
+        }
+    }
+    tally.told(move |(key, offset, rows @ [_, ended, again])| {
+        let (ended, again) = (ctx.op(ended), ctx.op(again));
+        let text = format!(
+            "The client reported no outcome for offset {offset} of {key} in {ended}, and {again} received that record again."
+        );
+        ctx.note(Some(key), Some(offset), rows, text)
+    })
+}
