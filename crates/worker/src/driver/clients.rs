@@ -379,7 +379,9 @@ impl ShareConsumer {
     }
 
     pub(crate) async fn subscribe(&self) -> Result<(), AskError> {
-        Ok(self.consumer.tell(Request::Subscribe { topic: &self.topic }, Duration::ZERO).await?)
+        // The run ends if this fails, and it includes opening the consumer, for which a cold JVM loads its classes.
+        const LIMIT: Duration = Duration::from_secs(30);
+        Ok(self.consumer.tell(Request::Subscribe { topic: &self.topic }, LIMIT).await?)
     }
 
     /// Records, and by partition their delivery counts.
