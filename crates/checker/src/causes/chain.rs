@@ -166,7 +166,8 @@ pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -
             Some(format!("received offset {offset} of {name} (delivery {})", one.count))
         }
         Some(answer) if answer.ended == Some(row) => {
-            Some(format!("{} offset {offset} of {name}", answer.how.done()))
+            let silence = if answer.is_unreported { ", and was told no outcome" } else { "" };
+            Some(format!("{} offset {offset} of {name}{silence}", answer.how.done()))
         }
         _ => None,
     })

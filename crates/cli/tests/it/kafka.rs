@@ -165,6 +165,18 @@ fn published_bugs_are_named_by_their_causes() {
     }
 }
 
+#[test]
+fn a_diagram_shows_what_became_of_the_request() {
+    for (cause, step) in [
+        ("late-write-accepted", "late Produce arrives"),
+        ("expired-batch-overwritten", "gave up on a batch"),
+        ("acknowledgement-dropped", "was told no outcome"),
+    ] {
+        let events = recorded(cause)["findings"][0]["diagram"]["events"].to_string();
+        assert!(events.contains(step), "{events}");
+    }
+}
+
 /// Each was recorded on Apache Kafka, and one cause in it once hid the other or was taken for a third.
 #[test]
 fn bugs_in_one_run_keep_their_own_causes() {

@@ -10,7 +10,7 @@ const BRIEF: [(&str, &str); 49] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),
-    ("acknowledgement-dropped", "the client gave up on an acknowledgement silently"),
+    ("acknowledgement-dropped", "dropped by the client"),
     ("batch-written-in-part", "batches were only partly written"),
     ("batches-reordered", "batches of one producer overtook each other"),
     ("beginning-deleted", "a leader deleted the start of its log"),

@@ -14,6 +14,9 @@ use std::collections::BTreeSet;
 
 /// How many operations of a case are drawn.
 const ROWS_MAX: usize = 8;
+/// The causes that turn on what became of a request, which only their proofs say.
+const OF_REQUESTS: [&str; 2] =
+    [names::cause::EXPIRED_BATCH_OVERWRITTEN, names::cause::LATE_WRITE_ACCEPTED];
 
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).gather();
@@ -33,8 +36,19 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
     }
     let mut sketch = Sketch::new(ctx);
     groups::background(&mut sketch, case, last);
+    let is_of_requests = case.cause.is_some_and(|cause| OF_REQUESTS.contains(&cause));
     for row in rows.into_iter().filter(|row| *row != last) {
-        tell(&mut sketch, case, row);
+        match case.chain.iter().find(|link| row_of(link) == Some(row)) {
+            Some(link) if is_of_requests && case.rows().all(|own| own != row) => {
+                let lane = if is_client(ctx.history, row) {
+                    sketch.actor(row)
+                } else {
+                    sketch.part(case.key)
+                };
+                sketch.add(sketch.at(row), lane, &link.label);
+            }
+            _ => tell(&mut sketch, case, row),
+        }
     }
     if case.cause == Some(names::cause::COMPACTION_KEPT_OLDER) {
         let log = sketch.part(case.key);
