@@ -20,7 +20,11 @@ pub(crate) fn environment(at: &Path, packages: &[&str]) -> Result<PathBuf> {
         step(Command::new("python3").args(["-m", "venv"]).arg(at))?;
     }
     if !packages.is_empty() {
-        step(Command::new(bin.join("pip")).args(["install", "--quiet"]).args(packages))?;
+        // PySpark has no wheel, so pip makes one, and would compress 450 MB of jars only to unpack them.
+        let settings = at.join("setuptools.cfg");
+        std::fs::write(&settings, "[bdist_wheel]\ncompression = stored\n")?;
+        let mut pip = Command::new(bin.join("pip"));
+        step(pip.args(["install", "--quiet"]).args(packages).env("DIST_EXTRA_CONFIG", settings))?;
     }
     Ok(bin)
 }

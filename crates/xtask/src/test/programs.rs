@@ -24,8 +24,10 @@ pub(super) struct Program {
 /// The build that is tested is the one that is linted.
 fn linting_cargo(args: &[&str]) -> Command {
     let mut cargo = command(&cargo(), args);
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join(".cargo/rustc-for-tests"));
-    // Here and not in the script: cargo compiles again if Clippy saw another value than it has itself.
+    cargo.envs(std::env::var_os("RUSTC_WRAPPER").map(|own| ("PERJURY_RUSTC_WRAPPER", own)));
+    cargo.env("RUSTC_WRAPPER", root().join(".cargo/rustc-for-tests"));
+    // It compiles as rustc does, so nothing is built twice.
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     cargo.env("CLIPPY_ARGS", "-Dwarnings").envs(HUGE_PAGES);
     cargo
 }

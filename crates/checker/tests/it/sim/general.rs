@@ -19,7 +19,7 @@ fn same_in_each_form(history: &History) -> Vec<String> {
 
 #[test]
 fn objects_are_judged_alike_in_each_form() {
-    for_each(seeds("histories of objects", 3), |seed| {
+    for_each(seeds("histories of objects", 5), |seed| {
         let model = Model::ALL[usize::try_from(seed).unwrap() % Model::ALL.len()];
         let flaw =
             [None, Some(Flaw::Phantom), Some(Flaw::Stale)][usize::try_from(seed % 3).unwrap()];
@@ -41,7 +41,7 @@ fn objects_are_judged_alike_in_each_form() {
 
 #[test]
 fn transactions_are_judged_alike_in_each_form() {
-    for_each(seeds("histories of transactions", 3), |seed| {
+    for_each(seeds("histories of transactions", 5), |seed| {
         let workload =
             [Workload::ListAppend, Workload::RwRegister][usize::try_from(seed % 2).unwrap()];
         let at = usize::try_from(seed / 2).unwrap() % (Phenomenon::ALL.len() + 1);
