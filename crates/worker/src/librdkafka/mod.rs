@@ -4,6 +4,7 @@ pub(crate) mod member;
 pub(crate) mod pair;
 mod reader;
 mod sending;
+mod watermarks;
 
 use crate::plan::ClientSettings;
 use crate::progress::Progress;

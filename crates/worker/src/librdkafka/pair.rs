@@ -156,8 +156,9 @@ impl Pair for LocalPair {
 
     async fn watermarks(&self, partition: i32, limit: Duration) -> Result<(i64, i64), AskError> {
         let topic = self.topic.clone();
-        let ask =
-            move |consumer: &BaseConsumer<_>| consumer.fetch_watermarks(&topic, partition, limit);
+        let ask = move |consumer: &BaseConsumer<_>| {
+            super::watermarks::fetch(consumer, &topic, partition, limit)
+        };
         Ok(self.consumer.ask(limit, ask).await??)
     }
 
