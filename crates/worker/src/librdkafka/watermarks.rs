@@ -1,5 +1,6 @@
 //! Asks where a log begins and ends.
 
+use super::reader;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::{Offset, TopicPartitionList};
@@ -21,10 +22,8 @@ pub(super) fn fetch<C: ConsumerContext>(
         asked.add_partition_offset(topic, partition, which)?;
         let answer = consumer.offsets_for_times(asked, limit.saturating_sub(began.elapsed()))?;
         let own = answer.find_partition(topic, partition);
-        match own.map(|own| own.error().map(|()| own.offset())).transpose()? {
-            Some(Offset::Offset(offset)) => Ok(offset),
-            _ => Err(KafkaError::MetadataFetch(RDKafkaErrorCode::NoOffset)),
-        }
+        own.map_or(Ok(None), |own| reader::known(&own))?
+            .ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::NoOffset))
     };
     match consumer.fetch_watermarks(topic, partition, limit)? {
         (low, high) if low == high => Ok((one(Offset::Beginning)?, one(Offset::End)?)),
