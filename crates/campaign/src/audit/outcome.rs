@@ -3,12 +3,16 @@
 use super::Round;
 use super::scorecard::Breach;
 use super::strike::Strike;
+use perjury_checker::report::Example;
 use perjury_checker::{Judgement, Report};
 use perjury_history::Maintenance;
+use perjury_report::catalogue::brief::brief;
 use perjury_report::catalogue::published::{Published, party};
+use perjury_report::words::capital;
 use perjury_run::Promise;
 use perjury_store::RunDir;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -99,9 +103,12 @@ impl Outcome {
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        let all = breaches(dir, &report, during.end);
-        let leads =
-            |one: &&Breach| report.findings.iter().any(|finding| finding.anomaly == one.anomaly);
+        let all = breaches(&dir.id().to_string(), &report, during.end);
+        let leads = |one: &&Breach| {
+            let mut findings = report.findings.iter();
+            let own = findings.find(|finding| Some(&finding.signature) == one.signature.as_ref());
+            own.is_none_or(|finding| finding.anomaly == one.anomaly)
+        };
         Outcome {
             took_ms,
             operations: report.operations,
@@ -126,26 +133,44 @@ impl Outcome {
     }
 }
 
-/// All violations: the worst first, and new ones before those of published bugs.
-fn breaches(dir: &RunDir, report: &Report, at_ms: u64) -> Vec<Breach> {
+/// All violations of a run, once for each of their causes: the worst first, and new ones before those of published bugs.
+pub(super) fn breaches(run: &str, report: &Report, at_ms: u64) -> Vec<Breach> {
     let violations =
         report.by_severity().into_iter().filter(|(_, one)| one.judgement == Judgement::Violation);
-    let mut all = Vec::from_iter(violations.map(|(name, anomaly)| {
+    let mut all = Vec::new();
+    for (name, anomaly) in violations {
         let finding = report.findings.iter().find(|finding| finding.is_about(name));
-        let cause = finding.and_then(|finding| finding.cause.as_deref());
-        Breach {
-            run: dir.id().to_string(),
+        let breach = |cause: Option<&str>, example: Option<&Example>, cases: u64| Breach {
+            run: run.to_owned(),
             anomaly: name.to_owned(),
             title: anomaly.title.clone(),
-            cases: anomaly.violations,
-            example: anomaly.examples.first().map(|example| example.sentence.clone()),
+            cases,
+            example: example.map(|example| example.sentence.clone()),
             cause: cause.and(finding).map(|finding| finding.why.clone()),
             signature: finding.map(|finding| finding.signature.clone()),
             party: cause.map(|cause| party(cause).to_owned()),
             published: cause.and_then(Published::of).map(|bug| bug.to_string()),
             found_after_ms: Some(at_ms),
-        }
-    }));
+        };
+        let cause = finding.and_then(|finding| finding.cause.as_deref());
+        all.push(breach(cause, anomaly.examples.first(), anomaly.violations));
+        all.extend(other_causes(&anomaly.examples).into_iter().map(|(cause, examples)| Breach {
+            cause: brief(cause).map(|brief| format!("{}.", capital(brief))),
+            signature: Some(cause.to_owned()),
+            ..breach(Some(cause), examples.first().copied(), examples.len() as u64)
+        }));
+    }
     all.sort_by_key(|one| one.published.is_some());
+    all
+}
+
+/// The examples whose cause is not that of their finding, by that cause.
+fn other_causes(examples: &[Example]) -> BTreeMap<&str, Vec<&Example>> {
+    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for example in examples {
+        if let Some(cause) = example.more.get("other_cause").and_then(Value::as_str) {
+            all.entry(cause).or_default().push(example);
+        }
+    }
     all
 }

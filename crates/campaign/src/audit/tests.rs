@@ -283,6 +283,24 @@ fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
     assert_eq!(card(true).verdict_without_published, Invalid);
 }
 
+#[test]
+fn a_new_cause_comes_before_a_published_one_of_the_same_anomaly() {
+    let rows =
+        include_bytes!("../../../../histories/corrupt-record/in-place-of-an-expired-batch.jsonl");
+    let history = perjury_history::formats::read_any(&rows[..], "a", None).unwrap();
+    let mut report = perjury_checker::check(&history, &perjury_checker::Options::default());
+    let examples = &mut report.anomalies.get_mut("corrupt-record").unwrap().examples;
+    let mut other = examples[0].clone();
+    other.more.insert("other_cause".into(), "record-changed-by-leader".into());
+    examples.push(other);
+    let all = outcome::breaches("a/1", &report, 0);
+    let causes = all.iter().map(|one| (one.signature.as_deref().unwrap(), one.published.is_some()));
+    assert_eq!(
+        Vec::from_iter(causes),
+        [("record-changed-by-leader", false), ("expired-batch-overwritten", true)]
+    );
+}
+
 fn finding(cause: &str) -> Breach {
     let breach = serde_json::json!({"run": "a/1", "anomaly": "G1a", "title": "", "cases": 1, "signature": cause, "found_after_ms": 7000});
     serde_json::from_value(breach).unwrap()

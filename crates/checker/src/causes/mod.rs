@@ -2,8 +2,8 @@
 //!
 //! A cause is reported only if the history proves it. Responses to clients are compared with which node led the topic-partition
 //! from which offset, which logs were truncated or lost, and which replicas were in sync (see `facts::replicas`). Each example
-//! of an anomaly is analysed separately, and the most common cause becomes the finding's. Anomalies with the same cause form
-//! one finding. If no cause is proved, the finding says what evidence is missing.
+//! of an anomaly is analysed separately, and the most common cause becomes the finding's; a violation with another cause says so itself.
+//! Anomalies with the same cause form one finding. If no cause is proved, the finding says what evidence is missing.
 
 mod answers;
 mod chain;
@@ -63,11 +63,26 @@ impl Proof {
 /// A finding, and the position of the example of its anomaly that its chain is about.
 type Shown = (Finding, usize);
 
+/// What is known of the causes of a report's anomalies.
+#[derive(Default)]
+pub(crate) struct Causes {
+    findings: Vec<Shown>,
+    /// By anomaly, the proofs of violations whose cause is not that of most.
+    rarer: BTreeMap<String, Vec<Proof>>,
+}
+
 /// Puts the findings into the report. The example that a proof is about comes first, so that the story and the proof show the same case.
-pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, found: Vec<Shown>) {
+pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, found: Causes) {
     let examples = report.anomalies.values_mut().flat_map(|anomaly| &mut anomaly.examples);
     examples.for_each(|example| chain::name_own_key(ctx, example));
-    for (finding, at) in found {
+    for (name, anomaly) in &mut report.anomalies {
+        for proof in found.rarer.get(name).into_iter().flatten() {
+            if let Some(example) = proof.example.and_then(|at| anomaly.examples.get_mut(at)) {
+                example.more.insert("other_cause".into(), proof.cause.into());
+            }
+        }
+    }
+    for (finding, at) in found.findings {
         let anomaly = report.anomalies.get_mut(&finding.anomaly);
         if let Some(examples) = anomaly.and_then(|anomaly| anomaly.examples.get_mut(..=at)) {
             examples.rotate_right(1);
@@ -77,16 +92,21 @@ pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, found: Vec<Shown>) {
 }
 
 /// The findings of a report, the worst first: one for every violation, and for what is allowed where its cause is proved.
-pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
+pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Causes {
     let anomalies = report.by_severity();
     let mut proofs = proofs(ctx, report);
     if ctx.is_waiting() {
-        return Vec::new();
+        return Causes::default();
     }
+    let mut rarer = BTreeMap::new();
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut open = Vec::new();
     for (name, anomaly) in anomalies {
-        let own = most_common(proofs.remove(name).unwrap_or_default());
+        let mut all = proofs.remove(name).unwrap_or_default();
+        let own = take_most_common(&mut all);
+        if anomaly.judgement == Judgement::Violation {
+            rarer.insert(name.to_owned(), all);
+        }
         let Some(cause) = own.first().map(|proof| proof.cause) else {
             open.push((name, anomaly));
             continue;
@@ -130,7 +150,7 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Vec<Shown> {
     }
     groups.iter_mut().for_each(Group::sort);
     groups.order_by_key(Group::rank);
-    groups.iter().filter_map(|group| finding(ctx, group)).collect()
+    Causes { findings: groups.iter().filter_map(|group| finding(ctx, group)).collect(), rarer }
 }
 
 const UNPROVED: &str = "The cause is not proved.";
@@ -335,15 +355,15 @@ fn overrule(all: &mut BTreeMap<String, Vec<Proof>>) {
     }
 }
 
-/// The proofs of the cause that most cases have, the clearest first.
-fn most_common(mut proofs: Vec<Proof>) -> Vec<Proof> {
+/// Takes out the proofs of the cause that most cases have, the clearest first.
+fn take_most_common(all: &mut Vec<Proof>) -> Vec<Proof> {
     let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-    for proof in &proofs {
+    for proof in &*all {
         *votes.entry(proof.cause).or_default() += 1;
     }
     let most = votes.values().copied().max();
-    let cause = proofs.iter().map(|proof| proof.cause).find(|cause| Some(votes[cause]) == most);
-    proofs.retain(|proof| Some(proof.cause) == cause);
+    let cause = all.iter().map(|proof| proof.cause).find(|cause| Some(votes[cause]) == most);
+    let mut proofs = Vec::from_iter(all.extract_if(.., |proof| Some(proof.cause) == cause));
     // A record that was acknowledged while followers had a fault shows why they lacked it.
     proofs.order_by_key(|proof| !faults::hit_others_first(&proof.chain));
     proofs

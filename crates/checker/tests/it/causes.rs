@@ -44,8 +44,12 @@ pub(crate) fn send(process: u32, offset: i64, value: i64) -> [Value; 2] {
     ]
 }
 
-/// Node 1 leads and acknowledges 10 and 11; then this happens; then offset 1 has 12.
 pub(crate) fn lost(in_sync: &[i32], meanwhile: Vec<Value>) -> Report {
+    report(&losing(in_sync, meanwhile))
+}
+
+/// Node 1 leads and acknowledges 10 and 11; then this happens; then offset 1 has 12.
+fn losing(in_sync: &[i32], meanwhile: Vec<Value>) -> Vec<Value> {
     let mut rows = vec![
         said(1, json!({"step": "leads", "epoch": 0, "start": 0})),
         seen("isr", 1, json!({"isr": in_sync})),
@@ -56,7 +60,7 @@ pub(crate) fn lost(in_sync: &[i32], meanwhile: Vec<Value>) -> Report {
     rows.extend(send(1, 1, 12));
     rows.push(client(2, "invoke", "poll", json!([["poll"]])));
     rows.push(client(2, "ok", "poll", json!([["poll", {"t-0": [[0, 10], [1, 12]]}]])));
-    report(&rows)
+    rows
 }
 
 pub(crate) fn leads(node: i32, start: i64) -> Value {
@@ -119,6 +123,23 @@ fn a_leader_that_was_not_in_sync_shows_an_unclean_election() {
     assert_eq!(cause(&report), Some("unclean-election"));
     let told = |link: &Link| link.text.contains("in-sync replicas of t-0, leaving brokers 1 and 3");
     assert!(worst(&report).chain.iter().any(told), "{:?}", worst(&report).chain);
+}
+
+#[test]
+fn a_case_with_a_rarer_cause_names_it() {
+    let mut rows = Vec::new();
+    for (partition, in_sync) in [(0, [1, 3]), (1, [1, 2]), (2, [1, 2])] {
+        for row in losing(&in_sync, vec![leads(2, 1)]) {
+            let row = row.to_string().replace("t-0", &format!("t-{partition}"));
+            let row = row.replace(r#""partition":0"#, &format!(r#""partition":{partition}"#));
+            rows.push(serde_json::from_str(&row).unwrap());
+        }
+    }
+    let report = report(&rows);
+    assert_eq!(cause(&report), Some("acknowledged-early"));
+    let examples = report.anomalies["lost-write"].examples.iter();
+    let rarer = examples.filter_map(|one| one.key.as_deref().zip(one.more.get("other_cause")));
+    assert_eq!(Vec::from_iter(rarer), [("t-0", &json!("unclean-election"))]);
 }
 
 #[test]
