@@ -58,12 +58,12 @@ impl Placement {
             FaultDomain::Process | FaultDomain::Files => Ok(()),
             FaultDomain::Network if fault == FaultKind::Loss => when(
                 self.namespaces,
-                "packet loss needs network namespaces: run as root with --network namespaces",
+                "packet loss needs network namespaces: give --network namespaces, which needs root and nftables",
             ),
             FaultDomain::Network => when(
                 self.namespaces || (self.proxy && peer_links),
                 if self.proxy {
-                    "its nodes bypass the proxy when they talk to each other: run as root with --network namespaces"
+                    "its nodes bypass the proxy when they talk to each other: give --network namespaces, which needs root and nftables"
                 } else {
                     "it runs on the host's network: give --network namespaces (as root) or --network proxy"
                 },
