@@ -47,7 +47,7 @@ pub(super) fn of(workload: Workload) -> Vec<Strike> {
             vec![on(LostEndTxn, Kill, Involved), plain(Pause, Leader), before_catching_up]
         }
         Workload::ListOffsets => {
-            vec![on(Ack, Kill, Involved), plain(Pause, Leader), before_catching_up]
+            vec![plain(Pause, Leader), on(Ack, Kill, Involved), before_catching_up]
         }
         Workload::Share => vec![
             on(Commit, Kill, Involved),
