@@ -99,6 +99,12 @@ fn field<'h>(history: &'h Recording<'_>, row: usize, name: &str) -> &'h Value {
 }
 
 impl Deliveries {
+    /// Whether a commit of an acceptance or a rejection ended without confirming it.
+    pub(crate) fn has_failed_acknowledgement(&self) -> bool {
+        let all = self.partitions.values().flat_map(|one| one.records.values().flatten());
+        all.filter_map(Delivery::settling).any(|one| one.ended.is_some() && !one.is_confirmed)
+    }
+
     pub(super) fn read(history: &Recording<'_>) -> Deliveries {
         let (mut all, mut emptied) = (Deliveries::default(), BTreeMap::new());
         if !history.has_deliveries() {

@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.has_deliveries()),
     confirmation: Confirmation::None,
-    is_exercised: |has| has.has_share_poll(),
+    is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };
 

@@ -30,3 +30,16 @@ fn each_anomaly_cause_move_and_reason_keeps_its_words() {
         insta::assert_snapshot!(case.name.replace('/', "__"), story);
     }
 }
+
+#[test]
+fn only_a_failed_acknowledgement_shows_that_a_client_reports_failures() {
+    let corpus = support::corpus();
+    let is_claimed = |name: &str| {
+        let (history, mut report) = corpus.iter().find(|case| case.name == name).unwrap().judged();
+        // Only a valid report lists what was tried, and these histories are too short for one.
+        report.verdict = perjury_checker::Verdict::Valid;
+        perjury_checker::explain(&report, &history).contains("lost-acknowledgement")
+    };
+    assert!(is_claimed("unknown/share-acknowledgement-fails-with-an-error"));
+    assert!(!is_claimed("unknown/share-record-returned-late-by-its-client"));
+}
