@@ -33,24 +33,30 @@ pub async fn run(
     stop: &CancellationToken,
 ) -> Result<(), RecorderError> {
     let schedule = &shared.plan.schedule;
-    let healed: Vec<CancellationToken> =
-        schedule.iter().map(|_| CancellationToken::new()).collect();
+    let stages = Vec::from_iter(schedule.iter().map(|_| Stages::default()));
     let nemesis = Nemesis { cluster, shared, current, stop, holds: Mutex::default() };
     let began = Instant::now();
-    let each = schedule.iter().zip(&healed).map(|(fault, done)| {
-        let all = schedule.iter().zip(&healed);
+    let each = schedule.iter().zip(&stages).map(|(fault, own)| {
+        let all = schedule.iter().zip(&stages);
         let before = all.filter(move |(other, _)| other.end_ms() <= fault.at_ms);
         let nemesis = &nemesis;
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.
-            let _done = done.drop_guard_ref();
+            let _done = [&own.healing, &own.healed].map(CancellationToken::drop_guard_ref);
             if stop.run_until_cancelled(nemesis.due(fault, began, before)).await.is_some() {
-                nemesis.one(fault, began).await?;
+                nemesis.one(fault, began, own).await?;
             }
             Ok(())
         }
     });
     futures::future::join_all(each).await.into_iter().collect()
+}
+
+/// How far a fault has got, for those that wait for it.
+#[derive(Default)]
+struct Stages {
+    healing: CancellationToken,
+    healed: CancellationToken,
 }
 
 /// What all faults of a run share.
@@ -69,21 +75,28 @@ impl Nemesis<'_> {
         &self,
         fault: &PlannedFault,
         began: Instant,
-        before: impl Iterator<Item = (&'t PlannedFault, &'t CancellationToken)>,
+        before: impl Iterator<Item = (&'t PlannedFault, &'t Stages)>,
     ) {
         let time = began + Duration::from_millis(fault.at_ms);
         // A schedule by the clock may be too long for each fault to follow all before it from the start.
         if self.recovery_limit().is_none() {
             tokio::time::sleep_until(time).await;
         }
+        // Restarts take most of such a schedule's time, and a fault of single requests needs only clients that get answers.
+        let needs_all_nodes =
+            self.recovery_limit().is_none() || !fault.f.injection().is_some_and(is_of_api);
         let mut last_end = None;
-        for (other, healed) in before.filter(|_| !self.outlasts_clients(fault)) {
-            healed.cancelled().await;
+        for (other, stages) in before.filter(|_| !self.outlasts_clients(fault)) {
+            if needs_all_nodes || other.f != FaultKind::Kill {
+                stages.healed.cancelled().await;
+            } else {
+                stages.healing.cancelled().await;
+            }
             last_end = last_end.max(Some(other.end_ms()));
         }
         if let (Some(limit), Some(end)) = (self.recovery_limit(), last_end) {
             // A cluster that does not recover gets its next fault anyway, and the outage is in the history.
-            let _ = tokio::time::timeout(limit, self.recovered()).await;
+            let _ = tokio::time::timeout(limit, self.recovered(needs_all_nodes)).await;
             tokio::time::sleep(Duration::from_millis(fault.at_ms - end)).await;
         }
         // This comes last, or the second of two faults that overlap would wait for the recovery from the first.
@@ -94,11 +107,13 @@ impl Nemesis<'_> {
         self.shared.plan.fault_settings.recover_ms.map(Duration::from_millis)
     }
 
-    /// Waits until all replicas are in sync, and a write has been acknowledged meanwhile.
-    async fn recovered(&self) {
+    /// Waits until another write has been acknowledged, and all replicas are in sync if they are needed.
+    async fn recovered(&self, needs_all_nodes: bool) {
         let acknowledged = || self.shared.progress.sends_ok.load(Ordering::Relaxed);
         let before = acknowledged();
-        while acknowledged() == before || !self.cluster.is_in_sync(&self.shared.plan.topic.topic) {
+        while acknowledged() == before
+            || (needs_all_nodes && !self.cluster.is_in_sync(&self.shared.plan.topic.topic))
+        {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -128,7 +143,12 @@ impl Nemesis<'_> {
         if fault.f == FaultKind::Pause && !alive.is_empty() { alive } else { nodes }
     }
 
-    async fn one(&self, fault: &PlannedFault, began: Instant) -> Result<(), RecorderError> {
+    async fn one(
+        &self,
+        fault: &PlannedFault,
+        began: Instant,
+        stages: &Stages,
+    ) -> Result<(), RecorderError> {
         let fired = match fault.on {
             Some(event) => self.wait_for(event, fault).await.map(Some),
             None => Ok(None),
@@ -169,6 +189,7 @@ impl Nemesis<'_> {
         if self.outlasts_clients(fault) {
             self.stop.cancelled().await;
         }
+        stages.healing.cancel();
         self.heal(fault, spec.ok().flatten(), &hit).await
     }
 
@@ -234,7 +255,9 @@ impl Nemesis<'_> {
             draft = draft.with("on", event.as_str());
         }
         let spec = fault.spec(&self.shared.plan.fault_settings).ok().flatten();
-        if let Some(api) = spec.filter(is_of_api).and_then(|spec| spec.settings.api) {
+        if let Some(api) =
+            spec.filter(|spec| is_of_api(spec.kind)).and_then(|spec| spec.settings.api)
+        {
             draft = draft.with("api", api);
         }
         self.shared.recorder.record(draft)?;
@@ -290,7 +313,7 @@ impl Nemesis<'_> {
             .collect();
         self.holds.lock().extend(hit.iter().map(|node| (fault.fault, spec.kind, *node)));
         let mut injected = witnessed(step(shared, fault, FaultPhase::Injected, asked), &outcome);
-        if is_of_api(spec) {
+        if is_of_api(spec.kind) {
             let mut witnesses = outcome.iter().filter_map(|(_, done)| done.as_ref().ok());
             injected.witnessed = Some(witnesses.any(|witness| witness.witnessed));
         }
@@ -332,8 +355,8 @@ impl Nemesis<'_> {
 }
 
 /// Whether it hits the frames of one API, which only some of its nodes may get.
-fn is_of_api(spec: &FaultSpec) -> bool {
-    spec.kind.domain() == FaultDomain::Frames && !is_one_state(spec.kind)
+fn is_of_api(kind: FaultKind) -> bool {
+    kind.domain() == FaultDomain::Frames && !is_one_state(kind)
 }
 
 /// Whether two faults of this kind are one and the same state of a node, so that healing one ends both. Splits of the

@@ -278,13 +278,29 @@ impl<'a> Search<'a> {
         all.sort_by_cached_key(|new| {
             (
                 self.seen.iter().filter(|(_, old)| old.is_like(*new)).count(),
-                // Rebalances are seconds apart.
-                new.event == Some(Trigger::Rebalance)
-                    || matches!(new.api, Some(Api::JoinGroup | Api::SyncGroup)),
+                new.waits_for_rebalance(),
                 new.action != FaultKind::DropResponse,
             )
         });
         all
+    }
+
+    /// The main strikes, then the quick ones. Those that hit requests move up to where a broker restarts slowly and the others serve.
+    fn with_restarts_filled(&self, main: &[Strike], mut quick: Vec<Strike>) -> Vec<Strike> {
+        let has_time = self.has_followers && self.pace.rest > self.pace.fault;
+        let mut all = Vec::new();
+        for strike in main {
+            all.push(*strike);
+            if has_time && strike.kills_one() {
+                let mut spent = 0;
+                all.extend(quick.extract_if(.., |one| {
+                    let is_fit = one.api.is_some() && !one.waits_for_rebalance();
+                    spent += if is_fit { one.cost(self.pace) } else { 0 };
+                    is_fit && spent <= self.pace.rest
+                }));
+            }
+        }
+        [all, quick].concat()
     }
 
     /// The requests that arrive after the end. In every second run, producers give up on them before their transactions time out.
@@ -326,7 +342,7 @@ impl<'a> Search<'a> {
         // Where brokers restart slowly, the failovers use up every run, and whatever follows them would never be tried.
         let mut early = quick.repeat(3);
         let late = early.split_off(if is_first { 0 } else { quick.len().div_ceil(4) });
-        for strike in [early, main.clone(), late].concat() {
+        for strike in [early, self.with_restarts_filled(&main, late)].concat() {
             let partition = self.rng.random_range(0..plan.worker.topic.partitions);
             let faults = strike.faults(at, self.pace_of(strike), partition, self.rng.random());
             let end = faults.iter().map(PlannedFault::end_ms).fold(at, u64::max);

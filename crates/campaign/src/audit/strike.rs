@@ -109,6 +109,17 @@ impl Strike {
         self.actions().any(|action| action == FaultKind::Kill)
     }
 
+    /// Whether it kills one node of a healthy cluster.
+    pub(super) fn kills_one(self) -> bool {
+        self.kills() && self.state == State::Healthy && self.target != Target::All
+    }
+
+    /// Rebalances are seconds apart.
+    pub(super) fn waits_for_rebalance(self) -> bool {
+        self.event == Some(Trigger::Rebalance)
+            || matches!(self.api, Some(Api::JoinGroup | Api::SyncGroup))
+    }
+
     /// Whether state, event and fault are the same, whichever nodes are hit.
     pub(super) fn is_like(self, other: Strike) -> bool {
         self == Strike { target: self.target, ..other }

@@ -379,6 +379,16 @@ fn answers_are_lost_even_if_every_run_ends_after_its_first_kill() {
 }
 
 #[test]
+fn requests_are_hit_while_a_broker_restarts_slowly() {
+    let after_the_kill = |cluster: &str| {
+        let (audit, _) = begun(&format!("cluster = '{cluster}'\nworkload = 'txn'"), 1).unwrap();
+        let later = audit.rounds[0].strikes.iter().skip_while(|(_, one)| !one.kills()).skip(1);
+        later.take_while(|(_, one)| one.api.is_some()).count()
+    };
+    assert_eq!(["kafka", "testbed"].map(after_the_kill), [12, 0]);
+}
+
+#[test]
 fn each_cause_is_listed_once_and_counted_for_its_release() {
     let causes = ["late-offset-commit", "replica-missed-marker"];
     let card = scorecard(

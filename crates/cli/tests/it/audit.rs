@@ -66,6 +66,34 @@ fn faults_fire_on_their_events_and_hit_the_node_involved() {
 }
 
 #[test]
+fn a_fault_of_requests_does_not_wait_for_a_restart_and_one_of_nodes_does() {
+    let schedule = [
+        "kill follower at 500ms for 2500ms",
+        "duplicate-request all at 3s for 100ms with api=Produce",
+        "pause leader at 3100ms for 100ms",
+    ];
+    let faults = schedule.iter().flat_map(|fault| ["--schedule", fault]);
+    let args = Vec::from_iter(faults.chain(LIGHT).chain(["--fault-set", "recover-ms=5000"]));
+    crate::support::patiently(1, 5, |store, tried| {
+        let ran = crate::support::run(store, &[&args[..], tried].concat());
+        assert_eq!(ran.violations(), [""; 0], "{:#}", ran.report);
+        let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
+        let rows: Vec<Value> =
+            history.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let steps = [
+            ("kill", "heal"),
+            ("duplicate-request", "inject"),
+            ("kill", "healed"),
+            ("pause", "inject"),
+        ];
+        let at = steps.map(|(f, phase)| {
+            rows.iter().position(|row| row["f"] == f && row["value"]["phase"] == phase)
+        });
+        if at[0].is_some() && at.is_sorted() { Ok(()) } else { Err(format!("{at:?}")) }
+    });
+}
+
+#[test]
 fn a_fault_whose_event_never_comes_is_not_witnessed_and_holds_no_other_up() {
     let schedule =
         ["--schedule", "kill on isr-grow for 500ms", "--schedule", "kill leader at 1s for 2s"];
