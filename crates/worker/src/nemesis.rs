@@ -43,7 +43,8 @@ pub async fn run(
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.
             let _done = [&own.healing, &own.healed].map(CancellationToken::drop_guard_ref);
-            if stop.run_until_cancelled(nemesis.due(fault, began, before)).await.is_some() {
+            let due = stop.run_until_cancelled(nemesis.due(fault, began, before)).await;
+            if due.is_some() && !nemesis.is_too_late(fault, began) {
                 nemesis.one(fault, began, own).await?;
             }
             Ok(())
@@ -121,6 +122,14 @@ impl Nemesis<'_> {
     /// Whether these are requests that arrive after the last operation of the clients.
     fn outlasts_clients(&self, fault: &PlannedFault) -> bool {
         fault.f == FaultKind::LateRequest && fault.end_ms() >= self.shared.plan.time_limit_ms
+    }
+
+    /// A schedule that waits for recovery ends once such requests are held: a broker that lost its role meanwhile would refuse them.
+    fn is_too_late(&self, fault: &PlannedFault, began: Instant) -> bool {
+        let mut last = self.shared.plan.schedule.iter().filter(|one| self.outlasts_clients(one));
+        self.recovery_limit().is_some()
+            && !self.outlasts_clients(fault)
+            && last.any(|one| began.elapsed() >= Duration::from_millis(one.at_ms))
     }
 
     /// On a cluster that Perjury did not start, only its own topics get other leaders.

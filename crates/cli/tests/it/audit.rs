@@ -94,6 +94,18 @@ fn a_fault_of_requests_does_not_wait_for_a_restart_and_one_of_nodes_does() {
 }
 
 #[test]
+fn no_fault_begins_while_the_last_requests_are_held() {
+    let schedule =
+        ["late-request all at 500ms for 1500ms with api=Produce", "pause leader at 1s for 100ms"];
+    let faults = schedule.iter().flat_map(|fault| ["--schedule", fault]);
+    let more = ["--fault-set", "recover-ms=5000", "--time-limit", "2s", "--seed", "1"];
+    let (_turn, store) = (turn(), tempfile::tempdir().unwrap());
+    let ran = crate::support::run(store.path(), &Vec::from_iter(faults.chain(LIGHT).chain(more)));
+    let faults = ran.report["availability"]["faults"].as_array().unwrap();
+    assert_eq!(Vec::from_iter(faults.iter().map(|fault| fault["f"].clone())), ["late-request"]);
+}
+
+#[test]
 fn a_fault_whose_event_never_comes_is_not_witnessed_and_holds_no_other_up() {
     let schedule =
         ["--schedule", "kill on isr-grow for 500ms", "--schedule", "kill leader at 1s for 2s"];
