@@ -1,6 +1,7 @@
 //! `perjury audit`, and faults that fire on events.
 
-use crate::support::{binary, ended, kept, latest, perjury, processes_of, stderr, stdout, turn};
+use crate::support::rows::rows;
+use crate::support::{binary, ended, kept, perjury, processes_of, stderr, stdout, turn};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -43,9 +44,7 @@ fn faults_fire_on_their_events_and_hit_the_node_involved() {
         if ran.report["coverage"]["faults_witnessed"] != 3 {
             return Err(format!("{:#}", ran.report["availability"]));
         }
-        let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
-        let rows: Vec<Value> =
-            history.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let rows = rows(store);
         let fired = |event: &str| rows.iter().find(|row| row["on"] == event).unwrap();
         let killed = &ran.report["availability"]["faults"][0]["nodes"][0];
         let pause = fired("election");
@@ -77,9 +76,7 @@ fn a_fault_of_requests_does_not_wait_for_a_restart_and_one_of_nodes_does() {
     crate::support::patiently(1, 5, |store, tried| {
         let ran = crate::support::run(store, &[&args[..], tried].concat());
         assert_eq!(ran.violations(), [""; 0], "{:#}", ran.report);
-        let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
-        let rows: Vec<Value> =
-            history.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let rows = rows(store);
         let steps = [
             ("kill", "heal"),
             ("duplicate-request", "inject"),

@@ -1,6 +1,9 @@
 //! The transactional workloads on real processes: three nodes, librdkafka clients, real signals.
 
 use crate::support;
+use crate::support::rows::{has, of, rows};
+use serde_json::Value;
+use std::collections::{HashMap, HashSet};
 
 /// Enough load for a verdict, little enough for two cores.
 const LOAD: [&str; 6] = ["--rate", "150", "--concurrency", "9", "--poll-ratio", "0.3"];
@@ -10,10 +13,10 @@ fn with<'a>(args: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// A correct cluster keeps its promises while nodes are killed and paused.
-fn kept(workload: &str) {
+fn kept(workload: &str, achieved: impl Fn(&[Value]) -> Result<(), String>) {
     let faults = ["--nemesis", "kill,pause", "--nemesis-interval", "1500ms"];
     let all = [&with(&["--workload", workload, "--fault-duration", "1500ms"])[..], &faults];
-    support::kept(5, 8, &all.concat(), |_, _| {});
+    support::kept_until(5, 8, &all.concat(), |store, _| achieved(&rows(store)));
 }
 
 /// A cluster with this bug is caught breaking this promise.
@@ -24,17 +27,38 @@ fn caught(bug: &str, workload: &str, anomaly: &str) {
 
 #[test]
 fn transactions_of_a_correct_cluster_are_all_or_nothing_under_kills_and_pauses() {
-    kept("txn");
+    kept("txn", |rows| {
+        let (committed, fetched) = (of(rows, "ok", "txn"), of(rows, "ok", "committed"));
+        has(&of(rows, "fail", "txn"), "abort", |row| row["error"]["code"] == "aborted")?;
+        has(&committed, "commit of offsets", |row| row["offsets"].is_object())?;
+        committed.iter().filter_map(|row| row.get("group")).try_for_each(|group| {
+            has(&fetched, &format!("final offset fetch of {group}"), |row| {
+                row["group"] == *group && row["final"] == true
+            })
+        })
+    });
 }
 
 #[test]
 fn a_correct_cluster_processes_exactly_once_under_kills_and_pauses() {
-    kept("exactly-once");
+    kept("exactly-once", |rows| {
+        let committed = of(rows, "ok", "txn");
+        let (mut inputs, mut positions) = (HashSet::new(), HashMap::new());
+        for row in &committed {
+            let Some(derived) = row["derived"].as_array() else { continue };
+            assert!(derived.iter().all(|one| inputs.insert((&one[0], &one[1]))), "twice: {row}");
+            for (key, offset) in row["offsets"].as_object().unwrap() {
+                let offset = offset.as_i64().unwrap();
+                assert!(positions.insert(key, offset) < Some(offset), "no progress: {row}");
+            }
+        }
+        has(&committed, "output", |row| row["derived"].is_array())
+    });
 }
 
 #[test]
 fn a_correct_cluster_refuses_fenced_producers_under_kills_and_pauses() {
-    kept("fencing");
+    kept("fencing", |_| Ok(()));
 }
 
 #[test]
@@ -78,7 +102,7 @@ fn aborted_reads_are_blamed_neither_on_fencing_nor_on_open_transactions() {
     for name in ["aborted-read-called-open", "aborted-read-called-unfenced"] {
         let file = format!("{}/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
         let checked = support::perjury(&["check", &file, "-o", "json"]);
-        let report: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
+        let report: Value = serde_json::from_slice(&checked.stdout).unwrap();
         let findings = report["findings"].as_array().unwrap().iter();
         let broken = findings.filter(|one| one["judgement"] == "violation");
         assert_eq!(Vec::from_iter(broken.map(|one| &one["signature"])), ["aborted-records-served"]);

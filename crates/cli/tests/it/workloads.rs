@@ -2,6 +2,7 @@
 //! clients, real signals.
 
 use crate::support;
+use crate::support::rows::{has, of, rows};
 use crate::support::{caught, kept, latest};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -11,16 +12,20 @@ fn with<'a>(workload: &'a str, faults: &[&'a str]) -> Vec<&'a str> {
     [&["--rate", "150", "--concurrency", "9", "--workload", workload], faults].concat()
 }
 
+/// Clients of a correct cluster sooner or later achieve this. Without a fault the verdict is unknown.
+fn without_faults(args: &[&str], achieved: impl Fn(&[Value]) -> Result<(), String>) {
+    support::patiently(1, 3, |store, tried| {
+        let ran = support::run(store, &[args, &["--nemesis", "none"], tried].concat());
+        assert_eq!(ran.violations(), [""; 0], "{}", ran.said);
+        achieved(&rows(store))
+    });
+}
+
 #[test]
 fn a_group_of_a_correct_cluster_resumes_at_what_it_committed() {
     let faults = ["--nemesis", "kill,pause", "--nemesis-interval", "1s", "--fault-duration", "1s"];
     kept(5, 12, &with("group", &faults), |store, _| {
-        let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
-        let ended: Vec<Value> = history
-            .lines()
-            .filter_map(|line| serde_json::from_str(line).ok())
-            .filter(|row: &Value| row["type"] == "ok")
-            .collect();
+        let ended = Vec::from_iter(rows(store).into_iter().filter(|row| row["type"] == "ok"));
         // A consumer without a committed offset asks for the beginning, and may apply a late response to its next assignment.
         let first = |f: &str| ended.iter().position(|row| row["f"] == f).unwrap();
         let beginnings = ended[first("commit")]["value"].as_object().unwrap();
@@ -64,6 +69,41 @@ fn the_end_of_a_log_that_goes_back_for_one_client_gives_a_stale_leader_away() {
 fn compaction_that_keeps_first_values_loses_last_ones() {
     let args = with("compacted", &["--nemesis", "none"]);
     caught("compaction-keeps-wrong", Some("lost-last-value"), 6, &args);
+}
+
+#[test]
+fn some_keys_are_written_and_deleted_only_once_also_in_transactions() {
+    without_faults(&with("compacted", &["--transactions"]), |rows| {
+        for f in ["send", "txn"] {
+            let mut own = of(rows, "invoke", f);
+            own.retain(|row| {
+                row["record_key"].as_str().is_some_and(|key| key.starts_with("once-"))
+            });
+            let mut seen = BTreeSet::new();
+            for row in &own {
+                let (key, deletes) = (row["record_key"].as_str(), row["tombstone"] == true);
+                assert!(seen.insert((key, deletes)), "twice: {row}");
+                assert!(seen.contains(&(key, false)), "never written: {row}");
+            }
+            has(&own, &format!("{f} of a tombstone"), |row| row["tombstone"] == true)?;
+        }
+        has(&of(rows, "fail", "txn"), "abort", |row| row["error"]["code"] == "aborted")
+    });
+}
+
+#[test]
+fn offsets_are_listed_by_both_clients_and_for_edge_values() {
+    without_faults(&with("list-offsets", &[]), |rows| {
+        for client in ["protocol", "librdkafka"] {
+            has(&of(rows, "ok", "list-offsets"), client, |row| row["client"] == client)?;
+        }
+        let lookups = of(rows, "invoke", "offsets-for-times");
+        let asks_for = |time: i64| {
+            move |row: &Value| row["value"].as_object().unwrap().values().any(|one| one == time)
+        };
+        has(&lookups, "lookup of time 0", asks_for(0))?;
+        has(&lookups, "lookup of the largest timestamp", asks_for(-3))
+    });
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod pinned;
 mod recall;
+pub(crate) mod rows;
 pub(crate) mod service;
 
 use nix::sys::signal::{Signal, kill};
@@ -184,14 +185,26 @@ pub(crate) fn patiently(
 
 /// A correct cluster: never a violation, and sooner or later a verdict.
 pub(crate) fn kept(seed: u64, time_limit_s: u64, args: &[&str], more: impl Fn(&Path, &Ran)) {
+    kept_until(seed, time_limit_s, args, |store, ran| {
+        more(store, ran);
+        Ok(())
+    });
+}
+
+/// The same, until a valid run has also achieved something.
+pub(crate) fn kept_until(
+    seed: u64,
+    time_limit_s: u64,
+    args: &[&str],
+    achieved: impl Fn(&Path, &Ran) -> Result<(), String>,
+) {
     patiently(seed, time_limit_s, |store, tried| {
         let ran = run(store, &[args, tried].concat());
         assert_eq!(ran.violations(), Vec::<&str>::new(), "{}\n{:#}", ran.said, ran.report);
         ran.ended_with(0)?;
         assert_eq!(ran.report["verdict"], "valid");
         assert_eq!(ran.report["coverage"]["final_read"], "completed");
-        more(store, &ran);
-        Ok(())
+        achieved(store, &ran)
     });
 }
 
