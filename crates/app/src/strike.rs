@@ -162,6 +162,11 @@ async fn pause(stage: &mut Stage<'_>, life: u32, lesson: &Lesson) -> Result<(), 
     stage.note(Entry::Struck { life, strike: Strike::Pause });
     let Some(every) = lesson.commit_every else { return stage.replace(life).await };
     stage.within(every.mul_f32(1.25) + DELAY, |_| false).await?;
+    // The commit may have come just before the pause. Waiting for another would let the process finish its work.
+    let committed = stage.board.lock().last_commit.map_or(0, |(progress, _)| progress);
+    if committed >= stage.cx.feed.main as u64 {
+        return stage.replace(life).await;
+    }
     stage.note(Entry::Struck { life, strike: Strike::Resume });
     stage.board.lock().armed = Some((Action::KillAfter, Moment { api: Api::Commit, at: 1 }));
     let stalls = Stalls::watch();

@@ -52,6 +52,10 @@ fn worker(mut config: ClientConfig, dir: &str) {
     });
     for order in consumer.iter().flatten() {
         queue.send(order.payload_view::<str>().unwrap().unwrap().to_owned()).unwrap();
+        // As if the interval had ended just now.
+        if std::env::var("COMMIT_AT") == Ok(order.offset().to_string()) {
+            let _ = consumer.commit_consumer_state(CommitMode::Async);
+        }
     }
 }
 

@@ -73,6 +73,14 @@ fn a_pause_meets_a_worker_with_all_but_the_first_record_in_its_queue() {
 }
 
 #[test]
+fn a_worker_that_commits_its_whole_queue_just_before_the_pause_gets_no_time_to_finish() {
+    let options = ["--effects", "file:{dir}/invoices", "--at", "pause-fetch@1"];
+    // The burst ends with this offset in both partitions.
+    let run = format!("COMMIT_AT=15 {}", command("worker"));
+    assert_eq!(found(&Home::new().sweep(&run, &[&SMALL, &options])).0, "lost-effect");
+}
+
+#[test]
 fn aborted_input_needs_no_fault_to_show() {
     let swept = Home::new().sweep(&command("uncommitted"), &[&SMALL, &TOPIC, &["--aborted"]]);
     assert_eq!(found(&swept), ("aborted-effect", "reads-aborted-input"));
