@@ -1,6 +1,7 @@
 //! The main job on real processes: three nodes, librdkafka clients, real signals.
 
 use crate::support;
+use crate::support::rows::rows;
 use crate::support::{caught, kept, latest, perjury, processes_of, run, stdout, turn};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -67,9 +68,7 @@ fn the_first_violation_ends_a_run_that_fails_fast() {
     let ran = run(store.path(), &with(&bug));
     assert_eq!(ran.code, 1, "{}", ran.said);
     assert!(ran.said.contains("found   duplicate: "), "{}", ran.said);
-    let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
-    let events = history.lines().skip(1).map(|l| serde_json::from_str(l).unwrap());
-    let events: Vec<serde_json::Value> = events.collect();
+    let events = rows(store.path());
     let ended = events.iter().find(|e| e["f"] == "fail-fast").unwrap();
     assert_eq!(ended["value"]["anomaly"], "duplicate");
     let recovery = events.iter().find(|e| e["value"]["phase"] == "recovery").unwrap();

@@ -1,6 +1,7 @@
 //! Schedules that are written by hand, and the runs that have a name.
 
-use crate::support::{latest, perjury, run, stderr, stdout, turn};
+use crate::support::rows::rows;
+use crate::support::{perjury, run, stderr, stdout, turn};
 use serde_json::Value;
 
 #[test]
@@ -28,9 +29,8 @@ fn faults_overlap_as_their_schedule_says() {
             "1",
         ],
     );
-    let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
-    let rows = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let phases: Vec<(String, Vec<i64>)> = rows
+    let phases: Vec<(String, Vec<i64>)> = rows(store.path())
+        .into_iter()
         .filter(|row| row["process"] == "nemesis" && row["value"]["fault"].is_u64())
         .map(|row| {
             let (f, phase) = (row["f"].as_str().unwrap(), row["value"]["phase"].as_str().unwrap());

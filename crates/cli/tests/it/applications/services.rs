@@ -2,6 +2,7 @@
 
 use super::consumer::command;
 use super::sweeps::{Home, SMALL, TOPIC};
+use crate::support::rows::rows;
 use crate::support::service::Service;
 use crate::support::{latest, stderr, stdout};
 use serde_json::Value;
@@ -64,10 +65,7 @@ fn a_pause_meets_a_worker_with_all_but_the_first_record_in_its_queue() {
     let home = Home::new();
     let options = ["--effects", "file:{dir}/invoices", "--at", "pause-fetch@1"];
     assert_eq!(found(&home.sweep(&command("worker"), &[&SMALL, &options])).0, "lost-effect");
-    let history =
-        std::fs::read_to_string(latest(&home.path().join("store")).join("history.jsonl")).unwrap();
-    let rows = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let fed = rows.filter(|row| row["f"] == "fed");
+    let fed = rows(&home.path().join("store")).into_iter().filter(|row| row["f"] == "fed");
     let sizes = Vec::from_iter(fed.map(|row| row["value"]["records"].as_array().unwrap().len()));
     assert!(sizes.ends_with(&[1, 31, 8]), "{sizes:?}");
 }
