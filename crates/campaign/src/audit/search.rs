@@ -250,7 +250,12 @@ impl<'a> Search<'a> {
         }
         if self.possible.contains(&FaultKind::Kill.into()) && !listed.iter().any(|one| one.kills())
         {
-            listed.insert(0, Strike::plain(FaultKind::Kill, Target::Leader));
+            let target = if self.workload.has(Trigger::Commit) {
+                Target::Coordinator
+            } else {
+                Target::Leader
+            };
+            listed.insert(0, Strike::plain(FaultKind::Kill, target));
         }
         listed.sort_by_key(|one| self.times_seen(*one));
         let sure = listed.iter().position(|one| one.kills() && is_first).unwrap_or(0);

@@ -114,6 +114,16 @@ impl Strike {
         self.kills() && self.state == State::Healthy && self.target != Target::All
     }
 
+    /// Whether it is sure to kill the coordinator of the workload's group.
+    pub(super) fn kills_coordinator(self) -> bool {
+        let is_hit = match self.target {
+            Target::All | Target::Coordinator => true,
+            Target::Involved => matches!(self.event, Some(Trigger::Commit | Trigger::Rebalance)),
+            _ => false,
+        };
+        self.state == State::CoordinatorDown || (self.action == FaultKind::Kill && is_hit)
+    }
+
     /// Rebalances are seconds apart.
     pub(super) fn waits_for_rebalance(self) -> bool {
         self.event == Some(Trigger::Rebalance)

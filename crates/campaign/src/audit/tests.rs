@@ -238,6 +238,21 @@ fn a_lost_answer_says_nothing_about_durability_and_kills_nothing_about_late_requ
 }
 
 #[test]
+fn committed_offsets_are_kept_only_if_their_coordinator_was_killed() {
+    use perjury_worker::plan::{FaultKind, Target};
+    let after = |target| {
+        let (audit, _) = played("workload = 'group'", 1, &survey(), |_, outcome| {
+            outcome.struck = vec![Strike::plain(FaultKind::Kill, target)];
+        });
+        standing(&scorecard(audit), Promise::CommittedOffsets)
+    };
+    assert_eq!(
+        [Target::Leader, Target::Coordinator].map(after),
+        [Standing::NotTested, Standing::Kept]
+    );
+}
+
+#[test]
 fn the_search_does_not_look_at_the_version() {
     let schedules = |version| {
         let settings = format!("cluster = 'kafka'\ncluster_version = '{version}'");

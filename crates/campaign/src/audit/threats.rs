@@ -11,6 +11,8 @@ use perjury_worker::plan::FaultKind;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Threat {
     Crash,
+    /// That of another broker leaves a group's offsets where they are.
+    CoordinatorCrash,
     /// A crash, or anything else that stops a broker for a while.
     Outage,
     LostAnswer(Api),
@@ -23,17 +25,16 @@ pub(super) enum Threat {
 
 impl Threat {
     pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
-        use Threat::{Cleaning, Crash, Late, LostAnswer, Outage, PowerLoss};
+        use Threat::{Cleaning, CoordinatorCrash, Crash, Late, LostAnswer, Outage, PowerLoss};
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
                 &[Crash, PowerLoss]
             }
             Promise::Compaction => &[Crash, Cleaning],
-            Promise::Durability
-            | Promise::Offsets
-            | Promise::Deletion
-            | Promise::RecoveryTime
-            | Promise::CommittedOffsets => &[Crash],
+            Promise::Durability | Promise::Offsets | Promise::Deletion | Promise::RecoveryTime => {
+                &[Crash]
+            }
+            Promise::CommittedOffsets => &[CoordinatorCrash],
             Promise::NoDuplicates | Promise::Order => {
                 &[Crash, LostAnswer(Api::Produce), Late(Api::Produce)]
             }
@@ -54,6 +55,7 @@ impl Threat {
         };
         match self {
             Threat::Crash => outcome.faults.iter().any(|kind| kind == FaultKind::Kill.as_str()),
+            Threat::CoordinatorCrash => outcome.struck.iter().any(|one| one.kills_coordinator()),
             Threat::Outage => {
                 let mut long = outcome.struck.iter().filter(|one| !one.brief);
                 Threat::Crash.came_in(outcome)
@@ -71,6 +73,7 @@ impl std::fmt::Display for Threat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Threat::Crash => f.write_str("a killed broker"),
+            Threat::CoordinatorCrash => f.write_str("a killed group coordinator"),
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),
             Threat::Cleaning => f.write_str("log cleaning"),
