@@ -216,7 +216,7 @@ pub struct Settings {
     #[arg(long, value_name = "DISTRIBUTION", help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub key_dist: Option<KeyDist>,
-    /// Let every third client of the workload compacted write in transactions, and abort half of them.
+    /// Let every second client of the workload compacted write in transactions, and abort half of them.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
     pub transactions: Option<bool>,
     /// Pad records to random sizes up to this one; 0 pads none [default: 0].

@@ -51,7 +51,7 @@ const OWN_KEY_ONE_IN: u32 = 3;
 /// One poll in this many restarts its consumer at the beginning of the log.
 const RESTORE_ONE_IN: u32 = 40;
 /// For how many milliseconds a transaction stays open before it is aborted, so that most faults meet one.
-const OPEN_MS: std::ops::Range<u64> = 300..900;
+const OPEN_MS: std::ops::Range<u64> = 600..1400;
 
 /// The topic: compacted soon and often, as far as the cluster can be told so by the topic's configuration.
 pub(super) fn topic(plan: &WorkerPlan) -> TopicSettings {
@@ -114,7 +114,7 @@ async fn run_transactions(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), Se
 }
 
 pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
-    if shared.plan.transactions && turn.thread % 3 == 2 {
+    if shared.plan.transactions && turn.thread % 2 == 1 {
         return run_transactions(shared, turn).await;
     }
     let mut stream = OpStream::new(&shared.plan, turn.thread);
