@@ -180,7 +180,7 @@ pub struct Settings {
 
     /// How long the clients work [default: 30s; 90s with --upgrade-to].
     ///
-    /// The time starts when every client has received an answer. A bare number is seconds.
+    /// The time starts once the clients receive answers. A bare number is seconds.
     #[arg(long, visible_alias = "duration", value_name = "DURATION", help_heading = CLIENTS)]
     pub time_limit: Option<Span>,
     /// Stop at the first violation that no later event can undo. What was acknowledged is still read back.

@@ -2,9 +2,10 @@
 //!
 //! Clients need a moment to find their brokers, and a group needs a moment to form; on a busy machine that is seconds. A
 //! run that started its clock and faults earlier would spend them on idle clients, and prove little. So the main phase
-//! starts once every thread has got a meaningful response, or after [`WARM_UP_LIMIT`] at the latest, since a run must
+//! starts once the threads have got a meaningful response, or after [`WARM_UP_LIMIT`] at the latest, since a run must
 //! also show a cluster that does not respond. Earlier operations are recorded and checked like all others.
 
+use crate::plan::Workload;
 use crate::session::Shared;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -53,9 +54,14 @@ impl PhaseClock {
     }
 }
 
-/// Begins the main phase once every thread has got going, or at the latest after [`WARM_UP_LIMIT`].
+/// Begins the main phase once the threads have got going, or at the latest after [`WARM_UP_LIMIT`].
 pub(crate) async fn warm_up(shared: &Shared, stop: &CancellationToken) {
-    let (limit, threads) = (Instant::now() + WARM_UP_LIMIT, shared.plan.concurrency);
+    let limit = Instant::now() + WARM_UP_LIMIT;
+    let threads = match shared.plan.workload {
+        // One producer of each pair may be fenced every time.
+        Workload::Fencing => shared.plan.concurrency.div_ceil(2),
+        _ => shared.plan.concurrency,
+    };
     while shared.recorder.answered() < threads && Instant::now() < limit && !stop.is_cancelled() {
         tokio::time::sleep(LOOK).await;
     }
@@ -133,6 +139,17 @@ mod tests {
         assert!(left > Duration::from_secs(29));
         assert!(turn.is_due(&shared, left - Duration::from_millis(1)).await);
         assert!(!turn.is_due(&shared, Duration::from_millis(2)).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn fenced_producers_are_not_waited_for() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut shared = shared(dir.path());
+        shared.plan.workload = Workload::Fencing;
+        let began = Instant::now();
+        (0..shared.plan.concurrency).step_by(2).for_each(|process| answer(&shared, process));
+        warm_up(&shared, &CancellationToken::new()).await;
+        assert_eq!(began.elapsed(), Duration::ZERO);
     }
 
     #[tokio::test(start_paused = true)]
