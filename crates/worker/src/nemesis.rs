@@ -212,10 +212,11 @@ impl Nemesis<'_> {
             .filter(|at| *at >= fault.end_ms() && *at > fault.at_ms);
         let last = later.fold(plan.time_limit_ms.saturating_sub(fault.duration_ms), u64::min);
         let patience = Duration::from_millis(last.saturating_sub(fault.at_ms));
-        // Such a schedule has no time set aside for waiting. A longer fault is worth a longer wait.
+        // Such a schedule has no time set aside for waiting. A longer fault is worth a longer wait: after a failover, a group may
+        // commit nothing until a session has timed out.
         let patience = match self.recovery_limit() {
             Some(limit) if event.is_on_the_wire() => {
-                patience.max(limit / 8).max(2 * Duration::from_millis(fault.duration_ms))
+                patience.max(limit / 8).max(4 * Duration::from_millis(fault.duration_ms))
             }
             Some(limit) => patience.max(limit / 2),
             None => patience,
