@@ -102,7 +102,11 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
     // The workloads that have not run yet share the time by what their first runs need.
     let need = |base: &RunPlan| Search::new(audit, base).first_run_ms();
     let needs = Vec::from_iter(usable().filter(|base| runs_of(base) == 0).map(need));
-    let free = left.saturating_sub(overhead_ms(audit, base) * needs.len().max(1) as u64);
+    let overheads = overheads_ms(audit, base);
+    let usual = overheads[(overheads.len() - 1) / 2];
+    // A run that waits for transactions to time out takes much longer than usual, which must not cost the last workload its turn.
+    let reserve = if needs.len() > 1 { overheads[overheads.len() - 1] } else { 0 };
+    let free = left.saturating_sub(usual * needs.len().max(1) as u64 + reserve);
     let room = (free * need(base)).checked_div(needs.iter().sum()).unwrap_or(free);
 
     let mut plan = base.clone();
@@ -111,7 +115,7 @@ pub(super) fn next(audit: &Audit) -> Option<(Round, RunPlan)> {
     let mut search = Search::new(audit, &plan);
     variety::vary(audit, &mut plan, runs_of(base));
     let round = search.fill(&mut plan, runs_of(base), room);
-    let fits = round.planned_ms + overhead_ms(audit, base) <= left;
+    let fits = round.planned_ms + usual <= left;
     (fits || audit.rounds.is_empty()).then_some((round, plan))
 }
 
@@ -125,16 +129,17 @@ fn is_usable(audit: &Audit, workload: Workload) -> bool {
     is_served && (outcomes.peek().is_none() || outcomes.any(|(_, outcome)| outcome.operations > 0))
 }
 
-/// What a run takes besides the work of its clients: forming, reading back and checking.
-fn overhead_ms(audit: &Audit, base: &RunPlan) -> u64 {
+/// What each run took besides the work of its clients: forming, reading back and checking. Before the first, it is an estimate.
+fn overheads_ms(audit: &Audit, base: &RunPlan) -> Vec<u64> {
     let mut all: Vec<u64> = audit
         .outcomes()
         .map(|(round, outcome)| outcome.took_ms.saturating_sub(round.planned_ms))
         .collect();
+    if all.is_empty() {
+        all.push((base.expected_ms() - base.worker.time_limit_ms) / 4);
+    }
     all.sort_unstable();
-    all.get(all.len().saturating_sub(1) / 2)
-        .copied()
-        .unwrap_or((base.expected_ms() - base.worker.time_limit_ms) / 4)
+    all
 }
 
 /// Chooses the strikes of one run.

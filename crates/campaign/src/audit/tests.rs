@@ -120,6 +120,15 @@ fn an_audit_spends_its_time_on_all_workloads_and_on_strikes_that_differ() {
 }
 
 #[test]
+fn slow_runs_leave_time_for_the_last_workload() {
+    let (_, plans) = played("cluster = 'kafka'", 1, &survey(), |workload, outcome| {
+        let is_slow = matches!(workload, Workload::Txn | Workload::ExactlyOnce);
+        outcome.took_ms += if is_slow { 24_000 } else { 11_000 };
+    });
+    assert!(plans.iter().any(|plan| plan.worker.workload == Workload::Admin));
+}
+
+#[test]
 fn the_runs_follow_from_the_seed_and_not_from_the_bug() {
     let schedules = |settings, seed| {
         Vec::from_iter(
