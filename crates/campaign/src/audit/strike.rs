@@ -114,7 +114,7 @@ impl Strike {
         self.kills() && self.state == State::Healthy && self.target != Target::All
     }
 
-    /// Whether it is sure to kill the coordinator of the workload's group.
+    /// Whether it aims a kill at the coordinator of the workload's group.
     pub(super) fn kills_coordinator(self) -> bool {
         let is_hit = match self.target {
             Target::All | Target::Coordinator => true,

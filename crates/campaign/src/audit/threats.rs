@@ -11,7 +11,7 @@ use perjury_worker::plan::FaultKind;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Threat {
     Crash,
-    /// That of another broker leaves a group's offsets where they are.
+    /// A crash of any other broker leaves a group's offsets where they are.
     CoordinatorCrash,
     /// A crash, or anything else that stops a broker for a while.
     Outage,
