@@ -13,6 +13,7 @@
 //!   outcome count as having done so). The input must lie below the highest position that an ok operation committed, and at or after
 //!   the first input that any operation tried to derive from. An application may drop an input that its group received, as a filter
 //!   does, unless it tried to process it in a transaction that failed. Inputs that may have been gone by then need no output.
+//!   If the output of a failed transaction was read, that is an aborted read, and its input was not skipped.
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
@@ -25,7 +26,7 @@ use crate::facts::index::Slot;
 use crate::observations::{Offsets, asked_offsets};
 use crate::report::Example;
 use perjury_history::{KeyId, Kind, Scalar};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::EXACTLY_ONCE_VIOLATION,
@@ -63,8 +64,8 @@ enum Details {
 #[derive(Debug, Default)]
 struct Flow {
     outputs: BTreeMap<At, Vec<Output>>,
-    /// The inputs from which operations that failed had derived something.
-    failed: BTreeSet<At>,
+    /// What operations that failed had derived.
+    failed: BTreeMap<At, Vec<Output>>,
     consumed: BTreeMap<KeyId, (i64, usize)>,
 }
 
@@ -72,6 +73,11 @@ impl Flow {
     /// The inputs from which several operations derived something.
     fn several(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
         self.outputs.iter().filter(|(_, all)| all.windows(2).any(|two| two[0].1 != two[1].1))
+    }
+
+    /// The inputs from which only operations that failed derived something.
+    fn only_failed(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
+        self.failed.iter().filter(|(input, _)| !self.outputs.contains_key(input))
     }
 }
 
@@ -89,11 +95,9 @@ fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
             let Some(input) = at(input).and_then(|input| find(ctx, &input)) else {
                 continue;
             };
-            if ctx.history.kind(row) == Kind::Fail {
-                flow.failed.insert(input);
-                continue;
-            }
-            let outputs = flow.outputs.entry(input).or_default();
+            let has_failed = ctx.history.kind(row) == Kind::Fail;
+            let by_input = if has_failed { &mut flow.failed } else { &mut flow.outputs };
+            let outputs = by_input.entry(input).or_default();
             outputs.extend(output.and_then(at).map(|output| (output, row)));
         }
         if ctx.history.kind(row) == Kind::Info {
@@ -124,10 +128,10 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     }
     let mut tally = Tally::new(ctx, RULE);
     let flows = flows(ctx);
-    let several = flows.values().flat_map(Flow::several).flat_map(|(_, outputs)| outputs);
+    let suspect = flows.values().flat_map(|flow| flow.several().chain(flow.only_failed()));
     let read = ctx.history.looked_up(
         "read outputs",
-        several.map(|(output, _)| output.clone()).collect(),
+        suspect.flat_map(|(_, outputs)| outputs).map(|(output, _)| output.clone()).collect(),
         |output| {
             let (id, slot) = find(ctx, output)?;
             ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
@@ -135,7 +139,7 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     );
     for (group, flow) in &flows {
         twice(ctx, (group, flow), &read, &mut tally);
-        never(ctx, group, flow, &mut tally);
+        never(ctx, (group, flow), &read, &mut tally);
     }
     tally.told(move |case| example(ctx, &case))
 }
@@ -198,22 +202,28 @@ fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
     ctx.moving(ctx.history.process(until), from..until).iter().any(|row| is_moved(ctx, key, *row))
 }
 
-fn never(ctx: &Context<'_>, group: &str, flow: &Flow, tally: &mut Tally<'_, Details>) {
+fn never(
+    ctx: &Context<'_>,
+    (group, flow): (&str, &Flow),
+    read: &BTreeMap<(KeyId, Scalar), String>,
+    tally: &mut Tally<'_, Details>,
+) {
     for (id, (end, row)) in &flow.consumed {
         let key = ctx.index.key(*id);
         let own = (*id, Slot(0))..=(*id, Slot(u32::MAX));
-        let derived = flow.outputs.range(own.clone()).map(|(input, _)| input);
-        let tried = derived.chain(flow.failed.range(own));
-        let Some(from) = tried.filter_map(|(_, slot)| key.index(*slot)).min() else {
+        let tried = flow.outputs.range(own.clone()).chain(flow.failed.range(own));
+        let Some(from) = tried.filter_map(|((_, slot), _)| key.index(*slot)).min() else {
             continue;
         };
         let given = ctx.deliveries().to(group, *id);
         for place in from..key.index_from(*end) {
             let slot = key.picked_at(place);
             let committed = key.writer(slot).is_some_and(|w| ctx.index.must_have_committed(w));
-            let missing = !flow.outputs.contains_key(&(*id, slot));
-            let is_left_out = !flow.failed.contains(&(*id, slot))
-                && given.is_some_and(|given| given.next_missing(place) > place);
+            let failed = flow.failed.get(&(*id, slot));
+            let missing = !flow.outputs.contains_key(&(*id, slot))
+                && !failed.into_iter().flatten().any(|(output, _)| read.contains_key(output));
+            let is_left_out =
+                failed.is_none() && given.is_some_and(|given| given.next_missing(place) > place);
             if missing
                 && committed
                 && key.first_read(slot).is_some()

@@ -177,6 +177,16 @@ fn a_diagram_shows_what_became_of_the_request() {
     }
 }
 
+/// A late commit made the outputs and the offsets of a failed transaction visible together, as the brokers' segments showed.
+#[test]
+fn an_input_whose_output_was_read_is_not_skipped() {
+    let found = &recorded("late-end-with-outputs")["anomalies"];
+    assert_eq!(
+        ["G1a", "phantom-commit", "exactly-once-violation"].map(|name| found.get(name).is_some()),
+        [true, true, false]
+    );
+}
+
 /// Each was recorded on Apache Kafka, and one cause in it once hid the other or was taken for a third.
 #[test]
 fn bugs_in_one_run_keep_their_own_causes() {
