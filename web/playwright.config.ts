@@ -21,6 +21,8 @@ export default defineConfig({
   timeout: 300_000,
   expect: { timeout: 60_000 },
   use: {
+    // Otherwise a click on something that is missing waits for as long as its whole test may take.
+    actionTimeout: 60_000,
     baseURL: new URL(ENTRANCE).origin,
     storageState: SIGNED_IN,
     viewport: { width: 1280, height: 900 },

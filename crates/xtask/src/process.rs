@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
+use std::thread::{Scope, ScopedJoinHandle};
 use std::time::Duration;
 use wait4::Wait4;
 
@@ -103,6 +104,19 @@ pub(crate) fn sh(program: &str, args: &[&str]) -> Result<()> {
     run(&mut command(program, args))
 }
 
+/// Starts a thread whose commands get little more than the CPU time that others leave. On Linux each thread has its own priority.
+pub(crate) fn at_low_priority<'scope, T: Send + 'scope>(
+    scope: &'scope Scope<'scope, '_>,
+    work: impl FnOnce() -> T + Send + 'scope,
+) -> ScopedJoinHandle<'scope, T> {
+    scope.spawn(|| {
+        if let Err(error) = rustix::process::nice(10) {
+            eprintln!("cannot lower the priority, so clusters may be short of CPU time: {error}");
+        }
+        work()
+    })
+}
+
 /// Installs a Debian package.
 pub(crate) fn debian(package: &str) -> Result<()> {
     // apt-get fails if another one is running.
@@ -177,4 +191,21 @@ fn shown(command: &Command) -> String {
         words.splice(8.., ["…".to_owned()]);
     }
     words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn niceness_of_a_command() -> i32 {
+        let printed = command("nice", &[]).output().unwrap().stdout;
+        String::from_utf8(printed).unwrap().trim().parse().unwrap()
+    }
+
+    #[test]
+    fn a_low_priority_reaches_the_commands_of_its_thread_and_no_others() {
+        let before = niceness_of_a_command();
+        let low = std::thread::scope(|scope| at_low_priority(scope, niceness_of_a_command).join());
+        assert_eq!((low.unwrap(), niceness_of_a_command()), ((before + 10).min(19), before));
+    }
 }

@@ -14,8 +14,8 @@ pub(crate) fn build() -> Result<()> {
     Ok(())
 }
 
-/// Installs this program as users do, and tests the Python package. Of its tests on Spark, two run here.
-pub(crate) fn test(program: &Path) -> Result<()> {
+/// Installs this program as users do, with what its tests need, and returns the folder of the environment's programs.
+pub(crate) fn install(program: &Path) -> Result<PathBuf> {
     let place = tempfile::tempdir()?;
     let with_spark = format!("{}[spark]", for_this_machine(Some(program), place.path())?.display());
     // The environment is kept, and pip would leave an earlier build of this version in it.
@@ -25,10 +25,11 @@ pub(crate) fn test(program: &Path) -> Result<()> {
         "--yes",
         "perjury",
     ]))?;
-    let bin = environment(
-        &target("python"),
-        &["--no-compile", &with_spark, "pytest", "confluent-kafka"],
-    )?;
+    environment(&target("python"), &["--no-compile", &with_spark, "pytest", "confluent-kafka"])
+}
+
+/// Tests the Python package that [`install`] has installed. Of its tests on Spark, two run here.
+pub(crate) fn test(bin: &Path) -> Result<()> {
     let mut tests = Command::new(bin.join("pytest"));
     // Also lists the skipped tests, with reasons.
     tests

@@ -7,17 +7,21 @@ mod steps;
 
 pub(crate) use long::Check;
 
-use crate::process::{cargo, java, run as step, sh, target};
+use crate::process::{at_low_priority, cargo, java, run as step, sh, target};
 use crate::web::{self, npm};
 use crate::{browser, lint, tidy, wheel};
 use anyhow::{Result, ensure};
 use changed::{Part, Selection};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use programs::{OF_THE_PROGRAM, Program};
+use std::panic::resume_unwind;
 use steps::Steps;
 
 /// How many tests that mostly wait run at once, at least.
-const WAITING_AT_ONCE: usize = 3;
+const WAITING_AT_ONCE: usize = 4;
+
+/// Playwright's options after an edit. A test that fails waits a minute first, and one defect of a page can fail dozens.
+const UNTIL_A_FAILURE: &[&str] = &["--max-failures=1", "--retries=0"];
 
 /// Which tests run. CI gives no option.
 #[derive(clap::Args)]
@@ -114,29 +118,38 @@ impl Suite<'_> {
         if self.selection.has_test("kafka::") || self.has(Part::Python) {
             steps.run("Java and Maven", java);
         }
+        if self.has(Part::Browser) {
+            steps.run("Chromium", browser::chromium);
+        }
         if self.has(Part::Examples) {
             steps.run("lints of the examples", lint::examples);
         }
     }
 
-    /// The tests that only compute run beside those that wait, at a low priority.
+    /// What only computes or installs runs beside the tests that wait, at a low priority.
     fn with(&self, built: &[Program]) {
         let (steps, perjury) = (&self.steps, &target("debug").join("perjury"));
         let selected = || built.iter().filter(|one| self.selection.has_crate(&one.folder));
         std::thread::scope(|scope| {
-            scope.spawn(|| selected().filter(|one| one.computes()).for_each(|one| self.rust(one)));
+            at_low_priority(scope, || {
+                selected().filter(|one| one.computes()).for_each(|one| self.rust(one));
+                if self.has(Part::Documentation) {
+                    steps.test("examples in the documentation", programs::documentation);
+                }
+            });
+            let install = || steps.run("Python: install", || wheel::install(perjury));
+            let installing = self.has(Part::Python).then(|| at_low_priority(scope, install));
             // In turn, since some look at all that Perjury has left on the machine.
             selected().filter(|one| !one.computes()).for_each(|one| self.rust(one));
-            if self.has(Part::Documentation) {
-                steps.test("examples in the documentation", programs::documentation);
-            }
             // Chromium's renderers and Spark outlive their parents, and their time would count nowhere.
             let _ = nix::sys::prctl::set_child_subreaper(true);
-            if self.has(Part::Python) {
-                scope.spawn(|| steps.run("Python", || wheel::test(perjury)));
-            }
+            scope.spawn(|| {
+                let bin = installing?.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+                steps.run("Python: tests", || wheel::test(&bin))
+            });
             if self.has(Part::Browser) {
-                steps.run("browser", || browser::test(perjury, &browser::chromium()?, &[]));
+                let options = if self.args.changed.is_some() { UNTIL_A_FAILURE } else { &[] };
+                steps.run("browser", || browser::test(perjury, &browser::chromium()?, options));
             }
         });
         let _ = nix::sys::prctl::set_child_subreaper(false);
@@ -157,7 +170,7 @@ impl Suite<'_> {
             return;
         }
         self.steps.test(&program.name, |tests| {
-            let mut test = program.command(if program.computes() { &["nice"] } else { &[] });
+            let mut test = program.command(&[]);
             let listed = listed?;
             if !listed.iter().all(is_chosen) {
                 test.arg("--exact").args(listed.into_iter().filter(is_chosen));

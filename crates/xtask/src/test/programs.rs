@@ -83,10 +83,10 @@ impl Program {
 
     /// Whether it only computes. The others mostly wait.
     pub(super) fn computes(&self) -> bool {
-        PURE.contains(&self.folder.as_str())
+        PURE.contains(&self.folder.as_str()) || self.folder == "evidence"
     }
 
-    /// Its command line, behind the words of a program that starts it, such as `nice`.
+    /// Its command line, behind the words of a program that starts it, such as `unshare`.
     pub(super) fn command(&self, behind: &[&str]) -> Command {
         let words = [behind, &[&self.path, "-Zunstable-options", "--report-time"]].concat();
         let (mut test, folder) =

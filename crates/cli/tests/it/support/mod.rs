@@ -22,7 +22,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 pub(crate) const HEADER: &str = "{\"perjury\":\"history\",\"format\":\"1.0\"}\n";
 
 /// How many clusters the tests of one binary have at a time: their clients wait most of the time, on two cores.
-const AT_A_TIME: usize = 3;
+const AT_A_TIME: usize = 4;
 static TAKEN: Mutex<usize> = Mutex::new(0);
 static LET_GO: Condvar = Condvar::new();
 
