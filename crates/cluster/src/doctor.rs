@@ -1,7 +1,7 @@
 //! Preflight checks: problems that would keep a cluster from forming, found before anything is started.
 
 use crate::diagnosis::LikelyCause;
-use crate::procfs::{port_is_listened_on, port_owners};
+use crate::procfs::{listening_ports, port_owners};
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
 use serde::{Deserialize, Serialize};
@@ -96,14 +96,15 @@ pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     Some(blocks.saturating_mul(size))
 }
 
-/// Checks that a port is free.
-#[must_use]
-pub fn check_port(port: u16) -> Option<Finding> {
-    if !port_is_listened_on(port) {
-        return None;
+/// A check that a port is free, which reads the kernel's sockets once for all ports.
+pub fn port_check() -> impl Fn(u16) -> Option<Finding> {
+    let taken = std::sync::LazyLock::new(listening_ports);
+    move |port| {
+        taken.contains(&port).then(|| {
+            let owner = port_owners(port).into_iter().next();
+            Finding::new(Severity::Error, LikelyCause::PortTaken { port, owner })
+        })
     }
-    let owner = port_owners(port).into_iter().next();
-    Some(Finding::new(Severity::Error, LikelyCause::PortTaken { port, owner }))
 }
 
 /// The available memory in bytes (`MemAvailable` of `/proc/meminfo`), capped by the container's limit.
@@ -197,7 +198,7 @@ mod tests {
     fn a_taken_port_is_found_with_its_owner() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let finding = check_port(port).unwrap();
+        let finding = port_check()(port).unwrap();
         let own = std::process::id();
         assert!(finding.what.contains(&format!("pid {own}")), "{}", finding.what);
         let LikelyCause::PortTaken { owner: Some(owner), .. } = finding.cause else {

@@ -6,7 +6,7 @@ use crate::formation::FormationError;
 use crate::node::NodeId;
 use crate::probe::{ClusterMetadata, MetadataProbe};
 use crate::process::SpawnError;
-use crate::procfs::{Ports, ProcessIdentity, port_is_listened_on, port_owners, ports_of};
+use crate::procfs::{Ports, ProcessIdentity, listening_ports, port_owners, ports_of};
 use crate::witness::{PortState, connect_state};
 use perjury_history::note::{Exit, FormationStep, NodeProgress};
 use std::time::Duration;
@@ -156,7 +156,7 @@ fn port_evidence(driver: &dyn Driver, node: NodeId) -> Vec<PortEvidence> {
     let look = |port| {
         let owners = port_owners(port);
         let owner = owners.iter().find(|owner| Some(owner.process) != own).cloned();
-        let taken = owner.is_some() || (owners.is_empty() && port_is_listened_on(port));
+        let taken = owner.is_some() || (owners.is_empty() && listening_ports().contains(&port));
         PortEvidence { port, taken, owner }
     };
     driver.ports(node).into_iter().map(look).collect()

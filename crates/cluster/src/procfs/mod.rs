@@ -6,7 +6,7 @@ mod stat;
 
 pub(crate) use sockets::comes_from_this_user;
 pub use sockets::{
-    PortOwner, Ports, SocketEntry, parse_tcp_table, port_is_listened_on, port_owners, ports_of,
+    PortOwner, Ports, SocketEntry, listening_ports, parse_tcp_table, port_owners, ports_of,
 };
 pub(crate) use stat::with_variable;
 pub use stat::{ProcStat, ProcessIdentity, boot_id, group_members, parse_stat, read_stat};

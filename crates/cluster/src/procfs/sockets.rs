@@ -117,10 +117,10 @@ impl fmt::Display for PortOwner {
     }
 }
 
-/// Whether any socket of this network namespace listens on `port`.
+/// The ports on which any socket of this network namespace listens. The kernel goes through every socket that it has, so ask once.
 #[must_use]
-pub fn port_is_listened_on(port: u16) -> bool {
-    listeners("self").iter().any(|entry| entry.local.port() == port)
+pub fn listening_ports() -> BTreeSet<u16> {
+    listeners("self").iter().map(|entry| entry.local.port()).collect()
 }
 
 /// The processes that listen on TCP `port` in this network namespace, ordered by pid. A listener whose owner cannot be
@@ -226,7 +226,7 @@ garbage
         assert_eq!(owners.len(), 1, "{owners:?}");
         assert_eq!(owners[0].process, ProcessIdentity::of(std::process::id()).unwrap());
         assert!(owners[0].executable.is_some());
-        assert!(port_is_listened_on(port));
+        assert!(listening_ports().contains(&port));
         assert!(ports_of(std::process::id()).listening.contains(&port));
     }
 

@@ -175,8 +175,9 @@ impl Chronik {
             let number = u16::try_from(node.0).unwrap_or_default();
             FIXED.map(|(name, base)| (node, name, base + number))
         });
+        let check_port = doctor::port_check();
         let explain = |(node, name, port): (NodeId, &str, u16)| {
-            let held = doctor::check_port(port)?;
+            let held = check_port(port)?;
             let text =
                 format!("node {node}'s {name} port is derived from its id, and {}", held.what);
             let fix =
@@ -269,11 +270,12 @@ impl NodeSpec for Chronik {
         let mut findings = Vec::new();
         if let Some(declared) = self.given() {
             findings.extend(cross_check(&declared));
+            let check_port = doctor::port_check();
             for node in &declared {
                 findings.extend(check_arguments(program, node.node, &node.args).await);
                 let ports = node.addresses();
                 let ports = ports.named().into_iter().filter_map(|(_, at)| layout::port_of(at));
-                findings.extend(ports.filter_map(doctor::check_port));
+                findings.extend(ports.filter_map(&check_port));
             }
         } else if self.options.profile == Profile::Variables {
             let args = ["--kafka-port", "0", "standalone"].map(str::to_owned);

@@ -175,7 +175,7 @@ impl NodeSpec for Testbed {
     async fn preflight(&self, _own_ports: bool) -> Vec<Finding> {
         let ports = self.options.ports.iter().flatten().flat_map(|(kafka, raft)| [*kafka, *raft]);
         let program = doctor::check_program(&self.options.program);
-        program.into_iter().chain(ports.filter_map(doctor::check_port)).collect()
+        program.into_iter().chain(ports.filter_map(doctor::port_check())).collect()
     }
 
     async fn prepare(&self, place: Place<'_>) -> Result<Vec<PreparedNode>, DriverError> {
