@@ -462,6 +462,22 @@ test("the log marks all that was lost, and keeps two values of one offset apart"
   await expect(page.getByRole("img", { name: /damaged offsets: 4–43, 9000–12471;/ })).toBeVisible();
 });
 
+test("a log in which many clients read a replaced value fits on paper", async ({ page }) => {
+  await open(page, "complete", [], { report: ALLOWED });
+  const seen = (process: number, value: number) => ({ i: process, process, type: "ok", value, t: 1, final: false });
+  const observers = [...Array(16).keys()];
+  const reads = observers.map((client) => seen(client, 1_476_900));
+  const rows = [{ offset: 4, writes: [seen(20, 1997), seen(21, 1_476_900)], reads, hidden_reads: 0 }];
+  await page.route("**/log?*", json({ key: "orders-0", from: 0, to: 199, highest: 15_637, observers, rows }));
+  await unfold(page, "log");
+  await page.emulateMedia({ media: "print" });
+  await page.setViewportSize({ width: 794, height: 1123 });
+  await expect(page.locator("#log tr.here .observer").nth(9)).toContainText("1476900");
+  const right = await page.locator("#log tr.here").evaluate((row) => row.getBoundingClientRect().right);
+  expect(right).toBeLessThanOrEqual(794);
+  await shoot(page.locator("#log tr.here"), "log-print");
+});
+
 test("a history without times gets no time axis", async ({ page }) => {
   await open(page, "complete");
   await page.route("**/timeline*", json({ ...TIMELINE, duration: 0, to: 0, points: [], bands: [], leaders: [] }));
