@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, type Page, test } from "@playwright/test";
 import { unzipSync } from "fflate";
-import { complaints, expectAccessibleInBoth, picture, shoot } from "./support/page";
+import { complaints, expectAccessibleInBoth, expectAccessibleInDark, picture, shoot } from "./support/page";
 
 interface Listed {
   id: string;
@@ -242,7 +242,8 @@ test("the glossary explains every anomaly of the catalogue", async ({ page }) =>
   await expect(page.getByRole("article").nth(20)).toBeVisible();
   await expect(page.getByRole("article", { name: /lost-write/ }).first()).toContainText("Likely causes");
   await expect(page.getByText("A history that shows it").first()).toBeVisible();
-  await expectAccessibleInBoth(page);
+  // This page takes axe long, and mistakes.spec.ts has it check the light one.
+  await expectAccessibleInDark(page);
   await shoot(page, "use-glossary");
   expect(errors).toEqual([]);
 });

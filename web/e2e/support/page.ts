@@ -1,9 +1,16 @@
 // What every walk needs: complaints of the browser, accessibility, width.
 
-import AxeBuilder from "@axe-core/playwright";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+
 import { expect, type Locator, type Page, test } from "@playwright/test";
+import type Axe from "axe-core";
 
 const SHOTS = "test-results/screens";
+const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+
+/** A global of the page, once it has evaluated `AXE`. */
+declare const axe: typeof Axe;
 
 /** Takes a screenshot if PERJURY_SCREENSHOTS is set. They are for people to look at: no test compares them. */
 export async function shoot(of: Page | Locator, name: string, options: { fullPage?: boolean } = {}): Promise<void> {
@@ -45,9 +52,13 @@ export async function expectNoOverflow(page: Page): Promise<void> {
 
 /** No violation as axe sees it, in the colours that are on. */
 export async function expectAccessible(page: Page, only?: string[]): Promise<void> {
-  // Otherwise axe describes every element that passes, and opens a second page to join the results of frames, of which there are none.
-  const axe = new AxeBuilder({ page }).options({ resultTypes: ["violations"] }).setLegacyMode();
-  const { violations } = await (only ? axe.withRules(only) : axe).analyze();
+  // Loading axe, and describing the elements that pass, each cost more than checking a small page.
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(`${AXE}\n;undefined`);
+  const options: Axe.RunOptions = {
+    resultTypes: ["violations"],
+    ...(only && { runOnly: { type: "rule", values: only } }),
+  };
+  const violations = await page.evaluate(async (asked) => (await axe.run(document, asked)).violations, options);
   const named = violations.map(
     (v) =>
       `${v.id}: ${v.nodes
@@ -58,10 +69,15 @@ export async function expectAccessible(page: Page, only?: string[]): Promise<voi
   expect(named).toEqual([]);
 }
 
-/** The same in light and in dark, which differ only in their colours. */
-export async function expectAccessibleInBoth(page: Page): Promise<void> {
+/** The same for what differs in the dark: the colours. */
+export async function expectAccessibleInDark(page: Page): Promise<void> {
   await page.emulateMedia({ colorScheme: "dark" });
   await expectAccessible(page, ["color-contrast", "link-in-text-block"]);
   await page.emulateMedia({ colorScheme: "light" });
+}
+
+/** The same in light and in dark. */
+export async function expectAccessibleInBoth(page: Page): Promise<void> {
+  await expectAccessibleInDark(page);
   await expectAccessible(page);
 }
