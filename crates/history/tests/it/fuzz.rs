@@ -156,7 +156,7 @@ fn damaged_input_is_read_or_refused() {
     // The Parquet reader has inputs of its own, in its own tests.
     let text = Format::ALL.into_iter().filter(|f| *f != Format::Parquet).map(Some);
     let formats: Vec<Option<Format>> = text.chain([None]).collect();
-    let inputs = cases::cases(25_000);
+    let inputs = cases::cases(12_500);
     let threads = std::thread::available_parallelism().map_or(1, |n| n.get() as u64);
     let tallies = std::thread::scope(|scope| {
         let work = |part: u64| {

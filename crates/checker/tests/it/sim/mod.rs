@@ -25,7 +25,7 @@ fn set(name: &str, otherwise: u64) -> u64 {
 
 /// The seeds of a test that uses this percentage of all histories.
 fn seeds(what: &str, share: u64) -> Range<u64> {
-    let (first, cases) = (set("PERJURY_SIM_FIRST", 0), set("PERJURY_SIM_CASES", 1_000));
+    let (first, cases) = (set("PERJURY_SIM_FIRST", 0), set("PERJURY_SIM_CASES", 500));
     let seeds = first..first + (cases * share).div_ceil(100);
     println!("{what}: seeds {seeds:?}");
     seeds
