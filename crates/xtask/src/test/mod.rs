@@ -20,9 +20,6 @@ use steps::Steps;
 /// How many tests that mostly wait run at once, at least.
 const WAITING_AT_ONCE: usize = 4;
 
-/// Test programs allocate with glibc, whose default caches are too small for checking thousands of histories.
-const KEEP_FREED_MEMORY: &str = "glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=268435456:glibc.malloc.mmap_threshold=33554432";
-
 /// Playwright's options after an edit. A test that fails waits a minute first, and one defect of a page can fail dozens.
 const UNTIL_A_FAILURE: &[&str] = &["--max-failures=1", "--retries=0"];
 
@@ -178,9 +175,8 @@ impl Suite<'_> {
             if !listed.iter().all(is_chosen) {
                 test.arg("--exact").args(listed.into_iter().filter(is_chosen));
             }
-            if program.computes() {
-                test.env("GLIBC_TUNABLES", KEEP_FREED_MEMORY);
-            } else if std::thread::available_parallelism()?.get() < WAITING_AT_ONCE {
+            if !program.computes() && std::thread::available_parallelism()?.get() < WAITING_AT_ONCE
+            {
                 test.arg(format!("--test-threads={WAITING_AT_ONCE}"));
             }
             if self.args.full {
