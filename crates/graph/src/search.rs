@@ -11,7 +11,7 @@ use super::explain::{Cycle, Findings, GivenUp, Reason, Step, ends, sentence};
 use super::scope::Component;
 use super::{Options, Rel, Source};
 use perjury_linear::Budget;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Searches every class that nothing found so far implies.
 pub(crate) fn look(
@@ -242,10 +242,10 @@ impl Search<'_> {
 
 /// The vertices from `start` to `at`, unless one occurs twice.
 fn path(parents: &Parents, start: u32, at: (u32, Marks)) -> Option<Vec<u32>> {
-    let mut vertices = Vec::new();
+    let (mut vertices, mut seen) = (Vec::new(), FxHashSet::default());
     let mut at = at;
     while at.0 != start {
-        if vertices.contains(&at.0) {
+        if !seen.insert(at.0) {
             return None;
         }
         vertices.push(at.0);
