@@ -152,8 +152,11 @@ fn spawn_cause(error: &SpawnError) -> LikelyCause {
 
 /// Which of the node's ports other processes listen on.
 fn port_evidence(driver: &dyn Driver, node: NodeId) -> Vec<PortEvidence> {
-    let own = driver.process_of(node);
+    let (own, listening) = (driver.process_of(node), listening_ports());
     let look = |port| {
+        if !listening.contains(&port) {
+            return PortEvidence { port, taken: false, owner: None };
+        }
         let owners = port_owners(port);
         let owner = owners.iter().find(|owner| Some(owner.process) != own).cloned();
         let taken = owner.is_some() || (owners.is_empty() && listening_ports().contains(&port));

@@ -92,6 +92,11 @@ pub fn override_settings(
     base: &FaultSettings,
     with: impl IntoIterator<Item = (String, Value)>,
 ) -> Result<FaultSettings, String> {
+    // A campaign may have a million faults, and few have settings of their own.
+    let mut with = with.into_iter().peekable();
+    if with.peek().is_none() {
+        return Ok(base.clone());
+    }
     let mut all = serde_json::to_value(base).map_err(|error| error.to_string())?;
     for (key, value) in with {
         all[key] = value;

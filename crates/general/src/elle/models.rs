@@ -4,6 +4,7 @@
 //! Bernardi and Gotsman (2015), Daudjee and Salem (2004, 2006), and Liu and others (ROLA).
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// A model: its name, other names, the models that it implies directly, and the anomalies that it adds to what those
 /// prohibit.
@@ -252,12 +253,17 @@ fn closure(first: Vec<usize>, next: impl Fn(usize) -> Vec<usize>) -> BTreeSet<us
     seen
 }
 
+/// The models that each model implies directly. Every report walks this graph many times.
+static WEAKER: LazyLock<Vec<Vec<usize>>> = LazyLock::new(|| {
+    MODELS.iter().map(|model| model.implies.iter().filter_map(|m| find(m)).collect()).collect()
+});
+
 fn weaker(model: usize) -> Vec<usize> {
-    MODELS[model].implies.iter().filter_map(|m| find(m)).collect()
+    WEAKER[model].clone()
 }
 
 fn stronger(model: usize) -> Vec<usize> {
-    (0..MODELS.len()).filter(|m| weaker(*m).contains(&model)).collect()
+    (0..MODELS.len()).filter(|m| WEAKER[*m].contains(&model)).collect()
 }
 
 /// The models from which a report lists the strongest unrefuted one, each before those that it implies.
