@@ -24,7 +24,9 @@ pub(crate) fn environment(at: &Path, packages: &[&str]) -> Result<PathBuf> {
         let settings = at.join("setuptools.cfg");
         std::fs::write(&settings, "[bdist_wheel]\ncompression = stored\n")?;
         let mut pip = Command::new(bin.join("pip"));
-        step(pip.args(["install", "--quiet"]).args(packages).env("DIST_EXTRA_CONFIG", settings))?;
+        // Most of their modules are never imported.
+        pip.args(["install", "--quiet", "--no-compile"]).args(packages);
+        step(pip.env("DIST_EXTRA_CONFIG", settings))?;
     }
     Ok(bin)
 }

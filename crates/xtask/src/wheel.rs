@@ -25,7 +25,7 @@ pub(crate) fn install(program: &Path) -> Result<PathBuf> {
         "--yes",
         "perjury",
     ]))?;
-    environment(&target("python"), &["--no-compile", &with_spark, "pytest", "confluent-kafka"])
+    environment(&target("python"), &[&with_spark, "pytest", "confluent-kafka"])
 }
 
 /// Tests the Python package that [`install`] has installed. Of its tests on Spark, two run here.
@@ -37,6 +37,8 @@ pub(crate) fn test(bin: &Path) -> Result<()> {
         .args(["-k", "not test_spark.py or more_shards_than_cores or nothing_is_kept"])
         .current_dir(root().join(PACKAGE));
     tests.env("SPARK_SUBMIT_OPTS", BRIEF_JVM).env("SPARK_LAUNCHER_OPTS", BRIEF_JVM);
+    // Otherwise each of Spark's processes would compile pandas and the standard library anew.
+    tests.env_remove("PYTHONDONTWRITEBYTECODE");
     step(tests.env("PYTHONPYCACHEPREFIX", target("python").join("cache")))
 }
 
