@@ -102,7 +102,7 @@ pub(crate) fn assert_alike_from_segments(
 #[test]
 fn the_corpus_has_the_same_reports_from_segments_and_in_shards() {
     // `stages` has the whole corpus in today's shards.
-    let step = if std::env::var_os("PERJURY_WHOLE_CORPUS").is_some() { 1 } else { 5 };
+    let step = if std::env::var_os("PERJURY_ALL_CASES").is_some() { 1 } else { 5 };
     for case in support::corpus().into_iter().step_by(step) {
         let history = support::read(&case.path);
         if history.header.part.is_none() {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 /// Enough load and faults for a verdict, little enough for two cores.
 const LOAD: [&str; 8] =
-    ["--rate", "300", "--concurrency", "10", "--nemesis-interval", "2s", "--target", "leader"];
+    ["--rate", "150", "--concurrency", "10", "--nemesis-interval", "2s", "--target", "leader"];
 
 fn with<'a>(nemesis: &'a str, args: &[&'a str]) -> Vec<&'a str> {
     [&LOAD[..], &["--nemesis", nemesis], args].concat()

@@ -147,7 +147,7 @@ fn what_a_stored_report_quotes_is_not_in_redacted_evidence() {
 fn invalid_histories_of_every_anomaly_are_proved_plain_and_redacted() {
     let mut paths = support::invalid();
     // Most of the time goes into packing the same page. The corpus has a folder for each anomaly.
-    if std::env::var_os("PERJURY_WHOLE_CORPUS").is_none() {
+    if std::env::var_os("PERJURY_ALL_CASES").is_none() {
         paths.dedup_by(|one, other| one.parent() == other.parent());
     }
     for path in paths {

@@ -11,13 +11,13 @@ const HISTORIES: u64 = 100_000;
 
 /// How many cases the suite's own tests try with `--full`.
 pub(super) const MORE_CASES: [(&str, &str); 7] = [
+    ("PERJURY_ALL_CASES", "1"),
     ("PERJURY_CHECK_FUZZ_COPIES", "40"),
     ("PERJURY_FUZZ_CASES", "150000"),
     ("PERJURY_HISTORIES", "1000"),
     ("PERJURY_SETTINGS_SEEDS", "3"),
     ("PERJURY_SIM_CASES", "10000"),
     ("PERJURY_TEST_HISTORIES", "1000"),
-    ("PERJURY_WHOLE_CORPUS", "1"),
 ];
 
 /// The ignored tests that belong to another check, need a program that no registry has, or are started by a test.

@@ -182,9 +182,10 @@ fn never_and_sometimes(
 
 #[test]
 fn a_strict_store_is_never_accused() {
+    let seeds = if std::env::var_os("PERJURY_ALL_CASES").is_some() { 1500 } else { 500 };
     for over in [Over::Lists, Over::Registers] {
         let model = "strict-serializable";
-        let found = never_and_sometimes(Store::Strict, over, model, model, 0..1500);
+        let found = never_and_sometimes(Store::Strict, over, model, model, 0..seeds);
         assert!(found.is_empty(), "{found:?}");
     }
 }

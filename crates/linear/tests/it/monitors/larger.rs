@@ -196,7 +196,8 @@ fn queues_agree(discipline: Discipline) {
 fn what_a_real_register_did_is_linearizable() {
     let model = CasRegister { initial: 0, name: NAME };
     let mut decided = 0;
-    for seed in 0..150 {
+    let seeds = if std::env::var_os("PERJURY_ALL_CASES").is_some() { 150 } else { 50 };
+    for seed in 0..seeds {
         let mut rng = rng(22_000_000 + seed);
         let info = if seed % 2 == 0 { 0.0 } else { 0.1 };
         let size = (rng.random_range(100..800), rng.random_range(5..18), info);
@@ -206,7 +207,7 @@ fn what_a_real_register_did_is_linearizable() {
         checked(&model, &ops, &answer);
         decided += u64::from(says(&answer) == Some(true));
     }
-    assert!(decided > 120, "only {decided} were decided");
+    assert!(decided > seeds * 4 / 5, "only {decided} of {seeds} were decided");
 }
 
 #[test]
