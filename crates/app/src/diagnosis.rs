@@ -1,11 +1,10 @@
 //! Why a trial could not come to its end, in words for the application's author and with its own output.
-//!
-//! The first sentence of a message quotes nothing of the application: exports keep only that.
 
 use crate::plan::pairs;
 use crate::stage::Stage;
 use perjury_history::wire::{Api, Request, topic_of};
 use perjury_report::words;
+use perjury_secrets::Private;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
@@ -33,12 +32,17 @@ fn with_output(stage: &Stage<'_>, code: &str, message: &str) -> Trouble {
         last.map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
     match last.is_empty() {
         true => trouble(code, &format!("{message} It printed nothing.")),
-        false => trouble(code, &format!("{message} Its last output: {}", last.join(" | "))),
+        false => trouble(
+            code,
+            &format!("{message} Its last output: {}", Private::quote(&last.join(" | "))),
+        ),
     }
 }
 
 /// A failure that is Perjury's own.
 pub(crate) fn harness(error: impl Display) -> Trouble {
+    // It may name a file or a template.
+    let error = Private::quote(&error.to_string());
     trouble("client-error", &format!("Perjury could not conduct a trial. The reason: {error}."))
 }
 
@@ -110,7 +114,8 @@ pub(crate) fn of_connections(stage: &Stage<'_>) -> Option<Trouble> {
         return Some(trouble(
             "downstream-unreachable",
             &format!(
-                "The service {name} cannot be reached. Check its address in --downstream: {why}."
+                "The service {name} cannot be reached. Check its address in --downstream: {}.",
+                Private::quote(&why)
             ),
         ));
     }
@@ -140,10 +145,9 @@ pub(crate) fn of_services(stage: &Stage<'_>) -> Option<Trouble> {
 /// The beginning of a result, in quotes and without secrets.
 pub(crate) fn quoted(result: &[u8]) -> String {
     let text = perjury_cluster::inherited().mask(&String::from_utf8_lossy(result));
-    format!(
-        "{:?}",
-        perjury_secrets::Secrets::new().text(&text).chars().take(LINE_CHARS).collect::<String>()
-    )
+    let beginning: String =
+        perjury_secrets::Secrets::new().text(&text).chars().take(LINE_CHARS).collect();
+    Private::quote(&format!("{beginning:?}"))
 }
 
 pub(crate) fn not_ready(stage: &Stage<'_>) -> Trouble {
@@ -191,7 +195,7 @@ pub(crate) fn of_effects(stage: &Stage<'_>) -> Option<Trouble> {
     }
     let message = format!(
         "An effect has the ids of several records. Say with --pattern which is its own: {}",
-        odd.ambiguous.as_ref()?
+        odd.ambiguous.as_ref()?.quoted()
     );
     Some(trouble("effects-ambiguous", &message))
 }
@@ -214,8 +218,9 @@ pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
             "Its effects are not text: give their Avro or Protobuf schema with --schema.".to_owned()
         }
         Some(example) => format!(
-            "An effect must contain the id of its input, such as {}, but one is {example:?}. For sums and tables, give --state in place of --effects.",
-            crate::ids::FIRST_ID
+            "An effect must contain the id of its input, such as {}, but one is {}. For sums and tables, give --state in place of --effects.",
+            crate::ids::FIRST_ID,
+            example.quoted()
         ),
         None if written.is_empty() && stage.cx.plan.input.len() > 1 && !stage.cx.plan.joined => {
             "If it joins its topics, give --joined. Otherwise check --effects and --value."

@@ -8,6 +8,7 @@ use crate::plan::AppPlan;
 use crate::shell::Places;
 use parking_lot::Mutex;
 use perjury_effects::{Entry, Input, Part};
+use perjury_secrets::Private;
 use rdkafka::ClientConfig;
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
@@ -187,10 +188,12 @@ impl Work {
     }
 
     /// Repeats the command until it succeeds. The trial's patience bounds that.
-    async fn hand_over(&self, command: &str, record: &Record) -> Input {
+    async fn hand_over(&self, command: &Private, record: &Record) -> Input {
         let command = command
+            .expose()
             .replace("{id}", &record.id.to_string())
-            .replace("{key}", &record.number.to_string());
+            .replace("{key}", &record.number.to_string())
+            .into();
         let mut input = record.at(record.id - FIRST_ID);
         while let Err(why) = self.places.output(&self.plan, &command, LIMIT).await {
             input.part = Part::Retried;

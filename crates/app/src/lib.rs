@@ -35,7 +35,6 @@ mod sweep;
 mod trials;
 mod watch;
 
-pub use perjury_effects::private::LEFT_OUT;
 pub use perjury_effects::{Application, Point, Source};
 pub use plan::{AppPlan, promise};
 pub use sweep::{Host, SweepError, sweep};

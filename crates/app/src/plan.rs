@@ -2,6 +2,7 @@
 
 use crate::ids::Ids;
 use perjury_effects::{Application, Point, Promise, Source};
+use perjury_secrets::Private;
 use perjury_worker::schedule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -27,7 +28,8 @@ pub struct AppPlan {
     /// It gets the cluster's address as {bootstrap} and KAFKA_BOOTSTRAP_SERVERS, an empty directory that lasts for one trial as {dir} and
     /// PERJURY_DIR, and its number from 0 as {instance} and PERJURY_INSTANCE.
     #[arg(long, value_name = "CMD")]
-    pub run: String,
+    #[serde(serialize_with = "Private::in_plan")]
+    pub run: Private,
     /// Topics that it reads. Perjury creates and feeds them.
     #[arg(long, value_name = "TOPIC", required_unless_present = "feed", value_delimiter = ',')]
     pub input: Vec<String>,
@@ -57,7 +59,8 @@ pub struct AppPlan {
     pub promise: Vec<Promise>,
     /// Shell command that clears the application's own state before each trial.
     #[arg(long, value_name = "CMD")]
-    pub reset: Option<String>,
+    #[serde(serialize_with = "Private::optional_in_plan")]
+    pub reset: Option<Private>,
     /// Regular expression whose first group finds the id in an effect [default: any number that is an id].
     #[arg(long, value_name = "REGEX")]
     pub pattern: Option<String>,
@@ -92,7 +95,8 @@ pub struct AppPlan {
     ///
     /// Exit code 0 acknowledges the record. After any other, the command is repeated.
     #[arg(long, value_name = "CMD", help_heading = INPUT)]
-    pub feed: Option<String>,
+    #[serde(serialize_with = "Private::optional_in_plan")]
+    pub feed: Option<Private>,
     /// Key of each record, with {key} for the number of its key, or with {id} [default: key-{key}].
     #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
     pub key: Option<String>,
@@ -230,10 +234,12 @@ impl AppPlan {
                 Source::Command(text) | Source::File(text) => Some(text),
                 Source::Topic(_) => None,
             });
-        let optional =
-            [&mut self.reset, &mut self.feed, &mut self.value, &mut self.key, &mut self.pattern];
+        let optional = [&mut self.value, &mut self.key, &mut self.pattern];
         sources
             .chain([&mut self.run])
+            .chain(&mut self.reset)
+            .chain(&mut self.feed)
+            .map(Private::expose_mut)
             .chain(&mut self.value_of)
             .chain(&mut self.downstream)
             .chain(optional.into_iter().flatten())
@@ -249,6 +255,7 @@ impl AppPlan {
             && places
                 .chain(&self.reset)
                 .chain(&self.feed)
+                .map(Private::expose)
                 .all(|text| text.contains("{dir}") || text.contains("PERJURY_DIR"))
     }
 
@@ -257,7 +264,7 @@ impl AppPlan {
     /// # Errors
     /// A message with the invalid setting and its allowed values.
     pub fn validate(&self) -> Result<(), String> {
-        if self.run.trim().is_empty()
+        if self.run.expose().trim().is_empty()
             || self.input.is_empty() && self.feed.is_none()
             || self.effects.len() + self.state.len() == 0
         {
@@ -318,7 +325,7 @@ impl AppPlan {
                 "--feed takes the place of --input, --value, --samples and --aborted",
             ),
             (
-                self.feed.as_ref().is_some_and(|feed| !feed.contains("{id}")),
+                self.feed.as_ref().is_some_and(|feed| !feed.expose().contains("{id}")),
                 "--feed needs {id}, by which effects are matched to their input",
             ),
             (self.joined && self.input.len() < 2, "--joined needs two or more topics in --input"),
@@ -376,8 +383,8 @@ impl AppPlan {
                     "--downstream {name} needs HOST:PORT, such as {name}=localhost:5432"
                 ));
             }
-            if !self.run.contains(&format!("{{{name}}}"))
-                && !self.run.contains(&format!("{{{name}.port}}"))
+            if !self.run.expose().contains(&format!("{{{name}}}"))
+                && !self.run.expose().contains(&format!("{{{name}.port}}"))
             {
                 return Err(format!(
                     "--run must have {{{name}}} in place of the service's address, or its calls bypass Perjury"
@@ -392,7 +399,7 @@ impl AppPlan {
     }
 
     pub(crate) fn has_registry(&self) -> bool {
-        self.run.contains("{registry}")
+        self.run.expose().contains("{registry}")
     }
 
     fn validate_topics(&self) -> Result<(), String> {

@@ -7,6 +7,7 @@ use crate::sweep::Context;
 use perjury_cluster::inherited;
 use perjury_cluster::probe::Connection;
 use perjury_effects::{Effects, Harm, Source, Stream};
+use perjury_secrets::Private;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaResult;
 use rdkafka::message::{BorrowedMessage, Headers};
@@ -30,11 +31,11 @@ const RECORDS_AT_ONCE: usize = 10_000;
 #[derive(Debug, Default)]
 pub(crate) struct Oddities {
     /// One without any id.
-    pub(crate) without_id: Option<String>,
+    pub(crate) without_id: Option<Private>,
     /// Whether that one is no text.
     pub(crate) is_binary: bool,
     /// One with several.
-    pub(crate) ambiguous: Option<String>,
+    pub(crate) ambiguous: Option<Private>,
     /// Why a file or a command could not be read the last time, by its source.
     pub(crate) failures: BTreeMap<usize, String>,
     /// How many effects were there before the application started.
@@ -130,7 +131,7 @@ impl<'a> Reader<'a> {
             let is_due = |every| now || last.is_none_or(|(time, _)| time.elapsed() >= every);
             let read = match source {
                 Source::File(path) if is_due(FILE_EVERY) => {
-                    file(&shell::path(plan, Path::new(&self.places.fill(path))))
+                    file(&shell::path(plan, Path::new(&self.places.fill(path.expose()))))
                 }
                 Source::Command(command) if is_due(COMMAND_EVERY) => {
                     self.places.output(plan, command, COMMAND_LIMIT).await
@@ -258,8 +259,14 @@ impl<'a> Reader<'a> {
 
 impl Oddities {
     fn note(&mut self, finder: &Ids, ids: &[i64], effect: &[u8]) {
-        let example =
-            || inherited().mask(&String::from_utf8_lossy(effect)).chars().take(200).collect();
+        let example = || {
+            inherited()
+                .mask(&String::from_utf8_lossy(effect))
+                .chars()
+                .take(200)
+                .collect::<String>()
+                .into()
+        };
         if ids.is_empty() && self.without_id.is_none() {
             self.is_binary = effect.contains(&0) || std::str::from_utf8(effect).is_err();
             self.without_id = Some(example());

@@ -2,6 +2,7 @@
 
 use crate::plan::AppPlan;
 use perjury_cluster::{ProcessSpec, Program, inherited};
+use perjury_secrets::Private;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -42,9 +43,9 @@ impl Places {
         self.all().iter().fold(text, |text, (word, _, value)| text.replace(word, value))
     }
 
-    pub(crate) fn spec(&self, plan: &AppPlan, command: &str) -> ProcessSpec {
+    pub(crate) fn spec(&self, plan: &AppPlan, command: &Private) -> ProcessSpec {
         // The shell must outlive a SIGTERM: its end would end an application that is still shutting down.
-        let script = format!("trap : TERM; {}", self.fill(command));
+        let script = format!("trap : TERM; {}", self.fill(command.expose()));
         ProcessSpec {
             program: "sh".into(),
             args: vec!["-c".into(), script],
@@ -57,7 +58,7 @@ impl Places {
     pub(crate) async fn output(
         &self,
         plan: &AppPlan,
-        command: &str,
+        command: &Private,
         limit: Duration,
     ) -> Result<Vec<u8>, String> {
         let output = Program::output(&self.spec(plan, command), limit).await;
@@ -67,6 +68,7 @@ impl Places {
         }
         let said = inherited().mask(&String::from_utf8_lossy(&output.stderr));
         let lines: Vec<&str> = said.lines().collect();
-        Err(format!("{}: {}", output.status, lines[lines.len().saturating_sub(3)..].join(" ")))
+        let last = Private::from(lines[lines.len().saturating_sub(3)..].join(" "));
+        Err(format!("{}: {}", output.status, last.quoted()))
     }
 }

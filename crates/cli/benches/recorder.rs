@@ -47,14 +47,19 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
     let guard = GuardCommand { program: this.clone(), args: vec!["guard".into()] };
     let context = RunContext::new(dir.path().into(), Instant::now()).with_guard(guard);
     let plan = ClusterPlan::new(name, nodes);
-    let java = |version| Library { start: Start::Java(version), file: None, properties: [].into() };
+    let java = |version| Library {
+        start: Start::Java(version),
+        file: None,
+        properties: Default::default(),
+    };
     let mut settings = ClientSettings {
         library: std::env::var("PERJURY_JAVA").ok().map(java),
         ..ClientSettings::default()
     };
     if burst > 1 {
         let batches = [("batch.num.messages", "10000"), ("linger.ms", "5")];
-        settings.properties = batches.map(|(name, value)| (name.into(), value.into())).into();
+        *settings.properties.expose_mut() =
+            batches.map(|(name, value)| (name.into(), value.into())).into();
     }
     let driver = driver(&plan, &settings, &this, context).await.unwrap();
     let cluster = Cluster::new(driver, options(&plan, &settings).unwrap());
@@ -142,7 +147,7 @@ where
 /// librdkafka alone: the producer of the worker's clients, without a history.
 async fn plain(shared: Arc<Shared>, thread: u32) -> (u64, Duration) {
     let settings = &shared.plan.client;
-    let linger = settings.properties.get("linger.ms").map_or("0", String::as_str);
+    let linger = settings.properties.expose().get("linger.ms").map_or("0", String::as_str);
     let producer: FutureProducer<LogContext> = base_config(&shared.bootstrap, settings)
         .set("acks", settings.acks.to_string())
         .set("enable.idempotence", settings.idempotence.to_string())

@@ -73,7 +73,7 @@ pub(crate) fn to_include(lines: &[String]) -> Result<()> {
         return Ok(());
     }
     eprintln!("  {}", perjury_render::inert(&lines.join("\n  ")));
-    let question = "The evidence would hold the command line and the output above.";
+    let question = "The evidence would hold the private lines above.";
     if !std::io::stdin().is_terminal() {
         return Err(usage(format!(
             "{question}\nNothing was written. Give --yes if others may read them."

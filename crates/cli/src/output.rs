@@ -6,12 +6,10 @@ use anstream::adapter::strip_str;
 use anstream::{AutoStream, ColorChoice};
 use anyhow::{Context, Result};
 use perjury_checker::Report;
-use perjury_effects::private;
 use perjury_history::jsonl::{self, ReadOptions};
 use perjury_history::{Header, History};
-use perjury_render::{self as render, Origin};
+use perjury_render::{self as render, Export};
 use serde_json::Value;
-use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
 use std::path::Path;
@@ -44,22 +42,18 @@ pub(crate) fn print(
     next: &[summary::Next],
     timings: Value,
 ) -> Result<()> {
-    // All forms but these two are made to be passed on.
-    let mut report = Cow::Borrowed(report);
-    if report.is_of_application() && !matches!(output, Output::Text | Output::Json) {
-        private::report(report.to_mut());
-    }
-    let report = report.as_ref();
+    // All forms but text and JSON are made to be passed on.
+    let export = || export(report, path, header);
     let text = match output {
         Output::Text => return write_styled(&summary::of(report, next)),
-        Output::Markdown => render::markdown_from(report, &origin(path, header)),
-        Output::Jira => render::jira(report, &origin(path, header)),
-        Output::Junit => render::junit_from(report, &origin(path, header)),
-        Output::Sarif => render::sarif_from(report, &origin(path, header)),
+        Output::Markdown => export().markdown(),
+        Output::Jira => export().jira(),
+        Output::Junit => export().junit(),
+        Output::Sarif => export().sarif(),
         Output::Github => {
-            summarise(&render::markdown_from(report, &origin(path, header)))?;
+            summarise(&export().markdown())?;
             // These are the only commands that a workflow is meant to obey.
-            return write_to(std::io::stdout().lock(), &render::annotations(report));
+            return write_to(std::io::stdout().lock(), &export().annotations());
         }
         Output::Json => {
             let mut value = serde_json::to_value(report)?;
@@ -104,21 +98,22 @@ fn write_to(mut stdout: impl Write, text: &str) -> Result<()> {
     }
 }
 
-/// What the history at this path says of its run; nothing for one from elsewhere.
-fn origin(path: &Path, header: Option<&Header>) -> Origin {
+/// The report with what the history at this path says of its run, which is nothing for one from elsewhere.
+fn export<'r>(report: &'r Report, path: &Path, header: Option<&Header>) -> Export<'r> {
     let header = header.filter(|own| own.workload.is_some()).cloned().or_else(|| {
         let file = File::open(path).ok()?;
         let name = path.display().to_string();
         jsonl::read_header(BufReader::new(file), &name, &ReadOptions::default()).ok()
     });
-    let Some(mut header) = header else { return Origin::default() };
-    private::header(&mut header);
+    let Some(header) = header else { return Export::of(report, &Header::default()) };
     let folder = path.canonicalize().ok().and_then(|p| Some(p.parent()?.to_owned()));
     let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
     let run = part(folder.as_deref().and_then(Path::parent)).zip(part(folder.as_deref()));
     // Only a history inside a store belongs to a run.
     let run = run.filter(|_| path.file_name().is_some_and(|name| name == "history.jsonl"));
-    Origin { run: run.map(|(name, time)| format!("{name}/{time}")), ..Origin::of(&header) }
+    let mut export = Export::of(report, &header);
+    export.origin.run = run.map(|(name, time)| format!("{name}/{time}"));
+    export
 }
 
 /// Appends to the step summary of GitHub Actions, which names its file in the environment; elsewhere there is none.

@@ -5,6 +5,7 @@ mod pinned;
 
 use clap::{Arg, Command};
 use perjury_campaign::EXAMPLE_PLANS;
+use perjury_campaign::audit::real::Real;
 use perjury_checker::{Options, glossary};
 use perjury_general::linearizable::ModelName;
 use perjury_history::{Acks, Claim, FaultType, FileFormat, IsolationLevel};
@@ -56,6 +57,15 @@ fn commands_and_options_stay() {
     command.build();
     commands(&command, "perjury", &mut lines);
     pinned::hold("commands.txt", &lines);
+}
+
+/// The command takes many audits of Apache Kafka. Its scorecards are pinned with those of `audit`.
+#[test]
+fn the_json_of_a_calibration_on_kafka_stays() {
+    let result = crate::commands::real::result(&Real::of(&[]).unwrap(), &[]);
+    let mut lines = BTreeSet::from([format!("$.schema = {}", result["schema"])]);
+    pinned::paths("$", &result, &mut lines);
+    pinned::hold("real.txt", &lines);
 }
 
 fn parses<T: FromStr>(name: &str) -> bool {

@@ -61,7 +61,7 @@ pub(crate) struct SidesArgs {
     /// What was received, in any of the same forms. Both are repeatable, and may be directories.
     #[arg(long, value_name = "FILE", requires = "sent")]
     pub(crate) received: Vec<PathBuf>,
-    /// What identifies a record: value, key, line, or a column or JSON field [default: the column id, else the value].
+    /// What identifies a record: value, key, line, a column or JSON field, or the number of a column without a header [default: the column id, else the value].
     #[arg(long, value_name = "NAME")]
     id: Option<String>,
     /// The same for the sending side alone.

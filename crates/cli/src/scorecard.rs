@@ -44,10 +44,12 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
         let numbers: String =
             (1..=cards.len()).map(|n| format!("{:STANDING$}", format!("({n})"))).collect();
         lines.push(format!("{BOLD}{:NAME$}{}{BOLD:#}", "", numbers.trim_end()));
-        for (at, row) in cards.first().into_iter().flat_map(|card| &card.rows).enumerate() {
-            let cells: String =
-                cards.iter().filter_map(|card| card.rows.get(at)).map(standing).collect();
-            lines.push(format!("{:NAME$}{cells}", capital(row.name)));
+        for (name, rows) in Scorecard::side_by_side(cards) {
+            let cells: String = rows
+                .into_iter()
+                .map(|row| row.map_or_else(|| format!("{:STANDING$}", "–"), standing))
+                .collect();
+            lines.push(format!("{:NAME$}{cells}", capital(name)));
         }
         return lines.join("\n");
     };

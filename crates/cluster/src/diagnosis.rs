@@ -3,6 +3,7 @@
 use crate::node::NodeId;
 use crate::procfs::PortOwner;
 use perjury_history::note::{Exit, FormationStep};
+use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -124,15 +125,17 @@ impl fmt::Display for LikelyCause {
             Self::ProgramMissing { path } => write!(f, "{path} does not exist"),
             Self::ProgramNotExecutable { path } => write!(f, "{path} is not executable"),
             Self::ConfigRejected { text } => {
-                write!(f, "the node refuses its configuration: {text}")
+                write!(f, "the node refuses its configuration: {}", Private::quote(text))
             }
-            Self::DataDir { text } => write!(f, "the data folder is not usable: {text}"),
+            Self::DataDir { text } => {
+                write!(f, "the data folder is not usable: {}", Private::quote(text))
+            }
             Self::DiskFull { path, free_mib, least_mib } => {
                 write!(f, "{path} has {free_mib} MiB left, {least_mib} MiB are needed")
             }
             Self::Setup { text } => f.write_str(text),
             Self::Ended { text } if text.is_empty() => f.write_str("it exited without any output"),
-            Self::Ended { text } => write!(f, "its last words: {text}"),
+            Self::Ended { text } => write!(f, "its last words: {}", Private::quote(text)),
             Self::NotListening { address } => write!(f, "nothing listens at {address}"),
             Self::NotAnswering { text } => write!(f, "it does not answer: {text}"),
             Self::BrokersMissing { missing } => {

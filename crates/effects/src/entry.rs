@@ -7,6 +7,7 @@ use crate::point::Point;
 use perjury_history::Header;
 use perjury_history::wire::Offsets;
 use perjury_report::report::ReasonDetail;
+use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -47,17 +48,17 @@ pub enum Source {
     /// The committed records of a topic.
     Topic(String),
     /// The lines of a file.
-    File(String),
+    File(Private),
     /// The lines that a command prints.
-    Command(String),
+    Command(Private),
 }
 
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Source::Topic(name) => write!(f, "topic:{name}"),
-            Source::File(path) => write!(f, "file:{path}"),
-            Source::Command(command) => write!(f, "command:{command}"),
+            Source::File(path) => write!(f, "file:{}", path.quoted()),
+            Source::Command(command) => write!(f, "command:{}", command.quoted()),
         }
     }
 }
@@ -75,9 +76,14 @@ impl FromStr for Source {
     }
 }
 
+/// As a plan has it.
 impl From<Source> for String {
     fn from(source: Source) -> String {
-        source.to_string()
+        match source {
+            Source::Topic(_) => source.to_string(),
+            Source::File(path) => format!("file:{}", path.expose()),
+            Source::Command(command) => format!("command:{}", command.expose()),
+        }
     }
 }
 

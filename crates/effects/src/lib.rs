@@ -12,7 +12,6 @@ mod entry;
 mod expected;
 mod outcome;
 mod point;
-pub mod private;
 mod report;
 mod sides;
 mod sweep;

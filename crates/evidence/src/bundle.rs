@@ -10,7 +10,7 @@ use crate::source::Source;
 use crate::texts::{self, pretty, texts};
 use crate::{CheckArguments, Outcome};
 use perjury_checker::Report;
-use perjury_render::Origin;
+use perjury_history::Header;
 use perjury_render::inert;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -73,8 +73,8 @@ pub struct Bundle {
     pub manifest: Manifest,
     /// The report inside, made from the redacted history.
     pub report: Report,
-    /// What the texts inside say of the run.
-    pub origin: Origin,
+    /// The header of the history inside.
+    pub header: Header,
     /// A file name that says what it is: `<name>-<time>-<anomaly>.zip`.
     pub file_name: String,
 }
@@ -111,7 +111,6 @@ pub fn bundle(
         html_data_sha256: data_sha256,
         members: Vec::new(),
     };
-    let origin = texts::origin(&prepared.id, &prepared.history);
     files.push((HISTORY.into(), prepared.text));
     let packed = pack(&files)?;
     let found = members(&packed).map_err(|flaw| flaw.of(&manifest.run))?;
@@ -130,7 +129,13 @@ pub fn bundle(
     }
     let file_name = named(&manifest.run, manifest.anomaly.as_deref(), "zip");
     let bytes = extend(packed, &last)?;
-    Ok(Bundle { bytes, manifest, report: prepared.report, origin, file_name })
+    Ok(Bundle {
+        bytes,
+        manifest,
+        report: prepared.report,
+        header: prepared.history.header,
+        file_name,
+    })
 }
 
 /// Creates only the one-file report of a run or history, at most five megabytes, and a name for it.

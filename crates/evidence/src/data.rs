@@ -8,10 +8,10 @@ use crate::proof::Proof;
 use crate::shortened::shortened;
 use crate::sign::SecretKey;
 use crate::texts;
+use perjury_checker::glossary;
 use perjury_checker::report::Example;
-use perjury_checker::{Report, glossary};
 use perjury_history::{History, Kind};
-use perjury_render::{self as render, Origin};
+use perjury_render::Export;
 use perjury_view::log::log;
 use perjury_view::operation::{Op, OperationView, rows};
 use perjury_view::timeline::timeline;
@@ -116,7 +116,7 @@ pub(crate) fn page(prepared: &Prepared, key: Option<&SecretKey>) -> Result<Page,
 
 /// All of the data but the manifest.
 fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<String, Value> {
-    let (report, origin) = (&prepared.report, texts::origin(&prepared.id, &prepared.history));
+    let report = &prepared.report;
     let Ok(timeline) = timeline(&prepared.history, None, None, size.points);
     let summary = shortened(prepared.summary.clone());
     let parts = [
@@ -139,19 +139,18 @@ fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<Stri
         ("operations", shortened(operations(prepared, size.operations))),
         ("logs", shortened(logs(prepared, size))),
         ("glossary", entries(prepared)),
-        ("ticket", tickets(report, &origin)),
+        ("ticket", tickets(&texts::export(&prepared.id, report, &prepared.history.header))),
         ("proof", json!(proof)),
     ];
     parts.into_iter().map(|(name, part)| (name.to_owned(), part)).collect()
 }
 
 /// The tickets as the server gives them.
-pub(crate) fn tickets(report: &Report, origin: &Origin) -> Value {
-    let ticket =
-        |text: String| json!({"title": render::title(report), "text": text, "attachment": ""});
+pub(crate) fn tickets(export: &Export<'_>) -> Value {
+    let ticket = |text: String| json!({"title": export.title(), "text": text, "attachment": ""});
     json!({
-        "github": ticket(render::markdown_from(report, origin)),
-        "jira": ticket(render::jira(report, origin)),
+        "github": ticket(export.markdown()),
+        "jira": ticket(export.jira()),
     })
 }
 

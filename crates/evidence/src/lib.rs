@@ -51,7 +51,7 @@ pub use opened::OpenedBundle;
 pub use page::page_with;
 pub use perjury_checker::CheckArguments;
 pub use prepared::EvidenceOptions;
-pub use records::{records_csv, write_csv};
+pub use records::{MASKED_VALUE, records_csv, write_csv};
 pub use redact::{BadRedaction, Redaction};
 pub use sign::{PublicKey, SecretKey, Signed};
 pub use source::Source;

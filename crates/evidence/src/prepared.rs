@@ -4,20 +4,21 @@
 use crate::error::EvidenceError;
 use crate::redact::{Cleaner, Dictionary, Redaction};
 use crate::shrunk::{Shrunk, shrunk};
-use crate::source::Source;
+use crate::source::{Source, native};
 use crate::{CheckArguments, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
 use perjury_checker::ledger::Fates;
 use perjury_checker::report::Anomaly;
-use perjury_effects::private;
 use perjury_history::{History, jsonl};
+use perjury_privacy::Filter;
 use perjury_render::inert;
 use perjury_secrets::Secrets;
 use perjury_store::{LogLine, LogQuery, RunDir, RunFinding, read_logs};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
+use std::path::Path;
 
 /// How much of the nodes' logs is taken before and after each event of an anomaly, in nanoseconds.
 const AROUND_NS: i64 = 2_000_000_000;
@@ -37,8 +38,8 @@ pub struct EvidenceOptions {
     pub anomaly: Option<String>,
     /// What is redacted.
     pub redaction: Redaction,
-    /// Whether an application's command line and output are included. [`Source::private`] shows them.
-    pub include_application: bool,
+    /// Whether private text is included. [`Source::private`] shows it.
+    pub include_private: bool,
 }
 
 /// The anomaly that a bundle is about.
@@ -71,8 +72,8 @@ pub(crate) struct Prepared {
     pub(crate) header: Value,
     pub(crate) nodes: Vec<String>,
     pub(crate) redaction: Redaction,
-    /// Whether an application's command line and output are left out.
-    pub(crate) is_withheld: bool,
+    /// What is left out as private.
+    pub(crate) filter: Filter,
     pub(crate) focus: Option<Focus>,
     pub(crate) shrunk: Option<Shrunk>,
     pub(crate) lines: Vec<Line>,
@@ -82,15 +83,25 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     pub(crate) fn new(source: Source, wanted: &EvidenceOptions) -> Result<Prepared, EvidenceError> {
-        let is_withheld = private::applies(&source.history.header) && !wanted.include_application;
-        let source = if is_withheld { source.without_private()? } else { source };
-        let Source { id, text, history, mut summary, mut plan, judged, dir } = source;
-        let before = judged.check(&history);
+        let filter =
+            if wanted.include_private { Filter::including_private() } else { source.filter() };
+        let Source { id, mut text, mut history, mut summary, mut plan, judged, dir } = source;
+        let mut before = judged.check(&history);
+        // Before their values are left out of the plan, since logs may repeat them.
+        let mut secrets = Secrets::new();
+        secrets.learn(&json!([history.header, plan]));
+        if let Some(filtered) = filter.history(&history, &mut drop) {
+            (text, history) = native(filtered, Path::new(&id))?;
+            before = same_as(&before, judged.check(&history), "private text")?;
+        }
+        filter.plan(&mut plan);
+        filter.json(&mut summary["problem"]);
+        let dir = dir.filter(|_| !filter.withholds_logs());
         if before.is_of_application() && (wanted.redaction.keys || wanted.redaction.values) {
             return Err(EvidenceError::NotRedactable);
         }
         let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
-        let lines = match &dir {
+        let mut lines = match &dir {
             Some(dir) if before.is_of_application() => whole_output(dir, &history)?,
             Some(dir) => match whole_output(dir, &history)? {
                 all if all.len() < LINES_MAX => all,
@@ -98,9 +109,10 @@ impl Prepared {
             },
             None => Vec::new(),
         };
-        let configs = dir.as_ref().map(configs).unwrap_or_default();
+        lines.iter_mut().for_each(|one| one.line.text = filter.text(&one.line.text).into());
+        let configs = dir.as_ref().map(|dir| configs(dir, &filter)).unwrap_or_default();
         let mut cleaner =
-            cleaner(&history, &before.model, &plan, &lines, &configs, wanted.redaction);
+            cleaner(secrets, &history, &before.model, &plan, &lines, &configs, wanted.redaction);
         let (text, history, report) = cleaned(&mut cleaner, text, history, before, &judged)?;
         cleaner.json(&mut plan);
         let mut header = json!(history.header);
@@ -113,7 +125,7 @@ impl Prepared {
             configs: configs.into_iter().map(|(p, c)| (p, clean_config(&cleaner, &c))).collect(),
             nodes: dir.map(|dir| dir.nodes()).unwrap_or_default(),
             redaction: wanted.redaction,
-            is_withheld,
+            filter,
             id,
             text,
             history,
@@ -228,20 +240,22 @@ fn lines(
 }
 
 /// The files in the nodes' directories other than their logs: their configurations.
-fn configs(dir: &RunDir) -> Vec<(String, Vec<u8>)> {
+fn configs(dir: &RunDir, filter: &Filter) -> Vec<(String, Vec<u8>)> {
     let files = dir.files().into_iter().filter(|f| {
         let log = f.path.ends_with(".log");
         f.path.starts_with("nodes/") && !log && f.bytes <= CONFIG_BYTES_MAX
     });
     let read = files.filter_map(|f| {
         let path = dir.file(&f.path).ok().flatten()?;
-        Some((f.path, std::fs::read(path).ok()?))
+        let content = std::fs::read(path).ok()?;
+        Some((f.path, filter.configuration(&String::from_utf8_lossy(&content)).into_bytes()))
     });
     read.take(CONFIGS_MAX).collect()
 }
 
 /// Learns every secret and every original from all that will be written.
 fn cleaner(
+    mut secrets: Secrets,
     history: &History,
     model: &str,
     plan: &Value,
@@ -253,7 +267,6 @@ fn cleaner(
     if !redaction.is_none() {
         dictionary = Dictionary::of(history, model, redaction);
     }
-    let mut secrets = Secrets::new();
     let header = serde_json::to_value(&history.header).unwrap_or_default();
     let parsed = configs.iter().filter_map(|(_, c)| serde_json::from_slice::<Value>(c).ok());
     for settings in [header, plan.clone()].into_iter().chain(parsed) {
@@ -288,16 +301,21 @@ fn cleaned(
     };
     let name = "the cleaned history";
     let history = jsonl::read(new.as_slice(), name, &jsonl::ReadOptions::default())?;
-    let report = judged.check(&history);
-    let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
-    if Outcome::of(&before) == Outcome::of(&report) && fates(&before) == fates(&report) {
-        return Ok((new, history, report));
-    }
     let redaction = if redaction.is_none() { "secrets".into() } else { redaction.to_string() };
+    let report = same_as(&before, judged.check(&history), &redaction)?;
+    Ok((new, history, report))
+}
+
+/// The report after a redaction, unless that has changed what it concludes.
+fn same_as(before: &Report, after: Report, redaction: &str) -> Result<Report, EvidenceError> {
+    let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
+    if Outcome::of(before) == Outcome::of(&after) && fates(before) == fates(&after) {
+        return Ok(after);
+    }
     Err(EvidenceError::VerdictChanged {
-        redaction,
-        before: conclusion(&before),
-        after: conclusion(&report),
+        redaction: redaction.into(),
+        before: conclusion(before),
+        after: conclusion(&after),
     })
 }
 

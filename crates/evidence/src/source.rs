@@ -3,8 +3,8 @@
 use crate::CheckArguments;
 use crate::container::MEMBER_BYTES_MAX;
 use crate::error::EvidenceError;
-use perjury_effects::private;
 use perjury_history::{History, formats, jsonl};
+use perjury_privacy::Filter;
 use perjury_store::{RunDir, RunId, Store, StoreError, Subject};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -84,16 +84,15 @@ impl Source {
         Ok(Source { id: name, text, history, summary, plan, judged, dir: None })
     }
 
-    /// What evidence holds only on request, each line once: an application's command line and output. Empty for other runs.
+    /// What evidence holds only on request, each line once.
     ///
     /// # Errors
-    /// When the output cannot be read.
+    /// When the logs cannot be read.
     pub fn private(&self) -> Result<Vec<String>, EvidenceError> {
-        if !private::applies(&self.history.header) {
-            return Ok(Vec::new());
-        }
-        let mut lines = private::quoted(&self.history);
-        if let Some(dir) = &self.dir {
+        let filter = self.filter();
+        let mut lines = filter.preview();
+        filter.history(&self.history, &mut |text| lines.push(text));
+        if let Some(dir) = self.dir.as_ref().filter(|_| filter.withholds_logs()) {
             let output = crate::prepared::whole_output(dir, &self.history)?;
             lines.extend(output.into_iter().map(|one| one.line.text));
         }
@@ -102,15 +101,14 @@ impl Source {
         Ok(lines)
     }
 
-    /// The run of an application without that.
-    pub(crate) fn without_private(mut self) -> Result<Source, EvidenceError> {
-        (self.text, self.history) = native(private::history(&self.history), Path::new(&self.id))?;
-        private::plan(&mut self.plan);
-        if self.dir.take().is_none() {
-            self.plan = self.history.header.plan.clone();
-        }
-        self.summary["problem"] = Value::Null;
-        Ok(self)
+    /// Whether it has logs that evidence holds only on request.
+    pub fn has_private_logs(&self) -> bool {
+        self.filter().withholds_logs()
+            && self.dir.as_ref().is_some_and(|dir| !dir.nodes().is_empty())
+    }
+
+    pub(crate) fn filter(&self) -> Filter {
+        Filter::of(&json!(self.history.header), &self.plan)
     }
 
     /// What a store knows its findings by.
@@ -130,7 +128,7 @@ impl Source {
 }
 
 /// The history in its native form, and as it is read from that: evidence must report what its recipient will find.
-fn native(history: History, path: &Path) -> Result<(Vec<u8>, History), EvidenceError> {
+pub(crate) fn native(history: History, path: &Path) -> Result<(Vec<u8>, History), EvidenceError> {
     let mut text = Vec::new();
     jsonl::write(&history, &mut text).map_err(StoreError::io("write", path))?;
     drop(history);

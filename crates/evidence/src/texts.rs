@@ -2,8 +2,9 @@
 
 use crate::prepared::Prepared;
 use perjury_checker::Report;
-use perjury_history::History;
-use perjury_render::{self as render, Origin};
+use perjury_history::Header;
+use perjury_privacy::{Filter, LEFT_OUT};
+use perjury_render::{self as render, Export};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -18,17 +19,20 @@ pub(crate) fn tool() -> String {
     format!("perjury {} (checker {})", env!("CARGO_PKG_VERSION"), env!("PERJURY_CHECKER"))
 }
 
-/// What the texts say of the run.
-pub(crate) fn origin(run: &str, history: &History) -> Origin {
-    Origin { run: Some(run.to_owned()), ..Origin::of(&history.header) }
+/// The report on a history that is in evidence. What is private has been left out of that, or the user chose to include it.
+pub(crate) fn export<'r>(run: &str, report: &'r Report, header: &Header) -> Export<'r> {
+    let mut export = Export::through(&Filter::including_private(), report, header);
+    export.origin.run = Some(run.to_owned());
+    export
 }
 
 /// The report in the forms that people read: name and content.
-pub(crate) fn renderings(report: &Report, origin: &Origin) -> [(String, String); 3] {
-    let origin = Origin { bundle: Some(BUNDLE.into()), ..origin.clone() };
+pub(crate) fn renderings(run: &str, report: &Report, header: &Header) -> [(String, String); 3] {
+    let mut export = export(run, report, header);
+    export.origin.bundle = Some(BUNDLE.into());
     [
-        ("report.md".to_owned(), render::markdown_from(report, &origin)),
-        ("report.jira.txt".to_owned(), render::jira(report, &origin)),
+        ("report.md".to_owned(), export.markdown()),
+        ("report.jira.txt".to_owned(), export.jira()),
         ("report.txt".to_owned(), render::text(report)),
     ]
 }
@@ -50,7 +54,7 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
     let versions =
         json!({"evidence": tool(), "run": header["versions"], "history_format": header["format"]});
     let mut texts = vec![("README.txt".to_owned(), readme(prepared))];
-    texts.extend(renderings(&prepared.report, &origin(&prepared.id, &prepared.history)));
+    texts.extend(renderings(&prepared.id, &prepared.report, &prepared.history.header));
     texts.extend([
         ("reproduce.txt".to_owned(), reproduce(prepared)),
         ("plan.json".to_owned(), pretty(&prepared.plan)),
@@ -96,7 +100,7 @@ fn reproduce(prepared: &Prepared) -> String {
     if prepared.shrunk.is_some() {
         let _ = writeln!(out, "perjury check shrunk.jsonl{options}");
     }
-    if !prepared.plan.is_null() && !prepared.is_withheld {
+    if !prepared.plan.is_null() && !prepared.plan.to_string().contains(LEFT_OUT) {
         out.push_str(
             "\n# Run the same plan again: the same operations and faults under the same seed.\n",
         );
@@ -135,8 +139,13 @@ fn readme(prepared: &Prepared) -> String {
             prepared.redaction.names().join(", ")
         )
     };
-    if prepared.is_withheld {
-        redacted.push_str("\nThe application's command line and output are left out.");
+    if prepared.filter.withholds_files() {
+        redacted.push_str("\nCommand lines, the output of the user's programs and private properties are left out.");
+    }
+    if prepared.filter.withholds_logs() {
+        redacted.push_str(
+            "\nSo are logs/ and nodes/. Evidence that is made with --include-private has them.",
+        );
     }
     let shrunk = match (&prepared.shrunk, &prepared.focus) {
         (Some(shrunk), Some(focus)) => format!(

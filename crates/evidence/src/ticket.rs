@@ -12,7 +12,7 @@
 use crate::bundle::Bundle;
 use crate::hash::sha256;
 use perjury_checker::{Judgement, Report, Verdict};
-use perjury_render::{self as render, Origin};
+use perjury_render as render;
 use serde_json::{Value, json};
 use std::fmt;
 use std::str::FromStr;
@@ -183,24 +183,22 @@ impl Ticket {
     /// The ticket for a bundle. It tells the finding that explains the bundle's anomaly, or else the worst one. It quotes the
     /// bundle's SHA-256, so the recipient can tell that it is the right one.
     pub fn new(tracker: Tracker, bundle: &Bundle) -> Ticket {
-        let origin = Origin {
-            bundle: Some(bundle.file_name.clone()),
-            bundle_sha256: Some(sha256(&[&bundle.bytes])),
-            ..bundle.origin.clone()
-        };
         let report = focused(bundle);
+        let mut export = crate::texts::export(&bundle.manifest.run, &report, &bundle.header);
+        export.origin.bundle = Some(bundle.file_name.clone());
+        export.origin.bundle_sha256 = Some(sha256(&[&bundle.bytes]));
         let text = match tracker {
-            Tracker::Jira => render::jira(&report, &origin),
-            Tracker::Gitea => render::markdown_from(&report, &origin),
+            Tracker::Jira => export.jira(),
+            Tracker::Gitea => export.markdown(),
             Tracker::Github => {
-                render::markdown_from(&report, &origin)
+                export.markdown()
                     + "GitHub's API takes no files: if it is not in a comment below, ask the author of this issue for it.\n"
             }
         };
         // Its first line is the title once more.
         let (_, body) = text.split_once('\n').unwrap_or_default();
         let body = body.trim_start().chars().take(BODY_CHARS_MAX).collect();
-        Ticket { title: render::title(&report), body }
+        Ticket { title: export.title(), body }
     }
 }
 

@@ -338,7 +338,7 @@ fn judge(v: &mut Verification, contents: &Contents, manifest: &Manifest, report:
     if report != Some(&json!(fresh)) {
         v.breach(REPORT, NOT_ITS_OWN);
     }
-    for (name, text) in texts::renderings(&fresh, &texts::origin(&manifest.run, &history)) {
+    for (name, text) in texts::renderings(&manifest.run, &fresh, &history.header) {
         if contents.get(&name).is_none_or(|stored| stored != text.as_bytes()) {
             v.breach(name, NOT_ITS_OWN);
         }

@@ -185,7 +185,7 @@ fn told(
     for (name, agrees) in [
         ("detail", shows(&detail["report"], &json!(report)) && detail["summary"] == *run),
         ("run", shows(run, &judge_summary(run, report))),
-        ("ticket", *part("ticket") == tickets(report, &texts::origin(&v.run, history))),
+        ("ticket", *part("ticket") == tickets(&texts::export(&v.run, report, &history.header))),
     ] {
         if !agrees {
             v.breach(format!("{prefix}part {name}"), NOT_ITS_OWN);

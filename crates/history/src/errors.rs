@@ -222,7 +222,8 @@ impl OpError {
             return code;
         }
         let wraps = |word: &str| WRAPPERS.iter().any(|wrapper| word.ends_with(wrapper));
-        let mut words = code.split([' ', ':']).chain(self.message.split([' ', ':']));
+        let ends_word = |c: char| matches!(c, ' ' | ':') || !c.is_ascii();
+        let mut words = code.split(ends_word).chain(self.message.split(ends_word));
         let is_cause = |word: &&str| word.ends_with("Exception") && !wraps(word);
         let class = if wraps(first) { words.find(is_cause).unwrap_or(first) } else { first };
         class.rsplit('.').next().unwrap_or(class)

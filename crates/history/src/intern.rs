@@ -1,8 +1,10 @@
 //! Keys and values as small integers.
 
 use crate::event::Scalar;
-use rustc_hash::FxHashMap;
+use hashbrown::HashTable;
+use rustc_hash::{FxBuildHasher, FxHashMap};
 use serde::{Deserialize, Serialize};
+use std::hash::BuildHasher;
 
 /// A key of one history: an index into its key table, dense from 0 in order of first appearance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -19,6 +21,13 @@ impl KeyId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ValueId(pub i64);
 
+impl ValueId {
+    /// The code of the scalar with this number in the table of values.
+    pub(crate) fn numbered(number: u32) -> ValueId {
+        ValueId(i64::MIN + i64::from(number))
+    }
+}
+
 /// Integers below this bound are interned as text, so that the codes under it are free for interned scalars.
 const FIRST_PLAIN: i64 = i64::MIN + (1 << 32);
 
@@ -27,11 +36,45 @@ const FIRST_PLAIN: i64 = i64::MIN + (1 << 32);
 pub struct Interner {
     // Two maps, so that text is looked up by `&str` without building a scalar.
     ints: FxHashMap<i64, u32>,
-    strs: FxHashMap<Box<str>, u32>,
+    strs: HashTable<Slot>,
     scalars: Vec<Scalar>,
 }
 
+/// The number of a text. With its hash beside it, the table grows without reading the texts again.
+#[derive(Debug, Clone, Copy)]
+struct Slot {
+    hash: u32,
+    id: u32,
+}
+
+fn hash_of(text: &str) -> u32 {
+    (FxBuildHasher.hash_one(text) & u64::from(u32::MAX)).try_into().unwrap_or_default()
+}
+
+/// The table uses both ends of a hash.
+fn widened(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
+}
+
 impl Interner {
+    /// An empty table with room for this many texts.
+    pub(crate) fn for_texts(count: usize) -> Self {
+        Interner {
+            strs: HashTable::with_capacity(count),
+            scalars: Vec::with_capacity(count),
+            ..Interner::default()
+        }
+    }
+
+    /// The number of this text, if it was seen.
+    pub(crate) fn get_str(&self, text: &str) -> Option<u32> {
+        let hash = hash_of(text);
+        let is_it = |slot: &Slot| {
+            slot.hash == hash && matches!(self.resolve(slot.id), Scalar::Str(own) if **own == *text)
+        };
+        self.strs.find(widened(hash), is_it).map(|slot| slot.id)
+    }
+
     /// Returns the id of this scalar, and assigns one if it is new. There must be no more than 2³² scalars.
     pub fn intern(&mut self, scalar: &Scalar) -> u32 {
         match scalar {
@@ -53,11 +96,11 @@ impl Interner {
 
     /// The number of this text; allocates only when it is new.
     pub fn intern_str(&mut self, text: &str) -> u32 {
-        if let Some(id) = self.strs.get(text) {
-            return *id;
+        if let Some(id) = self.get_str(text) {
+            return id;
         }
-        let id = self.next_id();
-        self.strs.insert(text.into(), id);
+        let (id, hash) = (self.next_id(), hash_of(text));
+        self.strs.insert_unique(widened(hash), Slot { hash, id }, |slot| widened(slot.hash));
         self.scalars.push(Scalar::Str(text.into()));
         id
     }
@@ -72,7 +115,11 @@ impl Interner {
         while self.scalars.len() > len {
             match self.scalars.pop() {
                 Some(Scalar::Int(i)) => self.ints.remove(&i),
-                Some(Scalar::Str(s)) => self.strs.remove(&s),
+                Some(Scalar::Str(s)) => {
+                    let id = self.next_id();
+                    let slot = self.strs.find_entry(widened(hash_of(&s)), |slot| slot.id == id);
+                    slot.ok().map(|slot| slot.remove().0.id)
+                }
                 None => None,
             };
         }
@@ -88,7 +135,7 @@ impl Interner {
     pub fn get(&self, scalar: &Scalar) -> Option<u32> {
         match scalar {
             Scalar::Int(i) => self.ints.get(i).copied(),
-            Scalar::Str(s) => self.strs.get(s).copied(),
+            Scalar::Str(s) => self.get_str(s),
         }
     }
 
@@ -111,7 +158,7 @@ impl Interner {
 /// A table of values in which integers cost nothing.
 #[derive(Debug, Clone, Default)]
 pub struct ValueTable {
-    others: Interner,
+    pub(crate) others: Interner,
 }
 
 impl ValueTable {
@@ -119,7 +166,7 @@ impl ValueTable {
     pub fn intern(&mut self, value: &Scalar) -> ValueId {
         match value {
             Scalar::Int(i) if *i >= FIRST_PLAIN => ValueId(*i),
-            other => ValueId(i64::MIN + i64::from(self.others.intern(other))),
+            other => ValueId::numbered(self.others.intern(other)),
         }
     }
 
@@ -127,7 +174,7 @@ impl ValueTable {
     pub(crate) fn get(&self, value: &Scalar) -> Option<ValueId> {
         match value {
             Scalar::Int(i) if Self::is_plain(*i) => Some(ValueId(*i)),
-            other => Some(ValueId(i64::MIN + i64::from(self.others.get(other)?))),
+            other => Some(ValueId::numbered(self.others.get(other)?)),
         }
     }
 
@@ -142,12 +189,12 @@ impl ValueTable {
         if Self::is_plain(int) {
             return ValueId(int);
         }
-        ValueId(i64::MIN + i64::from(self.others.intern_int(int)))
+        ValueId::numbered(self.others.intern_int(int))
     }
 
     /// The code of this text.
     pub fn intern_str(&mut self, text: &str) -> ValueId {
-        ValueId(i64::MIN + i64::from(self.others.intern_str(text)))
+        ValueId::numbered(self.others.intern_str(text))
     }
 
     /// How many values are numbered, that is, do not stand for themselves.

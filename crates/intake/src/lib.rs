@@ -17,6 +17,7 @@ use perjury_history::formats::{self, Format, Id, Reading};
 use perjury_history::parts::SEGMENTS;
 use perjury_history::printed::Sides;
 use perjury_history::{History, ReadError, ReadOptions};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -216,6 +217,12 @@ pub fn read_sides(
         let what =
             "must name some of the files, and not all: the others are what was received".into();
         return Err(IntakeError::NoHistory { name: "the role sent".into(), what });
+    }
+    let real = |name: &String| Path::new(name).canonicalize().unwrap_or_else(|_| name.into());
+    let sending = BTreeSet::from_iter(sent.iter().map(|(name, _)| real(name)));
+    if let Some((name, _)) = received.iter().find(|(name, _)| sending.contains(&real(name))) {
+        let what = "is on both sides, and would only be compared with itself".into();
+        return Err(IntakeError::NoHistory { name: name.clone(), what });
     }
     let (mut sent, mut received) = (sources(&mut sent), sources(&mut received));
     let sides = [(&mut sent[..], sent_id), (&mut received[..], received_id)];

@@ -9,7 +9,7 @@ use std::fmt::Write;
 /// One workflow command for each anomaly and for each reason of an unknown verdict. Violations are errors, unspecified
 /// anomalies and unknowns are warnings, and allowed anomalies are notices. Lost or duplicated records that break no promise are a
 /// warning, and harmless observations are left out.
-pub fn annotations(report: &Report) -> String {
+pub(crate) fn annotations(report: &Report) -> String {
     let mut out = String::new();
     let is_warning = report.answer.as_ref().is_some_and(|answer| answer.tone == Tone::Warning);
     if let Some(answer) = paragraph(report).filter(|_| is_warning) {

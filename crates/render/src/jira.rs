@@ -7,7 +7,7 @@ use perjury_report::report::Report;
 use perjury_report::words;
 
 /// The report in Jira's wiki markup, at most 60 lines, ending with a newline.
-pub fn jira(report: &Report, origin: &Origin) -> String {
+pub(crate) fn jira(report: &Report, origin: &Origin) -> String {
     fit(report, origin, block)
 }
 

@@ -19,21 +19,16 @@ const HARNESS: [&str; 5] =
     ["client-error", "cluster-did-not-form", "interrupted", "recorder-error", "topic-not-created"];
 
 /// The report as JUnit XML.
-pub fn junit(report: &Report) -> String {
-    junit_from(report, &Origin::default())
-}
-
-/// The JUnit report with details of the run: suite, seed, versions, evidence.
-pub fn junit_from(report: &Report, origin: &Origin) -> String {
+pub(crate) fn junit(report: &Report, origin: &Origin) -> String {
     document(|out| suite(out, report, origin))
 }
 
 /// One suite for each run. A run without a report is an error.
-pub fn junit_of_all(runs: impl Iterator<Item = (Option<Report>, Origin)>) -> String {
+pub fn junit_of_all<'r>(runs: impl Iterator<Item = (Option<crate::Export<'r>>, Origin)>) -> String {
     let suites = |out: &mut Writer| {
-        for (report, origin) in runs {
-            match report {
-                Some(report) => suite(out, &report, &origin)?,
+        for (export, origin) in runs {
+            match export {
+                Some(export) => suite(out, &export.report, &origin)?,
                 None => unreported(out, &origin)?,
             }
         }

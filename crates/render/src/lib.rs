@@ -7,7 +7,9 @@
 
 mod application;
 mod claims;
+mod deprecated;
 mod explain;
+mod export;
 mod github;
 mod inert;
 mod jira;
@@ -21,16 +23,17 @@ mod subject;
 mod text;
 mod ticket;
 
+#[expect(deprecated, reason = "programs use them")]
+pub use deprecated::{
+    annotations, jira, junit, junit_from, markdown, markdown_from, sarif, sarif_from, title,
+};
 pub use explain::explain;
-pub use github::annotations;
+pub use export::Export;
 pub use inert::inert;
-pub use jira::jira;
-pub use junit::{junit, junit_from, junit_of_all};
+pub use junit::junit_of_all;
 pub use kcat::kcat;
-pub use markdown::{markdown, markdown_from};
 pub use origin::Origin;
-pub use sarif::{sarif, sarif_from};
-pub use subject::{signature, title};
+pub use subject::signature;
 pub use text::{figures, text};
 
 use perjury_report::phrases::follows;

@@ -8,12 +8,7 @@ use perjury_report::report::Report;
 use perjury_report::words;
 
 /// The report as Markdown, at most 60 lines, ending with a newline.
-pub fn markdown(report: &Report) -> String {
-    markdown_from(report, &Origin::default())
-}
-
-/// The Markdown report with details of the run: seed, versions, evidence, and commands to run it again.
-pub fn markdown_from(report: &Report, origin: &Origin) -> String {
+pub(crate) fn markdown(report: &Report, origin: &Origin) -> String {
     fit(report, origin, block)
 }
 

@@ -25,7 +25,7 @@ pub struct Origin {
 
 impl Origin {
     /// Reads the run's details from the header of a history. Imported histories have few.
-    pub fn of(header: &perjury_history::Header) -> Origin {
+    pub(crate) fn in_header(header: &perjury_history::Header) -> Origin {
         let text = |value: &serde_json::Value| match value {
             serde_json::Value::String(text) => text.clone(),
             other => other.to_string(),

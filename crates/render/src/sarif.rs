@@ -13,12 +13,7 @@ const HISTORY: &str = "history.jsonl";
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
 /// The report as a SARIF log, in JSON.
-pub fn sarif(report: &Report) -> String {
-    sarif_from(report, &Origin::default())
-}
-
-/// The SARIF log with details of the run: name, seed, versions, evidence.
-pub fn sarif_from(report: &Report, origin: &Origin) -> String {
+pub(crate) fn sarif(report: &Report, origin: &Origin) -> String {
     format!("{:#}\n", log(report, origin))
 }
 

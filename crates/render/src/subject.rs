@@ -48,7 +48,7 @@ pub fn signature(report: &Report) -> Option<&str> {
 }
 
 /// One line of less than 80 characters: what broke, and after which fault and why, as far as there is room.
-pub fn title(report: &Report) -> String {
+pub(crate) fn title(report: &Report) -> String {
     if report.is_of_application() {
         return shortened(super::application::title(report).as_ref().unwrap_or(&report.headline));
     }

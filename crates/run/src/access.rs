@@ -155,7 +155,7 @@ impl Settings {
         let mut all = BTreeSet::new();
         all.extend(binary.as_deref().map(Access::program));
         all.extend(path("file of commands and programs", layout));
-        all.extend(client_command.as_deref().map(crate::library::access));
+        all.extend(client_command.as_ref().map(crate::library::access));
         all.extend(path("compose file", compose));
         all.extend(containers.iter().flatten().map(|word| access("container", word)));
         all.extend(path("file of client properties", command_config));
@@ -165,15 +165,15 @@ impl Settings {
         }
         for pair in cluster_set.iter().flatten() {
             let kind = match driver {
-                "kafka" | "testbed" if is_tuning(&pair.key, &pair.value) => continue,
+                "kafka" | "testbed" if is_tuning(&pair.key, pair.value.expose()) => continue,
                 "chronik" => "environment variable",
                 _ => "setting of the nodes",
             };
-            all.insert(access(kind, pair));
+            all.insert(access(kind, &pair.expose()));
         }
-        let telling = |pair: &&Pair| !is_client_tuning(&pair.key, &pair.value);
+        let telling = |pair: &&Pair| !is_client_tuning(&pair.key, pair.value.expose());
         let telling = properties.iter().flatten().filter(telling);
-        all.extend(telling.map(|pair| access("client property", pair)));
+        all.extend(telling.map(|pair| access("client property", &pair.expose())));
         all
     }
 }
@@ -223,7 +223,7 @@ impl RunPlan {
             containers: Some(containers.clone()),
             bootstrap_server: bootstrap.clone(),
             i_own_this_cluster: Some(*own),
-            cluster_set: Some(Pair::all(settings)),
+            cluster_set: Some(Pair::all(settings.expose())),
             properties: Some(Pair::all(client_properties(worker))),
             ..Settings::default()
         };
@@ -283,7 +283,7 @@ fn client_properties(worker: &WorkerPlan) -> &BTreeMap<String, String> {
         inherited: _,
         like: _,
     } = topic;
-    properties
+    properties.expose()
 }
 
 #[cfg(test)]

@@ -113,7 +113,7 @@ fn command(plan: &RunPlan, app: &AppPlan) -> String {
     words.extend(plan.cluster.version.iter().flat_map(|v| ["--cluster-version".into(), v.clone()]));
     let usual = crate::described_app::broker_settings(app);
     for (key, value) in
-        plan.cluster.settings.iter().filter(|(key, value)| usual.get(*key) != Some(value))
+        plan.cluster.settings.expose().iter().filter(|(key, value)| usual.get(*key) != Some(value))
     {
         words.extend(["--cluster-set".into(), format!("{key}={value}")]);
     }

@@ -46,7 +46,7 @@ pub async fn adapt(plan: &mut RunPlan, driver: &dyn Driver) -> Result<(), String
     if topic.inherited.is_empty() && topic.like.is_none() {
         return Ok(());
     }
-    let security = perjury_worker::properties::security(&plan.worker.client.properties)?;
+    let security = perjury_worker::properties::security(plan.worker.client.properties.expose())?;
     // The driver's own preflight names a node that does not answer.
     let Ok((node, mut connection)) = connect(driver, &security).await else { return Ok(()) };
     let deadline = Instant::now() + LIMIT;

@@ -156,12 +156,7 @@ impl Clusters {
         {
             allowed.extend(settings.resolve(None, 0, self.for_author(Author::User))?.accesses());
         }
-        allowed.extend(
-            self.clients()
-                .unwrap_or_default()
-                .values()
-                .map(|command| crate::library::access(command)),
-        );
+        allowed.extend(self.clients().unwrap_or_default().values().map(crate::library::access));
         if let Some(name) = plan.application.as_ref().and_then(|app| app.described_as.as_ref()) {
             // Its commands are allowed only together: each could do harm in the role of another.
             let at = plan.application.as_ref().map(|app| app.at.clone()).unwrap_or_default();
@@ -182,7 +177,8 @@ impl Clusters {
         if named.is_empty() {
             return Ok(());
         }
-        let is_client = named.iter().all(|one| one.starts_with(crate::library::access("").kind));
+        let is_client =
+            named.iter().all(|one| one.starts_with(crate::library::access(&"".into()).kind));
         let (what, key) = if is_client {
             ("client in clients.toml beside", "client")
         } else {

@@ -75,7 +75,8 @@ fn settings_of(plan: &RunPlan) -> Settings {
     let (cluster, worker) = (&plan.cluster, &plan.worker);
     let (topic, client) = (&worker.topic, &worker.client);
     let span = |ms: u64| Some(Span::of_millis(ms));
-    let budget = |(name, ms): (&String, &u64)| Pair { key: name.clone(), value: ms.to_string() };
+    let budget =
+        |(name, ms): (&String, &u64)| Pair { key: name.clone(), value: ms.to_string().into() };
     let mut settings = Settings {
         cluster: Some(cluster.described_as.as_ref().unwrap_or(&cluster.driver).clone()),
         cluster_version: cluster.version.clone(),
@@ -83,11 +84,11 @@ fn settings_of(plan: &RunPlan) -> Settings {
         nodes: Some(cluster.nodes),
         separate_controller: Some(cluster.separate_controller),
         binary: cluster.binary.clone(),
-        cluster_set: Some(Pair::all(&cluster.settings)),
+        cluster_set: Some(Pair::all(cluster.settings.expose())),
         bugs: Some(cluster.bugs.clone()),
         profile: cluster.profile.clone(),
         bootstrap_server: cluster.bootstrap.clone(),
-        properties: Some(Pair::all(&client.properties)),
+        properties: Some(Pair::all(client.properties.expose())),
         layout: cluster.layout.clone(),
         compose: cluster.compose.clone(),
         containers: (!cluster.containers.is_empty()).then(|| cluster.containers.clone()),
@@ -145,7 +146,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
 fn strengths(settings: &FaultSettings) -> Vec<Pair> {
     let (given, usual) = (json!(settings), json!(FaultSettings::default()));
     let changed = given.as_object().into_iter().flatten().filter(|(key, v)| usual[key] != **v);
-    changed.map(|(key, value)| Pair { key: key.clone(), value: text(value) }).collect()
+    changed.map(|(key, value)| Pair { key: key.clone(), value: text(value).into() }).collect()
 }
 
 fn text(value: &Value) -> String {

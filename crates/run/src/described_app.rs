@@ -42,14 +42,14 @@ pub(crate) fn accesses(app: &AppPlan) -> BTreeSet<Access> {
     let path = |kind, path: &Path| access(kind, &path.display().to_string());
     let effects = app.effects.iter().chain(&app.state).filter_map(|source| match source {
         Source::Topic(_) => None,
-        Source::File(file) => Some(access("file", file)),
-        Source::Command(command) => Some(access("command", command)),
+        Source::File(file) => Some(access("file", file.expose())),
+        Source::Command(command) => Some(access("command", command.expose())),
     });
     let commands = [&app.run]
         .into_iter()
         .chain(&app.reset)
         .chain(&app.feed)
-        .map(|command| access("command", command));
+        .map(|command| access("command", command.expose()));
     let samples = app.samples.iter().chain(&app.attach).map(|file| path("file", file));
     let directory = app.directory.iter().map(|directory| path("working directory", directory));
     let schemas = app.schema.iter().map(|schema| access("file", schema));

@@ -108,13 +108,14 @@ pub async fn driver(
     this: &Path,
     mut context: RunContext,
 ) -> Result<Arc<dyn Driver>, RunError> {
-    let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
+    let security =
+        properties::security(clients.properties.expose()).map_err(RunError::Preflight)?;
     // The first token may take longer than a probe waits.
     if let Some(Login::Token(source)) = security.login.clone() {
         tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
     }
     context.probe = probe(security, context.topics.clone());
-    let named = clients.properties.iter().chain(&plan.settings);
+    let named = clients.properties.expose().iter().chain(plan.settings.expose());
     context.withheld = properties::secret_variables(named).collect();
     let settings = settings(plan)?;
     check_layout(plan)?;
@@ -199,7 +200,7 @@ fn settings(plan: &ClusterPlan) -> Result<BTreeMap<String, String>, RunError> {
             if is_secret_name(name) { properties::resolve(name, value) } else { Ok(value.clone()) };
         value.map(|value| (name.clone(), value)).map_err(RunError::Preflight)
     };
-    plan.settings.iter().map(read).collect()
+    plan.settings.expose().iter().map(read).collect()
 }
 
 /// The program of a node.
@@ -257,7 +258,8 @@ fn options_of_testbed(
 /// # Errors
 /// [`RunError::Preflight`] when the clients' security cannot be used.
 pub fn options(plan: &ClusterPlan, clients: &ClientSettings) -> Result<ClusterOptions, RunError> {
-    let security = properties::security(&clients.properties).map_err(RunError::Preflight)?;
+    let security =
+        properties::security(clients.properties.expose()).map_err(RunError::Preflight)?;
     let mut options = ClusterOptions { probe: probe(security, None), ..ClusterOptions::default() };
     if matches!(plan.driver.as_str(), "kafka" | "command" | "containers") {
         options.ready_timeout = SLOW_START;

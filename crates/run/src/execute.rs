@@ -153,8 +153,7 @@ pub(crate) async fn execute(
         None => store.create_run(&plan.name, started)?,
     };
     let _obeying = stop.on_request(dir.clone());
-    let application = plan.application.as_ref().map(crate::masked::masked);
-    dir.write_plan(&RunPlan { application, ..plan.clone() })?;
+    dir.write_plan(&plan.masked())?;
     console.print(&format!("run     {}", dir.path().display()));
     if plan.watch.is_none() {
         console.print(&format!("seed    {}", plan.worker.seed));
@@ -200,7 +199,7 @@ async fn test_cluster(
         driver.events().keep_to_topics(&plan.worker.topic.topic);
     }
     topics::note(plan, &dir)?;
-    let header = header(plan, started, driver.as_ref(), clients.as_deref());
+    let header = header(&plan.masked(), started, driver.as_ref(), clients.as_deref());
     let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
     let recorder = recorder.with_threads(plan.worker.concurrency);
     let recorder = Arc::new(recorder.with_segments(segment_bytes()));

@@ -119,9 +119,11 @@ fn meets(plan: &WorkerPlan, need: ClientNeed) -> bool {
         ClientNeed::Idempotence => client.idempotence,
         ClientNeed::Pipelining => plan.shape != Shape::OneByOne && plan.burst > 1,
         ClientNeed::ReadCommitted => client.isolation_level == IsolationLevel::ReadCommitted,
-        ClientNeed::ClassicGroups => {
-            client.properties.get("group.protocol").is_none_or(|protocol| protocol != "consumer")
-        }
+        ClientNeed::ClassicGroups => client
+            .properties
+            .expose()
+            .get("group.protocol")
+            .is_none_or(|protocol| protocol != "consumer"),
     }
 }
 

@@ -12,6 +12,7 @@ use crate::settings::Settings;
 use crate::values::Pair;
 use perjury_cluster::Cluster;
 use perjury_cluster::drivers::kafka;
+use perjury_secrets::Private;
 use perjury_worker::driver::{ClientDriver, Library, Start, conformance};
 use perjury_worker::plan::Workload;
 use std::collections::BTreeMap;
@@ -29,13 +30,13 @@ pub(crate) const SHARE_TIMERS: [(&str, &str); 7] = [
     ("group.share.min.heartbeat.interval.ms", "500"),
 ];
 
-pub(crate) fn access(command: &str) -> Access {
-    Access { kind: "client's command", what: command.to_owned() }
+pub(crate) fn access(command: &Private) -> Access {
+    Access { kind: "client's command", what: command.expose().clone() }
 }
 
 impl Clusters {
     /// The commands of the drivers that this machine describes, by their names.
-    pub(crate) fn clients(&self) -> Result<BTreeMap<String, String>, String> {
+    pub(crate) fn clients(&self) -> Result<BTreeMap<String, Private>, String> {
         let path = self.path().with_file_name("clients.toml");
         if self.path().as_os_str().is_empty() || !path.exists() {
             return Ok(BTreeMap::new());
@@ -100,12 +101,14 @@ impl Settings {
             .iter()
             .flatten()
             .filter(|pair| client.skipped.contains(&pair.key) && !is_left_out(&pair.key));
-        properties.extend(of_java.map(|pair| (pair.key.clone(), pair.value.clone())));
+        properties
+            .expose_mut()
+            .extend(of_java.map(|pair| (pair.key.clone(), pair.value.expose().clone())));
         let file =
             self.command_config.as_deref().and_then(|file| std::path::absolute(file).ok()).or(file);
-        client
-            .skipped
-            .retain(|name| is_left_out(name) || file.is_none() && !properties.contains_key(name));
+        client.skipped.retain(|name| {
+            is_left_out(name) || file.is_none() && !properties.expose().contains_key(name)
+        });
         client.library = Some(Library { start, file, properties });
         Ok(())
     }
@@ -120,7 +123,7 @@ impl Settings {
             Start::Command(command) => self.client_command = Some(command.clone()),
         }
         self.command_config.clone_from(file);
-        self.properties.get_or_insert_default().extend(Pair::all(properties));
+        self.properties.get_or_insert_default().extend(Pair::all(properties.expose()));
     }
 }
 

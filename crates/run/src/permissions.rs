@@ -53,7 +53,7 @@ fn command(
 
 /// What an attached cluster denies to a run. It is an error if the workload cannot do without it. Nothing in the cluster changes.
 pub async fn denials(plan: &RunPlan, driver: &dyn Driver) -> Vec<Finding> {
-    let security = perjury_worker::properties::security(&plan.worker.client.properties);
+    let security = perjury_worker::properties::security(plan.worker.client.properties.expose());
     let Some(security) = security.ok().filter(|_| plan.cluster.is_found()) else {
         return Vec::new();
     };
@@ -117,7 +117,8 @@ async fn denied(
             return Ok(denied);
         }
         "group" => {
-            let group = plan.worker.client.properties.get("group.id").unwrap_or(&topic.topic);
+            let group =
+                plan.worker.client.properties.expose().get("group.id").unwrap_or(&topic.topic);
             connection.denies_group(group, deadline).await?
         }
         _ => connection.denies_transactions(&topic.topic, deadline).await?,

@@ -50,7 +50,7 @@ pub(crate) async fn record(run: Run<'_>) -> Result<(), Interruption> {
     tokio::time::sleep(Duration::from_millis(200)).await;
     observing.abort();
     // The failure of a driver says more than that of the call which met it.
-    let health = run.clients.map_or(Ok(()), |driver| driver.health());
+    let health = run.clients.map_or(Ok(()), |driver| driver.health_at_the_end());
     health.map_err(|error| Interruption::Session(error.into())).and(outcome)
 }
 
@@ -160,14 +160,14 @@ fn shared(
 ) -> Shared {
     let (mut worker, mut security) = (plan.worker.clone(), cluster.security());
     for (name, value) in attached::patience(plan) {
-        worker.client.properties.entry(name.into()).or_insert_with(|| value.into());
+        worker.client.properties.expose_mut().entry(name.into()).or_insert_with(|| value.into());
     }
     let proxy = cluster.driver().proxy_servers();
     if let Some(links) = &proxy {
         console.print(&format!("proxy   {links}"));
         security.tls = None;
         let protocol = if security.login.is_some() { "SASL_PLAINTEXT" } else { "PLAINTEXT" };
-        worker.client.properties.insert("security.protocol".into(), protocol.into());
+        worker.client.properties.expose_mut().insert("security.protocol".into(), protocol.into());
     }
     let bootstrap = proxy.unwrap_or_else(|| cluster.driver().bootstrap_servers());
     Shared { security, ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default()) }

@@ -4,6 +4,7 @@ use crate::defaults::placement;
 use perjury_checker::Options;
 use perjury_cluster::Placement;
 use perjury_history::{Claim, Claims, Configuration, Maintenance};
+use perjury_secrets::Private;
 use perjury_worker::plan::{Action, PlannedFault, WorkerPlan};
 use perjury_worker::workloads::Workload;
 use serde::{Deserialize, Serialize};
@@ -34,8 +35,12 @@ pub struct ClusterPlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade_to: Option<String>,
     /// The nodes' own settings in addition to the driver's, such as lines of Kafka's `server.properties`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub settings: BTreeMap<String, String>,
+    #[serde(
+        default,
+        skip_serializing_if = "Private::is_empty",
+        serialize_with = "Private::in_plan"
+    )]
+    pub settings: Private<BTreeMap<String, String>>,
     /// The testbed's bugs that are switched on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bugs: Vec<String>,
@@ -118,7 +123,10 @@ impl ClusterPlan {
         match self.driver.as_str() {
             "testbed" => Some(true),
             "kafka" => Some(
-                self.settings.get("log.flush.interval.messages").is_some_and(|value| value == "1"),
+                self.settings
+                    .expose()
+                    .get("log.flush.interval.messages")
+                    .is_some_and(|value| value == "1"),
             ),
             _ => None,
         }
@@ -309,7 +317,7 @@ impl RunPlan {
         let (is_shared, is_old) = (self.cluster.outlives_runs(), self.lasting_topic().is_some());
         let shares_group = is_shared
             && self.worker.workload == Workload::Group
-            && self.worker.client.properties.contains_key("group.id");
+            && self.worker.client.properties.expose().contains_key("group.id");
         Claims::of_perjury().filter(move |claim| match claim {
             Claim::AllFaults => !is_shared,
             Claim::StartedEmpty => !is_old,

@@ -201,28 +201,35 @@ impl Settings {
         let mut plan =
             ClusterPlan::new(driver, self.nodes.unwrap_or(if driver == "tansu" { 1 } else { 3 }));
         plan.separate_controller = self.separate_controller == Some(true);
-        plan.binary = self.program(driver)?;
+        // A node runs in a folder of its own. A bare name is looked up in PATH.
+        let anchored = |path: std::path::PathBuf| {
+            std::path::absolute(&path)
+                .ok()
+                .filter(|_| path.components().count() > 1)
+                .unwrap_or(path)
+        };
+        plan.binary = self.program(driver)?.map(anchored);
         plan.version.clone_from(&self.cluster_version);
         if driver == "kafka" && plan.version.is_none() {
             plan.version = Some(perjury_cluster::drivers::kafka::DEFAULT_VERSION.to_owned());
         }
         plan.upgrade_to.clone_from(&self.upgrade_to);
-        plan.settings = joined(&self.cluster_set);
+        plan.settings = joined(&self.cluster_set).into();
         for (name, value) in SHARE_TIMERS
             .into_iter()
             .filter(|_| driver == "kafka" && self.workload == Some(Workload::Share))
         {
-            plan.settings.entry(name.into()).or_insert_with(|| value.into());
+            plan.settings.expose_mut().entry(name.into()).or_insert_with(|| value.into());
         }
         let open =
             |(name, value): &(&String, &String)| is_secret_name(name) && !is_reference(value);
-        if let Some((name, _)) = plan.settings.iter().find(open) {
+        if let Some((name, _)) = plan.settings.expose().iter().find(open) {
             return Err(format!(
                 "cluster_set: {name} is a secret, and plans are stored: give it as {name}=env:NAME or {name}=file:PATH"
             ));
         }
         if driver == "testbed" {
-            let (properties, _) = BrokerProperties::split_from(plan.settings.clone());
+            let (properties, _) = BrokerProperties::split_from(plan.settings.expose().clone());
             properties.check().map_err(|why| format!("cluster_set: {why}"))?;
         }
         plan.bugs = self.bugs.clone().unwrap_or_default();
@@ -273,8 +280,12 @@ impl Settings {
     }
 
     fn gathered(&self) -> Result<Gathered, String> {
-        let given: Vec<(String, String)> =
-            self.properties.iter().flatten().map(|p| (p.key.clone(), p.value.clone())).collect();
+        let given: Vec<(String, String)> = self
+            .properties
+            .iter()
+            .flatten()
+            .map(|p| (p.key.clone(), p.value.expose().clone()))
+            .collect();
         let file = self.command_config.as_deref().map(std::path::absolute).transpose();
         let file = file.map_err(|error| format!("command_config: {error}"))?;
         properties::gather(&given, file.as_deref())
@@ -308,7 +319,7 @@ impl Settings {
             isolation_level: isolation.unwrap_or(usual),
             send_timeout_ms: timeout.unwrap_or(10_000),
             record_size: self.record_size.unwrap_or(0),
-            properties,
+            properties: properties.into(),
             skipped,
             ..ClientSettings::default()
         })
@@ -372,7 +383,7 @@ impl Settings {
     fn fault_settings(&self) -> Result<FaultSettings, String> {
         let given = self.fault_set.iter().flatten();
         let pairs: Result<Vec<_>, _> =
-            given.map(|pair| schedule::parse_setting(&pair.to_string())).collect();
+            given.map(|pair| schedule::parse_setting(&pair.expose())).collect();
         pairs
             .and_then(|pairs| schedule::override_settings(&FaultSettings::default(), pairs))
             .map_err(|why| format!("fault_set: {why}"))
@@ -380,9 +391,9 @@ impl Settings {
 
     fn budgets(&self) -> Result<BTreeMap<String, u64>, String> {
         let given = self.budget.iter().flatten();
-        let budget = |Pair { key, value }: &Pair| match value.parse() {
+        let budget = |Pair { key, value }: &Pair| match value.expose().parse() {
             Ok(ms) => Ok((key.clone(), ms)),
-            Err(_) => Err(format!("budget: {value:?} is not a number of milliseconds")),
+            Err(_) => Err(format!("budget: {:?} is not a number of milliseconds", value.expose())),
         };
         given.map(budget).collect()
     }
@@ -428,7 +439,7 @@ fn instead_of(option: &str) -> String {
 
 /// The pairs as a map; of two with one key the later one counts.
 fn joined(pairs: &Option<Vec<Pair>>) -> BTreeMap<String, String> {
-    pairs.iter().flatten().map(|pair| (pair.key.clone(), pair.value.clone())).collect()
+    pairs.iter().flatten().map(|pair| (pair.key.clone(), pair.value.expose().clone())).collect()
 }
 
 /// Takes a property out of the others that is the same as one of our settings, under any of its names.

@@ -133,7 +133,11 @@ fn raft_failover(plan: &mut RunPlan) {
     plan.budgets.entry("gap_ms".to_owned()).or_insert(FAILOVER_GAP_MS);
     if plan.cluster.driver == "kafka" {
         for (key, value) in FAILOVER_KAFKA {
-            plan.cluster.settings.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+            plan.cluster
+                .settings
+                .expose_mut()
+                .entry(key.to_owned())
+                .or_insert_with(|| value.to_owned());
         }
     }
 }

@@ -4,6 +4,7 @@
 use crate::overrides::{Overrides, merge};
 use crate::values::{Clients, Pair, Span, table};
 use perjury_history::{Acks, IsolationLevel};
+use perjury_secrets::Private;
 use perjury_worker::plan::{KeyDist, Shape, Target, Workload};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -126,7 +127,9 @@ pub struct Settings {
     pub client_version: Option<String>,
     /// Shell command that starts the driver of another client library. `perjury doctor` tries it.
     #[arg(long, value_name = "CMD", help_heading = CLIENTS)]
-    pub client_command: Option<String>,
+    #[serde(serialize_with = "Private::optional_in_plan")]
+    #[schemars(with = "Option<String>")]
+    pub client_command: Option<Private>,
     /// Faults to inject, comma-separated [default: kill].
     ///
     /// Such as kill, pause, partition, one-way, isolate-leader, loss, drop-response, disk-full, clock-skew, reassign. none

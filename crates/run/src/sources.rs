@@ -20,7 +20,8 @@ const FIELDS: [(&str, &str); 7] = [
 impl Settings {
     /// By which option each field of the configuration is given, if it is.
     pub(crate) fn sources(&self) -> BTreeMap<String, String> {
-        let pairs = self.properties.iter().flatten().map(|p| (p.key.clone(), p.value.clone()));
+        let pairs =
+            self.properties.iter().flatten().map(|p| (p.key.clone(), p.value.expose().clone()));
         let of_file =
             self.command_config.as_deref().and_then(|path| properties::of_file(path).ok());
         let given = properties::of_options(&pairs.collect::<Vec<_>>()).ok();
@@ -34,8 +35,11 @@ impl Settings {
         }
         for pair in self.cluster_set.iter().flatten() {
             if ["min.insync.replicas", "unclean.leader.election.enable"].contains(&&*pair.key) {
-                let _ =
-                    config.set(&pair.key, &pair.value, &format!("{} by --cluster-set", pair.key));
+                let _ = config.set(
+                    &pair.key,
+                    pair.value.expose(),
+                    &format!("{} by --cluster-set", pair.key),
+                );
             }
         }
         let names = self.names();

@@ -49,7 +49,7 @@ pub(crate) async fn take(
         let names: Vec<&str> = missing.map(|(_, name)| *name).collect();
         (!names.is_empty()).then(|| format!("The cluster does not serve {}.", names.join(", ")))
     };
-    let protocol = plan.worker.client.properties.get("group.protocol");
+    let protocol = plan.worker.client.properties.expose().get("group.protocol");
     let is_classic = protocol.is_none_or(|protocol| protocol != "consumer");
     let unsupported = Workload::ALL
         .into_iter()

@@ -1,5 +1,6 @@
 //! Values of settings that people write in more than one way, on the command line and in plan files alike.
 
+use perjury_secrets::Private;
 use perjury_worker::schedule;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -136,13 +137,21 @@ pub struct Pair {
     /// The text before the first `=`.
     pub key: String,
     /// The rest.
-    pub value: String,
+    pub value: Private,
 }
 
 impl Pair {
+    /// As it was written, to show it to its owner.
+    pub(crate) fn expose(&self) -> String {
+        format!("{}={}", self.key, self.value.expose())
+    }
+
     /// Those of a table.
     pub(crate) fn all(table: &BTreeMap<String, String>) -> Vec<Pair> {
-        table.iter().map(|(key, value)| Pair { key: key.clone(), value: value.clone() }).collect()
+        table
+            .iter()
+            .map(|(key, value)| Pair { key: key.clone(), value: value.clone().into() })
+            .collect()
     }
 }
 
@@ -159,12 +168,6 @@ impl FromStr for Pair {
     }
 }
 
-impl fmt::Display for Pair {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.key, self.value)
-    }
-}
-
 /// Pairs as a table, in which a value may be a number or a boolean.
 pub(crate) mod table {
     use super::{Pair, written};
@@ -178,7 +181,7 @@ pub(crate) mod table {
         to: S,
     ) -> Result<S::Ok, S::Error> {
         let table = |pairs: &Vec<Pair>| -> BTreeMap<String, String> {
-            pairs.iter().map(|pair| (pair.key.clone(), pair.value.clone())).collect()
+            pairs.iter().map(|pair| (pair.key.clone(), pair.value.expose().clone())).collect()
         };
         pairs.as_ref().map(table).serialize(to)
     }
@@ -189,8 +192,9 @@ pub(crate) mod table {
         let Some(table) = Option::<BTreeMap<String, Value>>::deserialize(from)? else {
             return Ok(None);
         };
-        let pair =
-            |(key, value)| Ok(Pair { key, value: written(value).map_err(D::Error::custom)? });
+        let pair = |(key, value)| {
+            Ok(Pair { key, value: written(value).map_err(D::Error::custom)?.into() })
+        };
         table.into_iter().map(pair).collect::<Result<_, _>>().map(Some)
     }
 }
@@ -229,7 +233,7 @@ mod tests {
         let text = "span = 1.5\nclients = 8\nset = { a = 4000, b = true, c = \"d\" }";
         let file: File = toml::from_str(text).unwrap();
         assert_eq!((file.span.millis(), file.clients), (1_500, Clients::Number(8)));
-        let pairs: Vec<String> = file.set.unwrap().iter().map(Pair::to_string).collect();
+        let pairs: Vec<String> = file.set.unwrap().iter().map(Pair::expose).collect();
         assert_eq!(pairs, ["a=4000", "b=true", "c=d"]);
     }
 }

@@ -8,12 +8,18 @@
 //! - its *shape* in running text: `password="…"`, `Authorization: Bearer …`, a PEM private key, a URL with a password, a
 //!   token with a well-known prefix.
 //!
+//! A secret of another name and shape cannot be found, so text that may hold one is [`Private`], and exports leave it out whole.
+//!
 //! Each removed secret is replaced by [`REMOVED`], so a reader knows that something was there. Pure: no I/O.
 #![warn(clippy::disallowed_methods)]
 
 mod environment;
+mod harmless;
+mod private;
 
 pub use environment::{Environment, unmask};
+pub use harmless::is_harmless;
+pub use private::{LEFT_OUT, MARKS, Private};
 
 use base64::Engine as _;
 use regex::{Captures, Regex};
@@ -87,9 +93,9 @@ pub fn is_secret_name(name: &str) -> bool {
 static SHAPES: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     const SHAPES: [&str; 7] = [
         // name=value, name: value, "name":"value", name=\"value\" inside JSON; a quoted value may hold blanks.
-        r#"(?i)(?:passw(?:or)?d|passphrase|secret|access[._-]?key|api[._-]?key|auth[._-]?token|access[._-]?token|client[._-]?secret)\\?["']?\s*[=:]\s*(?:\\?["'](?<s>[^"'\\]+)|(?<t>[^\s"'\\,;&}\])]+))"#,
+        r#"(?i)(?:passw(?:or)?d|passphrase|secret|access[._-]?key|api[._-]?key|auth[._-]?token|access[._-]?token|client[._-]?secret)\\?["']?\s*[=:]\s*(?:\\?["'](?<s>[^"'\\‹›]+)|(?<t>[^\s"'\\,;&}\])‹›]+))"#,
         r"(?i)\b(?:bearer|basic)\s+(?<s>[A-Za-z0-9._~+/=-]{8,})",
-        r#"(?i)(?:\bauthorization|\bx-api-key)\\?["']?\s*[=:]\s*\\?["']?(?:(?:token|bearer|basic)\s+)?(?<s>[^\s"'\\,;]{6,})"#,
+        r#"(?i)(?:\bauthorization|\bx-api-key)\\?["']?\s*[=:]\s*\\?["']?(?:(?:token|bearer|basic)\s+)?(?<s>[^\s"'\\,;‹›]{6,})"#,
         // User and password inside an address.
         r#"\b[a-zA-Z][a-zA-Z0-9+.-]*://[^\s/:@"'\\]+:(?<s>[^\s/@"'\\]+)@"#,
         r"-----BEGIN [A-Z ]*PRIVATE KEY-----(?<s>[\s\S]*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)",

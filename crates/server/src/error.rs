@@ -173,12 +173,12 @@ impl ApiError {
         )
     }
 
-    /// A share link that was made without an application's command line and output.
+    /// A share link that was made without private text.
     pub(crate) fn withheld() -> ApiError {
         ApiError::new(
             StatusCode::FORBIDDEN,
             "only-shared",
-            "the link that you opened leaves out the application's command line and output",
+            "the link that you opened leaves out command lines, the output of programs and private properties",
             "Ask for a link that includes them, or sign in with a token.",
         )
     }

@@ -4,6 +4,7 @@ use crate::long::{LongHistories, Preparing};
 use parking_lot::Mutex;
 use perjury_history::History;
 use perjury_intake::IntakeError;
+use perjury_privacy::Filter;
 use perjury_run::{Paged, PagedError};
 use perjury_store::{RunDir, RunId, StoreError};
 use std::collections::VecDeque;
@@ -84,11 +85,21 @@ impl Histories {
         self.long.windows(run, stamp).await.map(Windows::Paged)
     }
 
-    /// The history of an application without its command line and output.
-    pub(crate) async fn withheld(&self, run: &RunDir) -> Result<History, LoadError> {
+    /// Whether a history is too long to be loaded whole.
+    pub(crate) fn is_long(&self, run: &RunDir) -> Result<bool, LoadError> {
+        self.at(run).map(|(_, (_, bytes))| bytes >= self.long_bytes)
+    }
+
+    /// The history without private text.
+    pub(crate) async fn filtered(
+        &self,
+        run: &RunDir,
+        filter: Filter,
+    ) -> Result<Arc<History>, LoadError> {
         let whole = self.get(run).await?;
-        let without =
-            tokio::task::spawn_blocking(move || perjury_effects::private::history(&whole));
+        let without = tokio::task::spawn_blocking(move || {
+            filter.history(&whole, &mut drop).map_or(whole, Arc::new)
+        });
         without.await.map_err(|error| LoadError::Broken(error.to_string()))
     }
 

@@ -158,9 +158,17 @@ impl Store {
             Err(source) => return Err(StoreError::Io { action: "create", path, source }),
         }
         let run = RunDir::new(id.clone(), path);
-        run.mark_running(started)?;
-        self.point_latest(run.id())?;
+        let begun = run.mark_running(started).and_then(|()| self.point_latest(run.id()));
+        begun.inspect_err(|_| self.abandon(&run))?;
         Ok(run)
+    }
+
+    /// Removes a run that this process created and could not write. It would be listed as one that was cut short.
+    pub fn abandon(&self, run: &RunDir) {
+        // The caller has the error that matters.
+        let _ = fs::remove_dir_all(run.path());
+        let _ = self.point_latest_anew(run.id().name());
+        let _ = fs::remove_dir(self.root.join(run.id().name()));
     }
 
     /// Takes over a directory that was made for this run and holds no history yet.

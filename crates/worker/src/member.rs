@@ -30,7 +30,7 @@ pub(crate) const INSTANCE: &str = "group.instance.id";
 
 /// The instance of the member of this thread, if members are static.
 pub(crate) fn instance(settings: &ClientSettings, thread: u32) -> Option<String> {
-    settings.properties.get(INSTANCE).map(|given| format!("{given}-{thread}"))
+    settings.properties.expose().get(INSTANCE).map(|given| format!("{given}-{thread}"))
 }
 
 impl Member {

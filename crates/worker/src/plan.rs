@@ -8,6 +8,7 @@ use perjury_cluster::FaultSettings;
 use perjury_cluster::probe::NewTopic;
 pub use perjury_cluster::{FaultKind, Target, Trigger};
 use perjury_history::{Acks, Configuration, IsolationLevel};
+use perjury_secrets::Private;
 use rand::Rng;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -33,8 +34,12 @@ pub struct ClientSettings {
     #[serde(default)]
     pub record_size: usize,
     /// Further librdkafka properties; they override Perjury's.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub properties: BTreeMap<String, String>,
+    #[serde(
+        default,
+        skip_serializing_if = "Private::is_empty",
+        serialize_with = "Private::in_plan"
+    )]
+    pub properties: Private<BTreeMap<String, String>>,
     /// The names of the properties that were given and have no effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
@@ -46,7 +51,7 @@ pub struct ClientSettings {
 impl ClientSettings {
     /// Whether consumers commit by themselves (`enable.auto.commit`).
     pub(crate) fn commits_by_itself(&self) -> bool {
-        self.properties.get("enable.auto.commit").is_some_and(|value| value == "true")
+        self.properties.expose().get("enable.auto.commit").is_some_and(|value| value == "true")
     }
 }
 
@@ -60,7 +65,7 @@ impl Default for ClientSettings {
             poll_ms: 100,
             poll_records_max: 500,
             record_size: 0,
-            properties: BTreeMap::new(),
+            properties: BTreeMap::new().into(),
             skipped: Vec::new(),
             library: None,
         }
@@ -366,7 +371,7 @@ impl WorkerPlan {
             sources: self.sources(),
             ..Configuration::default()
         };
-        for (name, value) in &self.client.properties {
+        for (name, value) in self.client.properties.expose() {
             // Most properties decide nothing; librdkafka itself refuses values that it does not have.
             let _ = configuration.set(name, value, "client property");
         }
@@ -464,7 +469,7 @@ impl WorkerPlan {
             (
                 // rdkafka's admin client never asks for a token.
                 self.workload == Workload::Admin
-                    && crate::properties::uses_tokens(&self.client.properties),
+                    && crate::properties::uses_tokens(self.client.properties.expose()),
                 "the workload admin does not support OAUTHBEARER: choose another --workload, or another sasl.mechanism",
             ),
             (
@@ -539,7 +544,7 @@ pub(crate) mod tests {
     fn every_value_of_the_configuration_says_where_it_comes_from() {
         let mut plan = plan(1);
         (plan.client.acks, plan.client.idempotence) = (Acks::Leader, false);
-        plan.client.properties.insert("retries".into(), "0".into());
+        plan.client.properties.expose_mut().insert("retries".into(), "0".into());
         let mut config = serde_json::to_value(plan.configuration(Some(true))).unwrap();
         let sources = config.as_object_mut().unwrap().remove("sources").unwrap();
         for field in config.as_object().unwrap().keys() {

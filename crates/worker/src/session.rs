@@ -173,7 +173,7 @@ impl Session {
         if pipelines {
             let properties = &mut role.settings.properties;
             let batch = || shared.plan.batch_of(thread).into();
-            properties.entry("batch.num.messages".into()).or_insert_with(batch);
+            properties.expose_mut().entry("batch.num.messages".into()).or_insert_with(batch);
         }
         let client = role.client(&shared, thread)?;
         Ok(Session {

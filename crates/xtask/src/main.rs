@@ -25,6 +25,7 @@ mod python;
 mod record;
 mod release;
 mod shards;
+mod sides;
 mod soak;
 mod test;
 mod tidy;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The folders of the pure crates.
-pub(crate) const PURE: [&str; 13] = [
+pub(crate) const PURE: [&str; 14] = [
     "history",
     "isolation",
     "linear",
@@ -19,6 +19,7 @@ pub(crate) const PURE: [&str; 13] = [
     "checker",
     "sim",
     "secrets",
+    "privacy",
     "view",
 ];
 

@@ -241,8 +241,8 @@ export const service = {
   fileTicket: (id: string, params: Params) => ask("POST /api/v1/runs/{name}/{time}/ticket", { of: at(id), params }),
   stop: (id: string) => ask("POST /api/v1/runs/{name}/{time}/stop", { of: at(id) }),
   replay: (id: string) => ask("POST /api/v1/runs/{name}/{time}/replay", { of: at(id) }),
-  share: (id: string, hours: number, include_application: boolean) =>
-    ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_application } }),
+  share: (id: string, hours: number, include_private: boolean) =>
+    ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_private } }),
   links: (id: string, signal?: AbortSignal) => ask("GET /api/v1/runs/{name}/{time}/share", { of: at(id), signal }),
   unshare: (id: string, link: string) =>
     ask("DELETE /api/v1/runs/{name}/{time}/share/{link}", { of: [...at(id), link] }),

@@ -3,13 +3,12 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { isOfApplication } from "../lib/application";
-import { object } from "../lib/json";
 import { choose, privacyOf } from "../lib/privacy";
 import { NodeLines } from "./logs";
 import { useRun } from "./run-context";
 
 export function PrivacyChoice(): JSX.Element {
-  const { id, report } = useRun();
+  const { id, detail, report } = useRun();
   const [open, setOpen] = useState(false);
   const { redact } = privacyOf(id);
   const isApplication = isOfApplication(report);
@@ -33,27 +32,33 @@ export function PrivacyChoice(): JSX.Element {
           {redact.length > 0 && (
             <p class="quiet">A link would show the run without pseudonyms, so send the evidence.</p>
           )}
-          {isApplication && <Application />}
+          {detail.private && <PrivateText fields={detail.private} />}
         </div>
       )}
     </>
   );
 }
 
-/** Shows the command line and the output before they can be included. */
-function Application(): JSX.Element {
+/** Shows the private text of a run before it can be included. */
+function PrivateText({ fields }: { fields: string[] }): JSX.Element {
   const { id, detail, report } = useRun();
-  const { application } = privacyOf(id);
-  const command = object(detail.header?.["plan"])["command"];
-  if (typeof command !== "string") return <p>The application’s command line and output are left out.</p>;
+  const { includesPrivate } = privacyOf(id);
   const messages = report?.reason_details.map((reason) => reason.message) ?? [];
+  const lines = [...fields, ...messages];
   return (
     <>
-      <p>The application’s command line and output may hold secrets. Read them before you include them.</p>
-      <pre class="source">{[command, ...messages].join("\n")}</pre>
+      <p>
+        Your command lines, your properties and the output of your programs may hold secrets, and are left out. Read
+        them, and the errors among the operations, before you include them.
+      </p>
+      {lines.length > 0 && <pre class="source">{lines.join("\n")}</pre>}
       {detail.nodes.length > 0 && <NodeLines from={null} to={null} limit={500} />}
       <label>
-        <input type="checkbox" checked={application} onChange={() => choose(id, { application: !application })} />{" "}
+        <input
+          type="checkbox"
+          checked={includesPrivate}
+          onChange={() => choose(id, { includesPrivate: !includesPrivate })}
+        />{" "}
         Include them in the evidence, in tickets and in new links
       </label>
     </>

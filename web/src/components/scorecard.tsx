@@ -46,6 +46,7 @@ interface Props {
 
 export function Scorecards({ cards, linked = false }: Props) {
   if (cards.every((card) => card.problem)) return null;
+  const promises = new Map(cards.flatMap((card) => card.rows).map((row) => [row.promise, row]));
   const several = cards.length > 1;
   return (
     <Scroll>
@@ -61,9 +62,9 @@ export function Scorecards({ cards, linked = false }: Props) {
           </tr>
         </thead>
         <tbody>
-          {cards[0]?.rows.map(({ promise, name, meaning }, at) => {
-            const rows = cards.flatMap((card) => card.rows[at] ?? []);
-            const differs = rows.some((row) => row.standing !== rows[0]?.standing);
+          {[...promises.values()].map(({ promise, name, meaning }) => {
+            const rows = cards.map((card) => card.rows.find((row) => row.promise === promise));
+            const differs = rows.some((row) => row?.standing !== rows[0]?.standing);
             return (
               <tr key={promise} class={differs ? "differs" : undefined} data-testid={`promise-${promise}`}>
                 <th scope="row">
@@ -71,12 +72,8 @@ export function Scorecards({ cards, linked = false }: Props) {
                 </th>
                 {rows.map((row) => (
                   <>
-                    <td class="nowrap">
-                      <Stands row={row} />
-                    </td>
-                    <td>
-                      <Why row={row} linked={linked} />
-                    </td>
+                    <td class="nowrap">{row ? <Stands row={row} /> : "–"}</td>
+                    <td>{row && <Why row={row} linked={linked} />}</td>
                   </>
                 ))}
               </tr>

@@ -49,7 +49,7 @@ export function Actions() {
       )}
       {isRepeatable(detail.plan) && may("run") && <Again />}
       {may("admin") ? (
-        <Share key={`${id} ${privacyOf(id).application}`} />
+        <Share key={`${id} ${privacyOf(id).includesPrivate}`} />
       ) : (
         <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>
       )}
@@ -100,10 +100,10 @@ const HOURS = 24 * 7;
 function Share() {
   const { id } = useRun();
   const [url, setUrl] = useState<string | null>(null);
-  const { redact, application } = privacyOf(id);
+  const { redact, includesPrivate } = privacyOf(id);
   if (redact.length > 0) return null;
   const share = async () => {
-    const made = new URL((await service.share(id, HOURS, application)).url, location.href).href;
+    const made = new URL((await service.share(id, HOURS, includesPrivate)).url, location.href).href;
     setUrl(made);
     return made;
   };

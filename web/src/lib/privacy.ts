@@ -6,14 +6,14 @@ import type { Params } from "../api/client";
 export interface Privacy {
   /** What is replaced by pseudonyms. */
   redact: string[];
-  /** Whether an application's command line and output are included. */
-  application: boolean;
+  /** Whether command lines, the output of programs and all properties are included. */
+  includesPrivate: boolean;
 }
 
 /** By run, since a reader agrees only to what that run's preview showed. */
 const chosen = signal<Record<string, Privacy>>({});
 
-export const privacyOf = (id: string): Privacy => chosen.value[id] ?? { redact: [], application: false };
+export const privacyOf = (id: string): Privacy => chosen.value[id] ?? { redact: [], includesPrivate: false };
 
 export function choose(id: string, change: Partial<Privacy>): void {
   chosen.value = { ...chosen.value, [id]: { ...privacyOf(id), ...change } };
@@ -21,6 +21,6 @@ export function choose(id: string, change: Partial<Privacy>): void {
 
 /** The choice as the parameters of an export. */
 export function privacyParams(id: string): Params {
-  const { redact, application } = privacyOf(id);
-  return { redact: redact.join() || null, include_application: application ? "true" : null };
+  const { redact, includesPrivate } = privacyOf(id);
+  return { redact: redact.join() || null, include_private: includesPrivate ? "true" : null };
 }

@@ -5,6 +5,7 @@ use super::scorecard::{Row, Scorecard, Standing};
 /// One table with a column for each scorecard, and below it what was broken.
 #[must_use]
 pub fn markdown(cards: &[Scorecard]) -> String {
+    let cards = &Vec::from_iter(cards.iter().map(Scorecard::exported))[..];
     if let [card @ Scorecard { problem: Some(_), .. }] = cards {
         return format!("**{}.** {}", text(&card.cluster), text(&card.answer));
     }
@@ -14,9 +15,9 @@ pub fn markdown(cards: &[Scorecard]) -> String {
         line(["promise".to_owned()].into_iter().chain(heads).collect()),
         format!("|{}", "---|".repeat(cards.len() + 1)),
     ];
-    for (at, row) in cards.first().into_iter().flat_map(|card| &card.rows).enumerate() {
-        let cells = cards.iter().filter_map(|card| card.rows.get(at)).map(cell);
-        lines.push(line([row.name.to_owned()].into_iter().chain(cells).collect()));
+    for (name, rows) in Scorecard::side_by_side(cards) {
+        let cells = rows.into_iter().map(|row| row.map_or_else(|| "–".into(), cell));
+        lines.push(line([name.to_owned()].into_iter().chain(cells).collect()));
     }
     for card in cards {
         let (seconds, seed) = (card.spent_ms / 1000, card.seed);

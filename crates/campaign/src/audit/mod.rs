@@ -213,7 +213,14 @@ impl Audit {
     fn promises(&self) -> impl Iterator<Item = Promise> {
         let has_share = self.bases.iter().any(|base| base.worker.workload == Workload::Share)
             || self.ruled_out.contains_key(Workload::Share.as_str());
-        Promise::ALL.into_iter().filter(move |one| has_share || *one != Promise::ShareDelivery)
+        Promise::ALL.into_iter().filter(move |one| match one {
+            Promise::ShareDelivery => has_share,
+            // An audit of release 0.3.0 did not set out to try these. It may still break one after it is resumed.
+            Promise::ExactlyOnce | Promise::Deletion => {
+                self.has_strikes || self.outcomes().any(|(_, run)| run.broken.contains_key(one))
+            }
+            _ => true,
+        })
     }
 
     fn outcomes(&self) -> impl Iterator<Item = (&Round, &Outcome)> + Clone {

@@ -7,12 +7,14 @@ use super::threats::Threat;
 use crate::campaign_store::Campaign;
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
+use perjury_privacy::Filter;
 use perjury_report::words::{capital, counted, list};
 use perjury_run::Promise;
 use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The name and version of a scorecard's schema.
@@ -55,6 +57,8 @@ pub struct Scorecard {
     pub findings: Vec<Breach>,
     /// Why nothing could be tested, if the cluster never answered.
     pub problem: Option<String>,
+    #[serde(skip)]
+    filter: Filter,
 }
 
 /// What became of a promise.
@@ -229,7 +233,42 @@ impl Scorecard {
             faults,
             combinations: combinations(counted()),
             rows,
+            filter: Filter::of(&Value::Null, &json!(audit.bases.first())),
         })
+    }
+
+    /// The same without private text, which the reason why a run was inconclusive may quote.
+    pub(super) fn exported(&self) -> Scorecard {
+        let mut card = self.clone();
+        let (remarks, breaches): (Vec<_>, Vec<_>) =
+            card.rows.iter_mut().map(|row| (&mut row.remark, &mut row.breach)).unzip();
+        let breaches = breaches.into_iter().flatten().chain(&mut card.findings);
+        let texts = breaches
+            .flat_map(|one| [&mut one.example, &mut one.cause])
+            .chain(remarks)
+            .chain([&mut card.problem]);
+        for text in texts.flatten().chain([&mut card.answer, &mut card.settings]) {
+            *text = self.filter.text(text).into();
+        }
+        card
+    }
+
+    /// The data of the one-file page that shows these side by side.
+    #[must_use]
+    pub fn page_data(cards: &[Scorecard]) -> Value {
+        json!({"schema": SCORECARD_SCHEMA, "scorecards": Vec::from_iter(cards.iter().map(Scorecard::exported))})
+    }
+
+    /// The name of each promise that any of these has, with its row in each. Audits of other releases or clients have other promises.
+    #[must_use]
+    pub fn side_by_side(cards: &[Scorecard]) -> Vec<(&'static str, Vec<Option<&Row>>)> {
+        let rows = |promise| {
+            Vec::from_iter(
+                cards.iter().map(|card| card.rows.iter().find(|row| row.promise == promise)),
+            )
+        };
+        let all = Promise::ALL.into_iter().map(|promise| (promise.name(), rows(promise)));
+        all.filter(|(_, rows)| rows.iter().any(Option::is_some)).collect()
     }
 }
 
@@ -319,11 +358,13 @@ fn subject(audit: &Audit) -> (String, String) {
     settings.extend(
         client
             .properties
+            .expose()
             .get("group.protocol")
             .map(|protocol| format!("group.protocol={protocol}")),
     );
-    settings
-        .extend(super::timers::are_short(&cluster.settings).then(|| "shortened timers".to_owned()));
+    settings.extend(
+        super::timers::are_short(cluster.settings.expose()).then(|| "shortened timers".to_owned()),
+    );
     settings.extend(cluster.bugs.iter().map(|bug| format!("bug {bug}")));
     (words.join(" ") + &nodes, settings.join(", "))
 }

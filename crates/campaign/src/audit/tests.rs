@@ -282,8 +282,8 @@ fn timers_are_shortened_unless_the_user_sets_one() {
             .settings
     };
     let beside = settings("'num.io.threads' = 4");
-    assert!(timers::are_short(&beside) && beside["num.io.threads"] == "4");
-    assert_eq!(settings("'broker.heartbeat.interval.ms' = 2000").len(), 1);
+    assert!(timers::are_short(beside.expose()) && beside.expose()["num.io.threads"] == "4");
+    assert_eq!(settings("'broker.heartbeat.interval.ms' = 2000").expose().len(), 1);
 }
 
 #[test]
@@ -369,7 +369,9 @@ fn settings_vary_by_the_seed_unless_the_user_gives_some() {
         let plans = (0..10).flat_map(|seed| played(settings, seed * 100, &survey(), |_, _| ()).1);
         let admitted = plans.inspect(|plan| assert!(plan.accesses().is_empty()));
         BTreeSet::from_iter(
-            admitted.map(|plan| plan.worker.client.properties.get("compression.codec").cloned()),
+            admitted.map(|plan| {
+                plan.worker.client.properties.expose().get("compression.codec").cloned()
+            }),
         )
     };
     assert_eq!(codecs("").len(), 5);

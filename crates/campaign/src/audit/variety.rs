@@ -77,13 +77,13 @@ pub(super) fn vary(audit: &Audit, plan: &mut RunPlan, runs_before: u64) {
     for choice in choices(worker.workload) {
         let is_open = if choice.is_of_topic { may_set_topic } else { may_set_clients };
         // The brokers assign the partitions of such a group (KIP-848).
-        let is_open = is_open && !worker.client.properties.contains_key("group.protocol");
+        let is_open = is_open && !worker.client.properties.expose().contains_key("group.protocol");
         let is_due = is_open && (runs_before > 0 || !choice.is_for_later) && rng.random_ratio(2, 5);
         if let Some(value) = choice.values.choose(&mut rng).filter(|_| is_due) {
             let settings = if choice.is_of_topic {
                 &mut worker.topic.configs
             } else {
-                &mut worker.client.properties
+                worker.client.properties.expose_mut()
             };
             settings.insert(choice.name.into(), (*value).into());
         }

@@ -96,7 +96,7 @@ impl Trial {
             partitions: Some(shape.partitions),
             budget: shape
                 .delivery_ms
-                .map(|ms| vec![Pair { key: "delivery_ms".into(), value: ms.to_string() }]),
+                .map(|ms| vec![Pair { key: "delivery_ms".into(), value: ms.to_string().into() }]),
             ..Settings::default()
         };
         let name = self.bug.map_or("clean", Bug::name);

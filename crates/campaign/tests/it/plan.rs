@@ -134,7 +134,7 @@ fn a_password_in_a_plan_file_is_refused_and_not_repeated() {
 #[test]
 fn a_plan_file_takes_the_names_of_client_properties_that_the_command_line_takes() {
     let runs = expand("name = \"a\"\n[run]\nproperties = { \"fetch.max.wait.ms\" = 7 }").unwrap();
-    assert_eq!(runs[0].plan.worker.client.properties["fetch.wait.max.ms"], "7");
+    assert_eq!(runs[0].plan.worker.client.properties.expose()["fetch.wait.max.ms"], "7");
 }
 
 #[test]

@@ -129,7 +129,8 @@ pub(crate) fn gate(
         work(ok, &mut gate);
     }
     if native {
-        if kafka {
+        // A watch reads back again and again, and only its last read is final.
+        if kafka && (around.is_done || !around.is_watch) {
             final_read(around, &mut gate);
         }
         match (around.is_watch, around.is_done) {

@@ -148,7 +148,7 @@ fn the_terminal_text_is_what_was_read_aloud() {
 fn a_ticket_fits_on_one_screen() {
     for case in support::corpus() {
         let report = case.judged().1;
-        let markdown = render::markdown(&report);
+        let markdown = render::Export::of(&report, &Default::default()).markdown();
         assert!(markdown.lines().count() <= 60, "{}", case.name);
         assert!(markdown.to_lowercase().contains(report.verdict.as_str()), "{}", case.name);
     }
@@ -159,10 +159,11 @@ fn junit_and_sarif_count_the_violations() {
     for case in support::corpus() {
         let report = case.judged().1;
         let violated = report.violations().count();
-        let junit = render::junit(&report);
+        let junit = render::Export::of(&report, &Default::default()).junit();
         assert_eq!(junit.matches("<failure ").count(), violated, "{}", case.name);
         let sarif: serde_json::Value =
-            serde_json::from_str(&render::sarif(&report)).expect("SARIF is JSON");
+            serde_json::from_str(&render::Export::of(&report, &Default::default()).sarif())
+                .expect("SARIF is JSON");
         let results = sarif["runs"][0]["results"].as_array().expect("results");
         let errors = results.iter().filter(|r| r["level"] == "error").count();
         assert_eq!(errors, violated, "{}", case.name);
@@ -181,7 +182,9 @@ fn junit_and_sarif_count_the_violations() {
 fn junit_escapes_markup_and_drops_what_xml_cannot_hold() {
     let report = support::corpus()[0].judged().1;
     let suite = Some("<a b=\"&\">\u{1b}\u{ffff}".to_owned());
-    let junit = render::junit_from(&report, &render::Origin { suite, ..Default::default() });
+    let mut export = render::Export::of(&report, &Default::default());
+    export.origin.suite = suite;
+    let junit = export.junit();
     assert!(junit.contains("name=\"&lt;a b=&quot;&amp;&quot;&gt; \u{fffd}\""), "{junit}");
     assert!(junit.starts_with("<?xml ") && junit.ends_with("</testsuite>\n"), "{junit}");
 }

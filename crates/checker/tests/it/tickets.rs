@@ -14,8 +14,9 @@ fn reports() -> impl Iterator<Item = (String, Report)> {
 
 /// The ticket without its escapes.
 fn ticket(report: &Report) -> String {
-    let origin = render::Origin { bundle: Some("e.zip".into()), ..Default::default() };
-    let text = render::markdown_from(report, &origin).replace('\\', "");
+    let mut export = render::Export::of(report, &Default::default());
+    export.origin.bundle = Some("e.zip".into());
+    let text = export.markdown().replace('\\', "");
     let entities = [("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
     entities.into_iter().fold(text, |text, (entity, plain)| text.replace(entity, plain))
 }
@@ -41,7 +42,7 @@ fn a_ticket_starts_with_the_answer_and_tells_the_first_finding() {
             assert_eq!(render::signature(&report), Some(finding.signature.as_str()), "{name}");
         } else if lost > 0 {
             allowed_losses += 1;
-            let title = render::title(&report);
+            let title = render::Export::of(&report, &Default::default()).title();
             assert!(title.starts_with(&format!("{lost} acknowledged record")), "{name}: {title}");
         }
     }
@@ -112,10 +113,17 @@ fn kcat_reads_only_damaged_offsets_and_every_lost_one() {
 fn harmless_observations_are_not_presented_as_anomalies() {
     let mut observations = 0;
     for (case, report) in reports() {
-        let sarif: serde_json::Value = serde_json::from_str(&render::sarif(&report)).unwrap();
+        let sarif: serde_json::Value =
+            serde_json::from_str(&render::Export::of(&report, &Default::default()).sarif())
+                .unwrap();
         for (name, _) in report.anomalies.iter().filter(|(_, a)| a.harmless && a.violations == 0) {
             observations += 1;
-            assert!(!render::annotations(&report).contains(&format!("title={name} ")), "{case}");
+            assert!(
+                !render::Export::of(&report, &Default::default())
+                    .annotations()
+                    .contains(&format!("title={name} ")),
+                "{case}"
+            );
             let results = sarif["runs"][0]["results"].as_array().unwrap();
             let result = results.iter().find(|result| result["ruleId"] == *name).unwrap();
             assert_eq!([&result["kind"], &result["level"]], ["informational", "none"], "{case}");

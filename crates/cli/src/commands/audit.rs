@@ -8,7 +8,7 @@ use chrono::Utc;
 use clap::Arg;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
-use perjury_campaign::audit::{AuditPlan, DECIDED_BY_AUDIT, SCORECARD_SCHEMA, Scorecard, markdown};
+use perjury_campaign::audit::{AuditPlan, DECIDED_BY_AUDIT, Scorecard, markdown};
 use perjury_campaign::{Campaign, CampaignPlan, CampaignStore, Matrix, Seeds};
 use perjury_run::{Author, Clusters, Settings};
 use serde_json::json;
@@ -95,10 +95,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     output::write_styled(&match (args.output, &cards[..]) {
         (Form::Text, _) => scorecard::text(&cards, &args.store),
         (Form::Markdown, _) => markdown(&cards),
-        (Form::Html, _) => {
-            perjury_evidence::page_with(&json!({"schema": SCORECARD_SCHEMA, "scorecards": cards}))
-                .context("the one-file page has no place for data")?
-        }
+        (Form::Html, _) => perjury_evidence::page_with(&Scorecard::page_data(&cards))
+            .context("the one-file page has no place for data")?,
         (Form::Json, [card]) => {
             let mut card = json!(card);
             if args.show.is_none() {

@@ -21,7 +21,9 @@ use perjury_campaign::{
 };
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Fates;
-use perjury_render::{Origin, junit_of_all};
+use perjury_history::Header;
+use perjury_privacy::Filter;
+use perjury_render::{Export, Origin, junit_of_all};
 use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -73,7 +75,11 @@ enum Command {
         fail_on: FailOn,
     },
     /// List the campaigns, newest first.
-    List,
+    List {
+        /// Format of the list.
+        #[arg(short, long, default_value = "text")]
+        output: ListForm,
+    },
     /// Show one campaign with its runs.
     Show {
         /// Identifier of the campaign, or a name for its newest.
@@ -130,6 +136,12 @@ enum Form {
     Markdown,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum ListForm {
+    Text,
+    Json,
+}
+
 pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
     let open = |store: Result<Store>| -> Result<CampaignStore> {
         Ok(CampaignStore::open(Arc::new(store?))?)
@@ -138,7 +150,7 @@ pub(crate) fn run(args: Args, quiet: bool) -> Result<ExitCode> {
     match args.command {
         Command::Schema => print(&plan_schema())?,
         Command::Plans { name } => return plans(name.as_deref()),
-        Command::List => list(&campaigns()?, quiet)?,
+        Command::List { output } => list(&campaigns()?, output, quiet)?,
         Command::Show { id, output } => show(&campaigns()?, &id, output)?,
         Command::Pause { id } => steer(&campaigns()?, &id, RequestedState::Pause)?,
         Command::Resume(args) => return resume(&campaigns()?, &args, quiet),
@@ -210,12 +222,16 @@ fn warn(runs: &[Resolved]) {
     }
 }
 
-fn list(campaigns: &CampaignStore, quiet: bool) -> Result<()> {
-    let all = campaigns.list();
+fn list(campaigns: &CampaignStore, form: ListForm, quiet: bool) -> Result<()> {
+    let all = Vec::from_iter(campaigns.list().into_iter().map(|one| campaigns.as_it_stands(one)));
+    if form == ListForm::Json {
+        let line = |one: &Campaign| json!({"id": one.id, "name": one.name, "state": one.state, "counts": one.counts()});
+        return print(&all.iter().map(line).collect());
+    }
     if all.is_empty() && !quiet {
         eprintln!("there are no campaigns yet; start one with `perjury campaign run PLAN`");
     }
-    for c in all.into_iter().map(|campaign| campaigns.as_it_stands(campaign)) {
+    for c in all {
         let n = c.counts();
         output::write(&format!(
             "{}\t{}\t{} of {} made\t{} invalid, {} valid, {} unknown",
@@ -259,11 +275,20 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
 
 fn junit(store: &Store, campaign: &Campaign) -> String {
     junit_of_all(campaign.runs.iter().map(|run| {
-        let report = stored(store, run).and_then(|run| serde_json::from_value(run.report?).ok());
-        (
-            report,
-            Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() },
-        )
+        let origin =
+            Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() };
+        let export = stored(store, run).and_then(|Run { report, header, plan, .. }| {
+            let filter = Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default());
+            Some(
+                Export::through(
+                    &filter,
+                    &serde_json::from_value(report?).ok()?,
+                    &Header::default(),
+                )
+                .into_owned(),
+            )
+        });
+        (export, origin)
     }))
 }
 

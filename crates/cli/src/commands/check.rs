@@ -13,7 +13,7 @@ use crate::summary::Next;
 use crate::{progress, spark, stores};
 use anyhow::Result;
 use chrono::FixedOffset;
-use keep::keep;
+use keep::{Kept, keep, not_kept};
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, damaged_records};
 use perjury_history::formats::Reading;
@@ -270,13 +270,14 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             path: given[0].clone(),
             read: began,
             checked: Instant::now(),
+            unkept: None,
         }
     } else if let Some(checked) = in_shards(args, &reading, (&check_config, means), quiet)? {
         checked
     } else {
         whole(args, (&given, &reading), &mut check_config, quiet)?
     };
-    let Checked { report, header, given, path, read, checked } = checked;
+    let Checked { report, header, given, path, read, checked, unkept } = checked;
     let timings = serde_json::json!({"read_ms": (read - began).as_millis(), "check_ms": (checked - read).as_millis()});
     output::print(
         args.output,
@@ -285,6 +286,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         &next(args, &given, &check_config),
         timings,
     )?;
+    unkept.map_or(Ok(()), Err)?;
     let known = known.map_or_else(|| args.known.read(), Ok)?;
     Ok(args.fail_on.code(known.of_report(&report, &subject(&header, &given)), &report))
 }
@@ -308,6 +310,8 @@ struct Checked {
     /// When it had been read, and checked.
     read: Instant,
     checked: Instant,
+    /// Why `--keep` failed.
+    unkept: Option<anyhow::Error>,
 }
 
 /// Checks a few topic-partitions at a time, if that is called for and possible.
@@ -353,7 +357,7 @@ fn in_shards(
         let checked = Instant::now();
         note_options(&header);
         let (given, path) = (args.paths[0].clone(), pieces.path);
-        Ok(Some(Checked { report, header, given, path, read, checked }))
+        Ok(Some(Checked { report, header, given, path, read, checked, unkept: None }))
     })?;
     if let Some((run, checked)) = run.as_ref().zip(checked.as_ref()) {
         progress::during("saving", quiet, || save(run, 0, &checked.report))?;
@@ -370,11 +374,17 @@ fn whole(
 ) -> Result<Checked> {
     args.memory.apply()?;
     let kept = args.keep.as_ref().map(|name| keep(args, name, reading, &check_config.arguments));
-    let kept = kept.transpose()?;
+    let (kept, in_memory, mut unkept) = match kept.transpose()? {
+        None => (None, None, None),
+        Some(Kept::In(run)) => (Some(run), None, None),
+        Some(Kept::Not(history, why)) => (None, Some(*history), Some(why)),
+    };
     let paths = kept.as_ref().map_or(given, std::slice::from_ref);
     let (history, path) = progress::during("reading", quiet, || {
         if kept.is_some() {
             return read(paths, None);
+        } else if let Some(history) = in_memory {
+            return Ok((history, paths[0].clone()));
         }
         let (history, path) = match args.sides.read(&args.paths, reading)? {
             Some(history) => (history, paths[0].clone()),
@@ -398,8 +408,15 @@ fn whole(
         })
     };
     let checked = Instant::now();
-    if args.save || args.keep.is_some() {
-        save(&to_save(&paths[0])?, history.extras_weight(), &report)?;
+    if args.save || kept.is_some() {
+        let run = to_save(&paths[0])?;
+        match save(&run, history.extras_weight(), &report) {
+            Err(why) if kept.is_some() => {
+                stores::there(&args.store)?.abandon(&run);
+                unkept = Some(not_kept(&why));
+            }
+            saved => saved?,
+        }
     }
     if let Some(path) = &args.csv {
         if given
@@ -422,7 +439,7 @@ fn whole(
     let header = history.header.clone();
     // The process exits soon, which is quicker than freeing every record, especially on disk.
     std::mem::forget(history);
-    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked })
+    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked, unkept })
 }
 
 /// Refuses a history that contradicts the options.

@@ -5,7 +5,8 @@ use crate::output;
 use crate::stores;
 use anyhow::{Context, Result};
 use perjury_evidence::{
-    EvidenceError, EvidenceOptions, Redaction, SecretKey, Source, bundle, records_csv, report_page,
+    EvidenceError, EvidenceOptions, MASKED_VALUE, Redaction, SecretKey, Source, bundle,
+    records_csv, report_page,
 };
 use perjury_store::{RunId, Store};
 use std::fs;
@@ -38,11 +39,11 @@ pub(crate) struct EvidenceArgs {
     /// What to replace by pseudonyms, comma-separated: values, hosts, keys. Recognised secrets are always removed.
     #[arg(long, default_value = "")]
     redact: Redaction,
-    /// Include an application's command line and output, which may hold secrets. They are shown first.
-    #[arg(long)]
-    include_application: bool,
+    /// Include your command lines, your programs' output and all properties, which may hold secrets. They are shown first.
+    #[arg(long, alias = "include-application")]
+    include_private: bool,
     /// Include them without showing them and asking.
-    #[arg(short, long, requires = "include_application")]
+    #[arg(short, long, requires = "include_private")]
     yes: bool,
     /// Sign with the key in this file. `perjury keygen` makes one.
     #[arg(long, value_name = "KEYFILE")]
@@ -57,13 +58,18 @@ impl EvidenceArgs {
             None => Source::history(Path::new(&self.run)),
         };
         let source = source.map_err(mended)?;
-        if self.include_application && !self.yes {
+        if self.include_private && !self.yes {
             crate::consent::to_include(&source.private().map_err(mended)?)?;
+        }
+        if !self.include_private && source.has_private_logs() {
+            output::to_stderr(
+                "note    the logs come from a program that you named, and are left out; --include-private shows and includes them",
+            );
         }
         let wanted = EvidenceOptions {
             anomaly: self.anomaly.clone(),
             redaction: self.redact,
-            include_application: self.include_application,
+            include_private: self.include_private,
         };
         let key = self.sign.as_deref().map(key).transpose()?;
         Ok((source, wanted, key))
@@ -126,7 +132,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         if key.is_some() {
             return Err(usage("--sign: a CSV file has no place for a signature"));
         }
-        write(out, &records_csv(source, &wanted).map_err(mended)?)?;
+        let table = records_csv(source, &wanted).map_err(mended)?;
+        write(out, &table)?;
+        if let rows @ 1.. = String::from_utf8_lossy(&table).matches(MASKED_VALUE).count() {
+            output::to_stderr(&format!("note    in {rows} of the rows, {MASKED_VALUE}"));
+        }
         return output::write(&out.display().to_string()).map(|()| ExitCode::SUCCESS);
     }
     let (bytes, name) = if matches!(ending.as_deref(), Some("html" | "htm")) {

@@ -18,7 +18,7 @@ pub(crate) mod keygen;
 pub(crate) mod leftovers;
 pub(crate) mod manuals;
 pub(crate) mod open;
-mod real;
+pub(crate) mod real;
 pub(crate) mod run;
 pub(crate) mod runs;
 pub(crate) mod schema;

@@ -7,7 +7,7 @@ use anyhow::Result;
 use perjury_campaign::audit::real::Real;
 use perjury_campaign::audit::{AuditPlan, Scorecard};
 use perjury_run::{Console, Settings, Span};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -16,6 +16,11 @@ pub(super) struct Audits<'a> {
     pub(super) seeds: Vec<u64>,
     pub(super) time_limit: Option<Span>,
     pub(super) store: &'a Path,
+}
+
+/// What `--output json` prints.
+pub(crate) fn result(real: &Real, cards: &[Scorecard]) -> Value {
+    json!({"schema": "perjury.real/1", "bugs": real, "audits": cards})
 }
 
 /// Exits with 1 if a bug was reported on a release with its fix, and with 2 if an audit failed or was interrupted.
@@ -56,9 +61,7 @@ pub(super) fn run(
         cards.push(card);
     }
     output::write(&match as_json {
-        true => serde_json::to_string_pretty(
-            &json!({"schema": "perjury.real/1", "bugs": real, "audits": cards}),
-        )?,
+        true => serde_json::to_string_pretty(&result(&real, &cards))?,
         false => real.to_string(),
     })?;
     Ok(ExitCode::from(match (real.accuses_a_fix(), cards.len() < wanted) {

@@ -68,7 +68,7 @@ pub(crate) struct Replay {
     client_version: Option<String>,
     /// Use the driver that this shell command starts instead.
     #[arg(long, value_name = "CMD", conflicts_with = "at")]
-    client_command: Option<String>,
+    client_command: Option<perjury_secrets::Private>,
     /// Print the plan and do nothing.
     #[arg(long)]
     dry_run: bool,

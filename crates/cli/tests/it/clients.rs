@@ -34,7 +34,7 @@ fn a_driver_that_dies_hangs_or_prints_nonsense_accuses_nobody() {
     let _turn = turn();
     let store = tempfile::tempdir().unwrap();
     for (then, words) in [
-        ("echo out of memory >&2", "has ended, and last printed: out of memory"),
+        ("echo out of memory >&2", "has ended, and last printed: ‹out of memory›"),
         ("cat > /dev/null", "hangs"),
         ("echo INFO sent; cat > /dev/null", "broke the protocol with the line"),
     ] {
@@ -67,6 +67,24 @@ fn a_driver_that_dies_hangs_or_prints_nonsense_accuses_nobody() {
             ["invoke", "info"]
         );
     }
+}
+
+#[test]
+fn a_driver_that_answers_only_pings_is_named_and_its_name_is_cut() {
+    let (_turn, store) = (turn(), tempfile::tempdir().unwrap());
+    let greeting = r#"printf '{"protocol":1,"name":"%01000000d","version":"1"}\n' 0"#;
+    let driver = format!(r#"{greeting}; sed -unE 's/,"client".*"ping".*/}}/p'"#);
+    let short = "--nodes 1 --partitions 1 --concurrency 1 --nemesis none --time-limit 1s --send-timeout 1s --recovery-time-limit 1s \
+                 --final-time-limit 1s --client-command";
+    let ran = run(store.path(), &Vec::from_iter(short.split(' ').chain([&*driver])));
+    assert!(
+        ran.report["headline"].as_str().unwrap().contains("pings, and no other request"),
+        "{}",
+        ran.report["headline"]
+    );
+    let ticket =
+        stdout(&perjury(&["check", latest(store.path()).to_str().unwrap(), "-o", "markdown"]));
+    assert!((100..10_000).contains(&ticket.len()), "{}", ticket.len());
 }
 
 #[test]

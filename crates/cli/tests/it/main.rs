@@ -27,6 +27,7 @@ mod login;
 mod manual;
 mod memory;
 mod pins;
+mod private;
 mod real;
 mod releases;
 mod schedule;

@@ -1,6 +1,6 @@
 //! No route, plan key, metric or JSON field of an earlier release disappears. `src/pins.rs` pins commands and options.
 
-use crate::support::pinned::{hold, hold_unless};
+use crate::support::pinned::{hold, hold_unless, paths};
 use crate::support::service::Service;
 use crate::support::{binary, ended, stderr, stdout};
 use serde_json::Value;
@@ -10,8 +10,6 @@ use std::path::Path;
 
 /// The schemas that no successful response names: errors, server-sent events and the webhook's message.
 const SENT: [&str; 4] = ["ErrorAnswer", "Progress", "StateChange", "WebhookMessage"];
-/// The objects whose keys are data: the anomalies that a history happens to show.
-const BY_ANOMALY: [&str; 2] = ["anomalies", "must"];
 
 fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flatten()
@@ -116,7 +114,7 @@ fn routes(description: &Value) -> Fields<'_> {
 }
 
 /// The name of each sample, alone and with each of its labels.
-fn metrics(text: &str) -> BTreeSet<String> {
+pub(crate) fn metrics(text: &str) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for sample in text.lines().filter(|line| !line.starts_with('#')) {
         let name = sample.split(['{', ' ']).next().unwrap();
@@ -152,19 +150,6 @@ fn plan_keys_stay() {
     let mut fields = Fields::of(&schema);
     fields.add("$", &schema);
     fields.hold("plan-keys.txt");
-}
-
-fn paths(path: &str, value: &Value, lines: &mut BTreeSet<String>) {
-    for (name, field) in entries(value) {
-        let path = format!("{path}.{name}");
-        if !BY_ANOMALY.contains(&name.as_str()) {
-            paths(&path, field, lines);
-        }
-        lines.insert(path);
-    }
-    for item in value.as_array().into_iter().flatten() {
-        paths(&format!("{path}[]"), item, lines);
-    }
 }
 
 /// Fields that these examples leave out or empty are pinned through the routes that return the same report, run or calibration.

@@ -243,3 +243,31 @@ fn a_server_says_that_its_disk_is_full_and_is_not_ready_until_there_is_room() {
     std::fs::remove_file(ballast).unwrap();
     assert_eq!(service.get("/readyz").0, 200);
 }
+
+#[test]
+fn a_check_that_cannot_be_kept_gives_its_verdict_and_leaves_no_run() {
+    let Some(disk) = SmallDisk::new(8) else { return support::left_out("mounting needs root") };
+    let store = disk.0.path().join("store");
+    let history =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories/duplicate/retried-batch.jsonl");
+    let mut ballast = std::fs::File::create(disk.0.path().join("ballast")).unwrap();
+    let _ = std::io::copy(&mut std::io::repeat(1), &mut ballast);
+    // With each further page, a later file is the first that does not fit.
+    let failures = (0..100).position(|_| {
+        let output = support::perjury(&[
+            "check",
+            history,
+            "--keep",
+            "kept",
+            "--store",
+            store.to_str().unwrap(),
+        ]);
+        assert!(stdout(&output).starts_with("INVALID"), "{}", support::stderr(&output));
+        let is_kept = output.status.code() == Some(1);
+        assert_eq!([store.join("kept").exists(), store.join("latest").is_symlink()], [is_kept; 2]);
+        assert!(is_kept || support::stderr(&output).contains("nothing was kept"));
+        ballast.set_len(ballast.metadata().unwrap().len() - 4096).unwrap();
+        is_kept
+    });
+    assert!(failures > Some(1), "{failures:?}");
+}

@@ -54,7 +54,7 @@ fn releases(archive: &str) -> Vec<Release> {
         Release { folder, copy }
     };
     let folders = entries(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases"));
-    assert!(folders.len() >= 3, "{folders:?}");
+    assert!(folders.len() >= 4, "{folders:?}");
     folders.into_iter().map(unpack).collect()
 }
 
@@ -147,6 +147,14 @@ fn stores_are_listed_with_their_findings() {
         }
         let campaigns = release.says(&["campaign", "list"]);
         assert!(campaigns.contains("done\t2 of 2") && campaigns.contains("queued\t0 of 2"));
+        let listed: Vec<Value> =
+            serde_json::from_str(&release.says(&["campaign", "list", "-o", "json"])).unwrap();
+        assert!(
+            listed
+                .iter()
+                .map(|one| one["id"].as_str())
+                .eq(campaigns.lines().map(|line| line.split('\t').next()))
+        );
     }
 }
 
@@ -165,10 +173,19 @@ fn histories_keep_their_verdicts_and_bundles_verify() {
             }
             assert_eq!(violations(&new), violations(&old), "{history:?}");
         }
-        let application = Some(release.folder.join("application.zip")).filter(|zip| zip.exists());
-        for bundle in application.into_iter().chain([release.folder.join("evidence.zip")]) {
+        let others = ["application.zip", "watch.zip"].map(|name| release.folder.join(name));
+        for bundle in others
+            .into_iter()
+            .filter(|zip| zip.exists())
+            .chain([release.folder.join("evidence.zip")])
+        {
             let verified = perjury(&["verify", text(&bundle)]);
             assert_eq!(verified.status.code(), Some(0), "{}", stdout(&verified));
+        }
+        if let Ok(old) = fs::read_to_string(release.folder.join("records.csv")) {
+            let new = release.copy.path().join("records.csv");
+            perjury(&["check", text(&release.run("invalid")), "--csv", text(&new)]);
+            assert_eq!(fs::read_to_string(new).unwrap(), old);
         }
     }
 }
@@ -179,8 +196,9 @@ fn audits_keep_their_scorecards() {
     for release in &releases("store")[2..] {
         let card = json_of(&["audit", "--show", "-o", "json", "--store", text(&release.store())]);
         let mut old = json_in(&release.folder.join("scorecard.json"));
-        // Rows are added at the end, and text for people may change.
+        // Text for people may change.
         let rows = old.as_object_mut().unwrap().remove("rows").unwrap();
+        assert_eq!(card["rows"].as_array().map(Vec::len), rows.as_array().map(Vec::len));
         old["answer"] = card["answer"].clone();
         assert!(holds(&card, &old), "{card:#}");
         for (at, mut row) in rows.as_array().unwrap().iter().cloned().enumerate() {
@@ -188,6 +206,17 @@ fn audits_keep_their_scorecards() {
             assert!(holds(&card["rows"][at], &row), "{card:#}");
         }
     }
+}
+
+#[test]
+fn a_watch_that_was_killed_is_not_judged_by_an_early_read() {
+    let release = &releases("store")[3];
+    let path = release.run("watch").join("history.jsonl");
+    let whole = fs::read_to_string(&path).unwrap();
+    let lines = Vec::from_iter(whole.split_inclusive('\n'));
+    let early = lines.iter().position(|line| line.contains(r#""f":"final-reads""#)).unwrap();
+    fs::write(&path, lines[..=early].concat()).unwrap();
+    assert_eq!(json_of(&["check", "-o", "json", text(&path)])["reasons"], json!(["interrupted"]));
 }
 
 #[test]
@@ -220,7 +249,13 @@ fn stores_are_served() {
             let (detail, report) = (get(&format!("runs/{id}")), json_in(&run.join("report.json")));
             assert_eq!(violations(&detail["report"]), violations(&report), "{id}");
             assert_eq!(detail["pinned"], run.join("pinned").exists(), "{id}");
-            assert_eq!(get(&format!("runs/{id}/timeline"))["operations"], report["operations"]);
+            // Two sides have records, but no operations in time.
+            let operations = if report["model"] == perjury_report::catalogue::files::SIDES_MODEL {
+                &json!(0)
+            } else {
+                &report["operations"]
+            };
+            assert_eq!(&get(&format!("runs/{id}/timeline"))["operations"], operations, "{id}");
             let has_findings = get(&format!("findings?run={id}"))["findings"] != json!([]);
             assert_eq!(has_findings, report["verdict"] == "invalid", "{id}");
             for part in ["operations", "logs", "ticket", "files/report.json"] {

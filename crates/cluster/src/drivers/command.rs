@@ -22,6 +22,7 @@ use crate::helper::Helper;
 use crate::logs::LogCapture;
 use crate::node::NodeId;
 use crate::undo::UndoJournal;
+use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -75,26 +76,24 @@ impl Action {
 /// The commands of a node, each a line for `sh -c`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
-pub struct Commands(BTreeMap<Action, String>);
+pub struct Commands(BTreeMap<Action, Private>);
 
 impl Commands {
     /// The command that does this.
     ///
     /// # Errors
     /// How to add the missing command, as a reason that fits after "cannot inject …:".
-    pub(super) fn get(&self, action: Action) -> Result<&str, String> {
-        let command = self.0.get(&action).filter(|text| !text.trim().is_empty());
+    pub(super) fn get(&self, action: Action) -> Result<&Private, String> {
+        let command = self.0.get(&action).filter(|text| !text.expose().trim().is_empty());
         let name = format!("{action:?}").to_lowercase();
-        command
-            .map(String::as_str)
-            .ok_or_else(|| format!("the layout has no command `{name}` for it"))
+        command.ok_or_else(|| format!("the layout has no command `{name}` for it"))
     }
 
     /// The command for a fault.
     ///
     /// # Errors
     /// As for each action, or that there is no command for such a fault.
-    pub fn of(&self, fault: FaultKind) -> Result<&str, String> {
+    pub fn of(&self, fault: FaultKind) -> Result<&Private, String> {
         self.get(
             Action::of(fault)
                 .ok_or_else(|| format!("there is no command for {fault} in a layout"))?,
@@ -191,7 +190,8 @@ impl CommandLayout {
     }
 }
 
-fn shell(text: &str, node: &ExternalNode) -> Result<Command, String> {
+fn shell(text: &Private, node: &ExternalNode) -> Result<Command, String> {
+    let text = text.expose();
     // It may be whatever a broker advertises.
     if text.contains("{address}") && !crate::shell::is_plain_address(&node.address) {
         return Err(format!("the command was not run: {:?} is no host and port", node.address));
@@ -228,7 +228,7 @@ pub(super) async fn follow(
 ///
 /// # Errors
 /// The command's exit status and its last output.
-pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, String> {
+pub(super) async fn run(text: &Private, node: &ExternalNode) -> Result<Private, String> {
     let running = shell(text, node)?.stdin(Stdio::null()).kill_on_drop(true).output();
     let output = tokio::time::timeout(COMMAND_LIMIT, running)
         .await
@@ -237,10 +237,11 @@ pub(super) async fn run(text: &str, node: &ExternalNode) -> Result<String, Strin
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said).trim().to_owned();
     if output.status.success() {
-        return Ok(said);
+        return Ok(said.into());
     }
     let last = said.lines().last().unwrap_or("it printed nothing");
     let last = crate::shell::inherited().mask(last);
+    let last = Private::quote(&perjury_secrets::Secrets::new().text(&last));
     Err(format!("the command failed ({}): {last}", output.status))
 }
 
@@ -261,11 +262,11 @@ mod tests {
                     [[node]]\nid = 2\naddress = 'h:2'\nkill = 'echo own {node} at {address}'\n";
         let nodes = read(text).unwrap().addressed().unwrap();
         let said = |node: &ExternalNode| node.commands.of(FaultKind::Kill).unwrap().to_owned();
-        assert_eq!(run(&said(&nodes[0]), &nodes[0]).await.unwrap(), "all 1");
-        assert_eq!(run(&said(&nodes[1]), &nodes[1]).await.unwrap(), "own 2 at h:2");
+        assert_eq!(run(&said(&nodes[0]), &nodes[0]).await.unwrap().expose(), "all 1");
+        assert_eq!(run(&said(&nodes[1]), &nodes[1]).await.unwrap().expose(), "own 2 at h:2");
         let why = nodes[0].commands.of(FaultKind::Pause).unwrap_err();
         assert!(why.contains("`pause`"), "{why}");
-        let why = run("echo gone >&2; exit 3", &nodes[0]).await.unwrap_err();
+        let why = run(&"echo gone >&2; exit 3".into(), &nodes[0]).await.unwrap_err();
         assert!(why.contains("gone") && why.contains('3'), "{why}");
     }
 
@@ -276,8 +277,8 @@ mod tests {
             address: address.into(),
             commands: Commands::default(),
         };
-        let text = r#"echo {address} '{address}' "{address}""#;
-        assert_eq!(run(text, &at("[::1]:9")).await.unwrap(), "[::1]:9 [::1]:9 [::1]:9");
+        let text = &r#"echo {address} '{address}' "{address}""#.into();
+        assert_eq!(run(text, &at("[::1]:9")).await.unwrap().expose(), "[::1]:9 [::1]:9 [::1]:9");
         for address in ["a b:1", "$(echo a):1", "a':1", "*:1"] {
             assert!(run(text, &at(address)).await.unwrap_err().contains("was not run"));
         }

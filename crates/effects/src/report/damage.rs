@@ -9,7 +9,6 @@ use crate::chain;
 use crate::entry::{Application, Input, Part};
 use crate::outcome::{Harm, Outcome};
 use crate::point::{Action, Point};
-use crate::private::QUOTE;
 use crate::wire::Wire;
 use perjury_report::catalogue::Rules;
 use perjury_report::finding::Finding;
@@ -77,7 +76,7 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
         if first.harm.breaks(facts.app) {
             let quote = worst.trial.ended().and_then(|end| end.quote.as_ref());
             let quote = quote.filter(|_| matches!(first.harm, Harm::State | Harm::Altered));
-            report.notes.splice(..0, quote.map(|quote| format!("{QUOTE}{quote}")));
+            report.notes.splice(..0, quote.map(|quote| format!("For example: {quote}")));
             report.notes.extend(waiting(facts).into_iter().chain(confirmation(facts)));
         }
     }

@@ -3,7 +3,6 @@
 use super::{Facts, Judged};
 use crate::outcome::Harm;
 use crate::point::Point;
-use crate::private::UNDECIDED;
 use crate::sweep::Sweep;
 use crate::trial::Trial;
 use perjury_report::report::{FaultReport, ReasonDetail, Report, Sentence, Verdict};
@@ -44,7 +43,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
         report.availability.faults.push(row(point, told, doubt.as_ref()));
         let named = |ReasonDetail { code, message }| ReasonDetail {
             code,
-            message: format!("The crash point {point}{UNDECIDED}{message}"),
+            message: format!("The crash point {point} is undecided. {message}"),
         };
         report
             .reason_details

@@ -3,9 +3,6 @@
 use perjury_history::{History, KeyId, Kind, MopRef, ValueId};
 use std::collections::{BTreeMap, HashMap};
 
-/// How many ids of each side the report shows.
-pub(super) const SHOWN: usize = 3;
-
 /// A record of either side.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Item {
@@ -15,98 +12,140 @@ pub(super) struct Item {
     pub(super) id: ValueId,
 }
 
+/// The records of both sides, in the order of their rows.
+#[derive(Debug, Default)]
+pub(super) struct Records {
+    sent: Vec<Item>,
+    pub(super) received: Vec<Item>,
+}
+
+impl Records {
+    pub(super) fn of(history: &History) -> Records {
+        let half = || Vec::with_capacity(history.len() / 2);
+        let mut all = Records { sent: half(), received: half() };
+        for row in 0..history.len() {
+            for mop in history.mops(row) {
+                if let MopRef::Send { key, value: id, offset, .. } = mop {
+                    all.sent.push(Item { row, key, offset, id });
+                }
+            }
+            for group in history.polled(row) {
+                for (offset, id, _) in group.with_metas() {
+                    all.received.push(Item { row, key: group.key, offset, id });
+                }
+            }
+        }
+        all
+    }
+}
+
 /// What became of a record that was sent.
 #[derive(Debug)]
-pub(super) struct Fate {
-    pub(super) sent: Item,
-    pub(super) arrival: Option<Item>,
+pub(super) struct Fate<'r> {
+    pub(super) sent: &'r Item,
+    pub(super) arrival: Option<&'r Item>,
     /// The first arrival too many, and how often its id was sent and received.
-    pub(super) repetition: Option<(Item, usize, usize)>,
+    pub(super) repetition: Option<(&'r Item, u32, u32)>,
     /// The arrival of a record that it changed places with.
-    pub(super) swapped_with: Option<Item>,
+    pub(super) swapped_with: Option<&'r Item>,
     /// Whether nothing arrived of what was sent to its partition from it on.
     pub(super) is_last: bool,
 }
 
-impl Fate {
-    fn of(sent: Item, arrival: Option<Item>) -> Fate {
+impl<'r> Fate<'r> {
+    fn of(sent: &'r Item, arrival: Option<&'r Item>) -> Self {
         Fate { sent, arrival, repetition: None, swapped_with: None, is_last: false }
     }
 }
 
-/// The records of both sides.
+/// The fates of all records.
 #[derive(Debug, Default)]
-pub(super) struct Matching {
-    pub(super) fates: Vec<Fate>,
+pub(super) struct Matching<'r> {
+    pub(super) fates: Vec<Fate<'r>>,
     /// The records that arrived although they were only sent in aborted transactions.
-    pub(super) aborted: Vec<Fate>,
-    pub(super) received: u64,
-    /// The first arrivals.
-    pub(super) firsts: Vec<Item>,
+    pub(super) aborted: Vec<Fate<'r>>,
     /// The arrivals of ids that nobody sent.
-    pub(super) strangers: Vec<Item>,
+    pub(super) strangers: Vec<&'r Item>,
 }
 
 /// The occurrences of one id.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, Copy)]
 struct Occurrences {
-    sent: usize,
-    /// Sends of unknown outcome.
-    tried: usize,
-    matched: usize,
-    arrivals: Vec<Item>,
+    is_sent: bool,
+    /// Sends that succeeded or may have.
+    allowed: u32,
+    matched: u32,
+    arrivals: u32,
+    /// The position of its first arrival among the received records.
+    first: usize,
 }
 
-impl Matching {
-    pub(super) fn of(history: &History) -> Matching {
-        let mut ids: HashMap<ValueId, Occurrences> = HashMap::new();
-        let (mut sent, mut aborted, mut matching) = (Vec::new(), Vec::new(), Matching::default());
-        for (row, mop) in
-            (0..history.len()).flat_map(|row| history.mops(row).map(move |mop| (row, mop)))
-        {
-            let MopRef::Send { key, value: id, offset, .. } = mop else { continue };
-            let own = ids.entry(id).or_default();
-            own.sent += usize::from(history.kind(row) == Kind::Ok);
-            match history.kind(row) {
-                Kind::Ok => sent.push(Item { row, key, offset, id }),
-                Kind::Fail => aborted.push(Item { row, key, offset, id }),
-                _ => own.tried += 1,
+/// The occurrences of all ids. Those that are text have consecutive codes, and need no hashing.
+#[derive(Debug, Default)]
+struct Ids {
+    texts: Vec<Occurrences>,
+    others: HashMap<ValueId, Occurrences>,
+}
+
+impl Ids {
+    fn get(&mut self, id: ValueId) -> &mut Occurrences {
+        let at = usize::try_from(id.0.abs_diff(i64::MIN)).unwrap_or(usize::MAX);
+        self.texts.get_mut(at).unwrap_or_else(|| self.others.entry(id).or_default())
+    }
+}
+
+impl<'r> Matching<'r> {
+    pub(super) fn of(history: &History, Records { sent, received }: &'r Records) -> Self {
+        let mut ids = Ids { texts: vec![Occurrences::default(); sent.len()], ..Ids::default() };
+        let mut matching =
+            Matching { fates: Vec::with_capacity(sent.len()), ..Matching::default() };
+        for item in sent {
+            let own = ids.get(item.id);
+            own.is_sent = true;
+            own.allowed += u32::from(history.kind(item.row) != Kind::Fail);
+        }
+        let mut later: HashMap<(ValueId, u32), usize> = HashMap::new();
+        for (at, item) in received.iter().enumerate() {
+            let own = ids.get(item.id);
+            match own.arrivals {
+                _ if !own.is_sent => matching.strangers.push(item),
+                0 => own.first = at,
+                nth => drop(later.insert((item.id, nth), at)),
             }
+            own.arrivals += 1;
         }
-        for (row, group) in
-            (0..history.len()).flat_map(|row| history.polled(row).map(move |one| (row, one)))
-        {
-            for (offset, id, _) in group.with_metas() {
-                let list =
-                    ids.get_mut(&id).map_or(&mut matching.strangers, |own| &mut own.arrivals);
-                list.push(Item { row, key: group.key, offset, id });
-                matching.firsts.extend(list.last().filter(|_| matching.received < SHOWN as u64));
-                matching.received += 1;
+        // The records that went from one partition to another, in the order of their sends, each with the position of its arrival.
+        let mut routes: BTreeMap<(KeyId, KeyId), Vec<(usize, usize)>> = BTreeMap::new();
+        for sent in sent {
+            let own = ids.get(sent.id);
+            let Occurrences { allowed, matched, arrivals, first, .. } = *own;
+            let nth = |n: u32| {
+                (n < arrivals).then(|| &received[if n == 0 { first } else { later[&(sent.id, n)] }])
+            };
+            match (history.kind(sent.row), nth(matched)) {
+                (Kind::Ok, arrival) => {
+                    // Of an id that was sent twice, nobody knows which record arrived when.
+                    if let Some(arrival) = arrival.filter(|_| allowed == 1) {
+                        routes
+                            .entry((sent.key, arrival.key))
+                            .or_default()
+                            .push((matching.fates.len(), first));
+                    }
+                    let repetition =
+                        nth(allowed + matched).map(|surplus| (surplus, allowed, arrivals));
+                    matching.fates.push(Fate { repetition, ..Fate::of(sent, arrival) });
+                }
+                (Kind::Fail, arrival @ Some(_)) if allowed == 0 => {
+                    matching.aborted.push(Fate::of(sent, arrival))
+                }
+                _ => continue,
             }
-        }
-        for sent in aborted {
-            let own = ids.get_mut(&sent.id).filter(|own| own.sent + own.tried == 0);
-            let arrival = own.and_then(|own| own.arrivals.pop());
-            matching.aborted.extend(arrival.map(|_| Fate::of(sent, arrival)));
-        }
-        // The records that went from one partition to another, in the order of their sends.
-        let mut routes: BTreeMap<(KeyId, KeyId), Vec<(usize, Item)>> = BTreeMap::new();
-        for (at, sent) in sent.into_iter().enumerate() {
-            let own = ids.entry(sent.id).or_default();
-            let (arrival, allowed) = (own.arrivals.get(own.matched).copied(), own.sent + own.tried);
-            let surplus = own.arrivals.get(allowed + own.matched);
-            let repetition = surplus.map(|surplus| (*surplus, allowed, own.arrivals.len()));
             own.matched += 1;
-            // Of an id that was sent twice, nobody knows which record arrived when.
-            if let Some(arrival) = arrival.filter(|_| allowed == 1) {
-                routes.entry((sent.key, arrival.key)).or_default().push((at, arrival));
-            }
-            matching.fates.push(Fate { repetition, ..Fate::of(sent, arrival) });
         }
         for (at, other) in routes.values().flat_map(|route| out_of_order(route)) {
-            matching.fates[at].swapped_with = Some(other);
+            matching.fates[at].swapped_with = Some(&received[other]);
         }
-        let mut is_reached: HashMap<KeyId, bool> = HashMap::new();
+        let mut is_reached: BTreeMap<KeyId, bool> = BTreeMap::new();
         for fate in matching.fates.iter_mut().rev() {
             let is_reached = is_reached.entry(fate.sent.key).or_default();
             *is_reached |= fate.arrival.is_some();
@@ -117,8 +156,11 @@ impl Matching {
 }
 
 /// The records outside a longest sequence that arrived in order, each with a neighbour in that sequence that it changed places with.
-fn out_of_order(route: &[(usize, Item)]) -> Vec<(usize, Item)> {
-    let row = |at: usize| route[at].1.row;
+fn out_of_order(route: &[(usize, usize)]) -> Vec<(usize, usize)> {
+    if route.is_sorted_by_key(|(_, arrival)| arrival) {
+        return Vec::new();
+    }
+    let row = |at: usize| route[at].1;
     let (mut ends, mut before): (Vec<usize>, Vec<Option<usize>>) = (Vec::new(), Vec::new());
     for at in 0..route.len() {
         let length = ends.partition_point(|end| row(*end) <= row(at));

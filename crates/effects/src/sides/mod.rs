@@ -2,9 +2,9 @@
 
 mod matching;
 
-use matching::{Fate, Item, Matching, SHOWN};
+use matching::{Fate, Item, Matching, Records};
 use perjury_history::formats::OPEN;
-use perjury_history::printed::Sides;
+use perjury_history::printed::{SIDES, Sides};
 use perjury_history::{Claim, Claims, History, Kind};
 use perjury_report::catalogue::files::{
     ABORTED_RECORD, MISSING_RECORD, REORDERED_RECORD, REPEATED_RECORD, SIDES_MODEL,
@@ -20,14 +20,20 @@ use perjury_report::{phrases, words};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+/// How many ids of each side the report shows.
+const SHOWN: usize = 3;
+
 /// What the report is made from.
 struct Comparison<'h> {
     history: &'h History,
-    matching: Matching,
+    received: &'h [Item],
+    matching: Matching<'h>,
     /// Whether the receiving side had caught up.
     has_ended: bool,
     /// Whether the two sides have an id in common, or nothing at all was received.
     is_comparable: bool,
+    /// Whether the arrival of an id shows that of its record.
+    are_ids_sound: bool,
 }
 
 /// Checks the history of two sides; `None` for any other history. The report has no findings yet.
@@ -37,22 +43,25 @@ pub fn check_sides(
     rules: &Rules,
     examples_max: usize,
 ) -> Option<Report> {
-    let (promised, sides) = (Sides::of(&history.header)?, Comparison::of(history, claims));
+    let (promised, records) = (Sides::of(&history.header)?, Records::of(history));
+    let sides = Comparison::of(history, &records, claims);
     let mut report = Report::blank(SIDES_MODEL, history.operations(), history.len() as u64);
     report.contract.name = name(promised);
     report.reason_details = questions(history);
+    let warnings = Vec::<String>::deserialize(&history.header.other[SIDES]["warnings"]);
+    report.notes.extend(warnings.into_iter().flatten().map(|text| format!("Warning: {text}")));
     report.notes.extend(rules.note());
-    let kinds: [(&Entry, bool, Tell); 4] = [
-        (&MISSING_RECORD, promised.at_least_once, missing),
-        (&REPEATED_RECORD, promised.at_most_once, repeated),
-        (&ABORTED_RECORD, promised.at_least_once && promised.at_most_once, aborted),
-        (&REORDERED_RECORD, promised.order, reordered),
+    let kinds: [(&Entry, bool, Harm); 4] = [
+        (&MISSING_RECORD, promised.at_least_once, Harm::Missing),
+        (&REPEATED_RECORD, promised.at_most_once, Harm::Repeated),
+        (&ABORTED_RECORD, promised.at_least_once && promised.at_most_once, Harm::Aborted),
+        (&REORDERED_RECORD, promised.order, Harm::Reordered),
     ];
-    for (entry, is_promised, tell) in
+    for (entry, is_promised, harm) in
         kinds.into_iter().filter(|(entry, ..)| rules.looks_for(entry.name))
     {
         let anomaly =
-            sides.anomaly((entry, tell), (is_promised, &report.contract.name), examples_max);
+            sides.anomaly((entry, harm), (is_promised, &report.contract.name), examples_max);
         let verdict = if anomaly.violations > 0 { Verdict::Invalid } else { Verdict::Valid };
         report.analyses.insert(entry.name.into(), verdict);
         report.anomalies.extend((anomaly.count > 0).then(|| (entry.name.into(), anomaly)));
@@ -66,10 +75,11 @@ pub fn check_sides(
 /// The records of two sides that are missing or repeated; `None` for any other history.
 pub fn damage_of_sides(history: &History, claims: &Claims) -> Option<Vec<DamagedRecord>> {
     Sides::of(&history.header)?;
-    let sides = Comparison::of(history, claims);
-    let is_damaged = |fate: &&Fate| sides.is_lost(fate) || repeated(&sides, fate).is_some();
+    let records = Records::of(history);
+    let sides = Comparison::of(history, &records, claims);
+    let is_damaged = |fate: &&Fate| sides.is_lost(fate) || sides.has(fate, Harm::Repeated);
     let record = |fate: &Fate| {
-        let Item { key, offset, id, .. } = fate.sent;
+        let Item { key, offset, id, .. } = *fate.sent;
         DamagedRecord::new(
             sides.is_lost(fate),
             history.key(key).to_string(),
@@ -94,51 +104,27 @@ fn name(promised: Sides) -> String {
     words::list(&Vec::from_iter(delivery.into_iter().chain(promised.order.then_some("order"))))
 }
 
-/// What happened to a record, as the end of a sentence, with the arrival that proves it; nothing if it is no case.
-type Tell = fn(&Comparison<'_>, &Fate) -> Option<(String, Option<Item>)>;
-
-fn missing(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
-    sides.is_lost(fate).then(|| ("did not arrive".into(), None))
-}
-
-fn repeated(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
-    let (surplus, sent, received) = fate.repetition.filter(|_| sides.is_comparable)?;
-    let sent = if sent == 1 { "once".into() } else { format!("{sent} times") };
-    Some((
-        format!("was sent {sent} and arrived {received} times, again {}", sides.place(surplus)),
-        Some(surplus),
-    ))
-}
-
-fn aborted(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
-    let arrival = fate
-        .arrival
-        .filter(|_| sides.is_comparable && sides.history.kind(fate.sent.row) == Kind::Fail)?;
-    Some((format!("was aborted, and arrived {}", sides.place(arrival)), None))
-}
-
-fn reordered(sides: &Comparison<'_>, fate: &Fate) -> Option<(String, Option<Item>)> {
-    let (own, other) = fate.arrival.zip(fate.swapped_with)?;
-    let (arrived, sent) =
-        if own.row > other.row { ("after", "later") } else { ("before", "earlier") };
-    let text = format!(
-        "arrived {}, {arrived} id {}, which was sent {sent}",
-        sides.place(own),
-        sides.id(other)
-    );
-    Some((text, Some(other)))
+/// What can happen to a record.
+#[derive(Debug, Clone, Copy)]
+enum Harm {
+    Missing,
+    Repeated,
+    Aborted,
+    Reordered,
 }
 
 impl<'h> Comparison<'h> {
-    fn of(history: &'h History, claims: &Claims) -> Self {
-        let matching = Matching::of(history);
+    fn of(history: &'h History, records: &'h Records, claims: &Claims) -> Self {
+        let (matching, received) = (Matching::of(history, records), &records.received);
         let has_match =
-            matching.received == 0 || matching.fates.iter().any(|one| one.arrival.is_some());
+            received.is_empty() || matching.fates.iter().any(|one| one.arrival.is_some());
         let has_ended = claims.has(Claim::Ended) && !history.torn;
         Comparison {
             history,
+            received,
             matching,
             has_ended,
+            are_ids_sound: questions(history).iter().all(|one| one.code != "id-not-confirmed"),
             is_comparable: has_match && questions(history).is_empty(),
         }
     }
@@ -147,11 +133,42 @@ impl<'h> Comparison<'h> {
         self.is_comparable && fate.arrival.is_none() && (self.has_ended || !fate.is_last)
     }
 
-    fn id(&self, item: Item) -> String {
+    fn has(&self, fate: &Fate, harm: Harm) -> bool {
+        match harm {
+            Harm::Missing => self.is_lost(fate),
+            Harm::Repeated => self.is_comparable && fate.repetition.is_some(),
+            Harm::Aborted => self.is_comparable && self.history.kind(fate.sent.row) == Kind::Fail,
+            Harm::Reordered => fate.swapped_with.is_some(),
+        }
+    }
+
+    /// A harm that a record has, as the end of a sentence, with the other arrival that proves it.
+    fn tell(&self, fate: &Fate<'h>, harm: Harm) -> (String, Option<&'h Item>) {
+        let Some(own) = fate.arrival else { return ("did not arrive".into(), None) };
+        match (harm, fate.repetition, fate.swapped_with) {
+            (Harm::Repeated, Some((surplus, sent, received)), _) => {
+                let sent = if sent == 1 { "once".into() } else { format!("{sent} times") };
+                let again = self.place(surplus);
+                (
+                    format!("was sent {sent} and arrived {received} times, again {again}"),
+                    Some(surplus),
+                )
+            }
+            (Harm::Reordered, _, Some(other)) => {
+                let (arrived, sent) =
+                    if own.row > other.row { ("after", "later") } else { ("before", "earlier") };
+                let (place, id) = (self.place(own), self.id(other));
+                (format!("arrived {place}, {arrived} id {id}, which was sent {sent}"), Some(other))
+            }
+            _ => (format!("was aborted, and arrived {}", self.place(own)), None),
+        }
+    }
+
+    fn id(&self, item: &Item) -> String {
         words::value(&self.history.value(item.id))
     }
 
-    fn place(&self, item: Item) -> String {
+    fn place(&self, item: &Item) -> String {
         let key = self.history.key(item.key);
         item.offset
             .map_or_else(|| format!("in {key}"), |offset| format!("at offset {offset} of {key}"))
@@ -159,19 +176,22 @@ impl<'h> Comparison<'h> {
 
     fn anomaly(
         &self,
-        (entry, tell): (&Entry, Tell),
+        (entry, harm): (&Entry, Harm),
         (is_promised, promise): (bool, &str),
         max: usize,
     ) -> Anomaly {
         let (mut examples, mut places) = (Vec::new(), BTreeMap::<_, (u64, Spans)>::new());
         for fate @ Fate { sent, .. } in self.matching.fates.iter().chain(&self.matching.aborted) {
-            let Some((what, other)) = tell(self, fate) else { continue };
+            if !self.has(fate, harm) {
+                continue;
+            }
             let (count, offsets) = places.entry(sent.key).or_default();
             *count += 1;
             sent.offset.into_iter().for_each(|offset| offsets.add(offset));
             examples.extend((examples.len() < max.max(1)).then(|| {
+                let (what, other) = self.tell(fate, harm);
                 Example {
-                    sentence: format!("Id {} {} {what}.", self.id(*sent), self.place(*sent)),
+                    sentence: format!("Id {} {} {what}.", self.id(sent), self.place(sent)),
                     key: Some(self.history.key(sent.key).to_string()),
                     offset: sent.offset,
                     value: Some(self.history.value(sent.id)),
@@ -216,7 +236,8 @@ impl<'h> Comparison<'h> {
         let mut pages: BTreeMap<_, (Fates, [Spans; 4])> = BTreeMap::new();
         for fate in &self.matching.fates {
             let (fates, spans) = pages.entry(fate.sent.key).or_default();
-            let (is_present, is_lost) = (fate.arrival.is_some(), self.is_lost(fate));
+            let (is_present, is_lost) =
+                (self.are_ids_sound && fate.arrival.is_some(), self.is_lost(fate));
             fates.acknowledged += 1;
             fates.reordered += u64::from(fate.swapped_with.is_some());
             let all = [
@@ -253,13 +274,13 @@ impl<'h> Comparison<'h> {
         let Matching { fates: all, strangers, .. } = &self.matching;
         let reason = match (all.first(), strangers.first()) {
             (None, _) => Some(("no-successful-send", "The sending side has no records.".into())),
-            (Some(first), Some(stranger)) if fates.present == 0 => Some((
+            (Some(first), Some(stranger)) if fates.present == 0 && self.are_ids_sound => Some((
                 "no-id-in-common",
                 format!(
                     "The two sides have no id in common: one begins with {}, the other with {}. Say where the ids are with --id, or with --sent-id \
                  and --received-id.",
                     self.id(first.sent),
-                    self.id(*stranger)
+                    self.id(stranger)
                 ),
             )),
             _ if self.history.torn => Some((
@@ -286,8 +307,8 @@ impl<'h> Comparison<'h> {
             );
             report.notes.push(format!(
                 "{count} not on the sending side, such as id {} {}.",
-                self.id(*first),
-                self.place(*first)
+                self.id(first),
+                self.place(first)
             ));
         }
         if fates.lost > 0 && all.iter().all(|fate| fate.arrival.is_some() || fate.is_last) {
@@ -295,7 +316,7 @@ impl<'h> Comparison<'h> {
             report.notes.push(note.into());
         }
         let sent = Vec::from_iter(all.iter().take(SHOWN).map(|fate| self.id(fate.sent)));
-        let received = Vec::from_iter(self.matching.firsts.iter().map(|item| self.id(*item)));
+        let received = Vec::from_iter(self.received.iter().take(SHOWN).map(|item| self.id(item)));
         if !sent.is_empty() && !received.is_empty() {
             report.notes.push(format!(
                 "The first ids sent: {}. The first received: {}.",
@@ -328,6 +349,7 @@ impl<'h> Comparison<'h> {
             .filter(|(n, _)| *n > 0)
             .map(|(n, how)| format!("{} {how}", words::count(*n)));
         let records = match damage.collect::<Vec<_>>() {
+            none if none.is_empty() && !report.reasons.is_empty() => format!("{sent} sent"),
             none if none.is_empty() => format!("{sent} sent, and each received once"),
             damage => format!("{sent} sent: {}", damage.join(", ")),
         };
@@ -342,7 +364,7 @@ impl<'h> Comparison<'h> {
             }
             _ => format!("VALID · {records} · keeps {promise}"),
         };
-        let received = words::count(self.matching.received);
+        let received = words::count(self.received.len() as u64);
         let told = [
             format!("What was promised: {promise}."),
             format!("What was compared: the ids of {sent} sent and {received} received."),
@@ -359,7 +381,10 @@ impl<'h> Comparison<'h> {
             .chain([plain(format!("In all, {records}."))])
             .collect();
         let arrived = words::count(fates.present);
-        let records = format!("{arrived} of {sent} arrived.");
+        let records = match self.are_ids_sound {
+            true => format!("{arrived} of {sent} arrived."),
+            false => format!("The ids do not show which of {sent} arrived."),
+        };
         report.answer = Some(Answer {
             tone: phrases::tone(report.verdict, &fates),
             records,
@@ -368,7 +393,7 @@ impl<'h> Comparison<'h> {
         });
         (report.counts.acknowledged, report.counts.acknowledged_read) =
             (fates.acknowledged, fates.present);
-        report.counts.polled_records = self.matching.received;
+        report.counts.polled_records = self.received.len() as u64;
         report.ledger = Some(ledger);
     }
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::errors::ErrorMeaning;
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, RecordMeta, Scalar};
 use crate::header::{Header, PROCESSES, TORN};
-use crate::intern::{KeyId, ValueId};
+use crate::intern::{Interner, KeyId, ValueId};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 use std::borrow::Borrow;
@@ -102,6 +102,13 @@ impl HistoryBuilder {
         if let Some(bytes) = torn {
             builder.mark_torn(bytes);
         }
+        builder
+    }
+
+    /// The same with texts that are numbered already.
+    pub(crate) fn with_values(header: Header, texts: Interner) -> Self {
+        let mut builder = HistoryBuilder::new(header);
+        builder.history.value_table.others = texts;
         builder
     }
 

@@ -3,19 +3,20 @@
 use crate::{Console, Stop};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use perjury_secrets::Private;
 use std::ffi::OsString;
 use std::io;
 use tokio::process::Child;
 use tokio::sync::Mutex;
 
 pub(super) struct Command {
-    words: Vec<OsString>,
+    words: Private<Vec<OsString>>,
     started: Mutex<Option<io::Result<Child>>>,
 }
 
 impl Command {
     pub(super) fn new(words: &[OsString]) -> Command {
-        Command { words: words.to_vec(), started: Mutex::default() }
+        Command { words: words.to_vec().into(), started: Mutex::default() }
     }
 
     pub(super) fn is_given(&self) -> bool {
@@ -24,7 +25,7 @@ impl Command {
 
     /// Starts it and waits for its end; for ever if there is none. Its output goes to stderr, since stdout has the report.
     pub(super) async fn run(&self, bootstrap: &str) {
-        let Some((program, arguments)) = self.words.split_first() else {
+        let Some((program, arguments)) = self.words.expose().split_first() else {
             return std::future::pending().await;
         };
         let mut command = tokio::process::Command::new(program);

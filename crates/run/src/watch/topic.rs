@@ -20,7 +20,7 @@ pub(crate) async fn adopt_topic(plan: &mut RunPlan, driver: &dyn Driver) -> Resu
     else {
         return Ok(());
     };
-    let security = perjury_worker::properties::security(&plan.worker.client.properties)?;
+    let security = perjury_worker::properties::security(plan.worker.client.properties.expose())?;
     let ((_, mut connection), deadline) =
         (connect(driver, &security).await?, Instant::now() + LIMIT);
     let mut is_asked_for = false;

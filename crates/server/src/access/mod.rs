@@ -84,7 +84,7 @@ pub(crate) struct Caller {
     pub(crate) role: Option<Role>,
     /// The one run that a share link shows, `<name>/<time>`.
     pub(crate) only: Option<String>,
-    /// Whether an application's command line and output are kept from it.
+    /// Whether private text is kept from it.
     pub(crate) is_restricted: bool,
     /// The id of the token that grants this; `None` if no token is required.
     pub(crate) token: Option<String>,

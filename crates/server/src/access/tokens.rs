@@ -61,7 +61,7 @@ pub struct TokenInfo {
     /// The one run that it shows, `<name>/<time>`, where it is a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// Whether a link also shows an application's command line and output.
+    /// Whether a link also shows private text. The name is that in stored tokens.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub include_application: bool,
     /// When it expires.

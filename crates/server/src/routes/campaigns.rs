@@ -10,7 +10,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use chrono::Utc;
-use perjury_campaign::audit::{SCORECARD_SCHEMA, Scorecard, markdown};
+use perjury_campaign::audit::{Scorecard, markdown};
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState,
 };
@@ -216,9 +216,7 @@ pub(crate) async fn scorecard(
                 &format!("{id}.md"),
             ));
         }
-        let page = perjury_evidence::page_with(
-            &serde_json::json!({"schema": SCORECARD_SCHEMA, "scorecards": cards}),
-        );
+        let page = perjury_evidence::page_with(&Scorecard::page_data(&cards));
         let page =
             page.ok_or_else(|| ApiError::internal("the one-file page has no place for data"))?;
         Ok(saved(page.into(), "text/html; charset=utf-8", &format!("{id}.html")))

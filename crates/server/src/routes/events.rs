@@ -7,13 +7,14 @@ use crate::error::ApiError;
 use crate::fair_semaphore::Permit;
 use crate::live::{Tail, state_of};
 use crate::routes::campaigns::CampaignSummary;
-use crate::routes::params::InRun;
+use crate::routes::params::InSharedRun;
 use axum::Extension;
 use axum::extract::State;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use futures::stream::unfold;
 use futures::{Stream, StreamExt};
 use perjury_campaign::Change;
+use perjury_privacy::Filter;
 use perjury_store::{Index, RunDir, RunId, RunQuery, Store};
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
@@ -67,7 +68,7 @@ struct Watched {
 
 impl Watched {
     /// Reads new events and reports the progress.
-    async fn progress(mut self) -> (Watched, Option<Event>) {
+    async fn progress(mut self, filter: &Filter) -> (Watched, Option<Event>) {
         let dir = self.dir.clone();
         let looked = tokio::task::spawn_blocking(move || {
             let looked = self.tail.look();
@@ -80,12 +81,17 @@ impl Watched {
             tracing::debug!(%error, run = %dir.id(), "cannot follow the history");
             return (watched, None);
         }
-        let update = watched.tail.progress(&watched.dir.id().to_string());
+        let mut update = serde_json::json!(watched.tail.progress(&watched.dir.id().to_string()));
+        filter.json(&mut update);
+        if filter.withholds_logs() {
+            update["lines"] = serde_json::json!([]);
+        }
         (watched, Some(event("progress", &update)))
     }
 }
 
 struct OneRun {
+    filter: Filter,
     state: AppState,
     watched: Option<Watched>,
     ticks: Interval,
@@ -99,11 +105,12 @@ struct OneRun {
 pub(crate) async fn of_run(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InRun(run): InRun,
+    InSharedRun { run, filter }: InSharedRun,
 ) -> Result<Events, ApiError> {
     let place = state.stream(&caller)?;
     let watched = Some(Watched { tail: Tail::of(&run), dir: run });
     let first = OneRun {
+        filter,
         state: state.clone(),
         watched,
         ticks: ticks(),
@@ -125,7 +132,7 @@ pub(crate) async fn of_run(
             let (store, dir) = (one.state.store.clone(), watched.dir.clone());
             let (update, over) =
                 tokio::task::spawn_blocking(move || state_of(&store, &dir)).await.ok()?;
-            let (watched, progress) = watched.progress().await;
+            let (watched, progress) = watched.progress(&one.filter).await;
             one.pending.extend(progress);
             if over {
                 one.pending.push_back(event("state", &update));
@@ -216,7 +223,7 @@ impl AllRuns {
             let id = dir.id().to_string();
             let watched =
                 before.remove(&id).unwrap_or_else(|| Watched { tail: Tail::of(&dir), dir });
-            let (watched, update) = watched.progress().await;
+            let (watched, update) = watched.progress(&Filter::including_private()).await;
             self.pending.extend(update);
             self.runs.insert(id, watched);
         }

@@ -10,10 +10,10 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use perjury_checker::Report;
-use perjury_effects::private;
 use perjury_evidence::{OpenedBundle, Redaction, bundle_name};
 use perjury_history::{Header, jsonl};
-use perjury_render::{self as render, Origin};
+use perjury_privacy::Filter;
+use perjury_render::Export;
 use perjury_store::RunDir;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -29,11 +29,13 @@ pub(crate) struct EvidenceQuery {
     anomaly: Option<String>,
     /// What to redact, separated by commas: values, hosts, keys.
     redact: Option<String>,
-    /// Whether to include an application's command line and output, which may hold secrets.
+    /// Whether to include the user's command lines, their programs' output and all properties, which may hold secrets.
+    include_private: Option<bool>,
+    /// Deprecated: use `include_private`.
     include_application: Option<bool>,
 }
 
-/// Whether an export includes an application's command line and output.
+/// Whether an export includes private text.
 fn includes(caller: &Caller, asked: Option<bool>) -> Result<bool, ApiError> {
     match asked {
         Some(true) if caller.is_restricted => Err(ApiError::withheld()),
@@ -75,8 +77,8 @@ async fn exported(
     let root = state.store.root().canonicalize().map_err(broken)?;
     let mut args = Vec::from_iter(command.iter().chain([&redact]).chain(&anomaly).map(OsStr::new));
     args.extend([OsStr::new("--store"), root.as_os_str()]);
-    if includes(caller, query.include_application)? {
-        args.extend(["--include-application", "--yes"].map(OsStr::new));
+    if includes(caller, query.include_private.or(query.include_application))? {
+        args.extend(["--include-private", "--yes"].map(OsStr::new));
     }
     // The name of a run may begin as an option does.
     args.extend(["--", &id].map(OsStr::new));
@@ -151,7 +153,9 @@ pub(crate) struct TicketQuery {
     flavor: Option<String>,
     /// What to redact, separated by commas: values, hosts, keys.
     redact: Option<String>,
-    /// Whether to include an application's command line and output, which may hold secrets.
+    /// Whether to include the user's command lines, their programs' output and all properties, which may hold secrets.
+    include_private: Option<bool>,
+    /// Deprecated: use `include_private`.
     include_application: Option<bool>,
 }
 
@@ -242,36 +246,35 @@ async fn drawn(
     run: &RunDir,
     query: TicketQuery,
 ) -> Result<Ticket, ApiError> {
-    let draw = match given(query.flavor).as_deref() {
-        None | Some("github") => render::markdown_from,
-        Some("jira") => render::jira,
+    let draw: fn(&Export<'_>) -> String = match given(query.flavor).as_deref() {
+        None | Some("github") => |export| export.markdown(),
+        Some("jira") => |export| export.jira(),
         Some(other) => {
             let message = format!("there is no ticket format {other:?}");
             return Err(ApiError::bad_request(message, "flavor is github or jira."));
         }
     };
-    let TicketQuery { redact, include_application, .. } = query;
-    let (mut checked, mut header) = match given(redact) {
+    let TicketQuery { redact, include_private, include_application, .. } = query;
+    let (checked, header) = match given(redact) {
         None => stored(state, caller, run).await?,
         redact => {
             redacted(
                 state,
                 caller,
                 run,
-                EvidenceQuery { anomaly: None, redact, include_application },
+                EvidenceQuery { anomaly: None, redact, include_private, include_application },
             )
             .await?
         }
     };
-    if !includes(caller, include_application)? {
-        private::report(&mut checked);
-        private::header(&mut header);
-    }
+    let mut export = match includes(caller, include_private.or(include_application))? {
+        true => Export::through(&Filter::including_private(), &checked, &header),
+        false => Export::of(&checked, &header),
+    };
     let id = run.id().to_string();
     let attachment = bundle_name(&id, &checked);
-    let origin = Origin { run: Some(id), bundle: Some(attachment.clone()), ..Origin::of(&header) };
-    let text = draw(&checked, &origin);
-    Ok(Ticket { title: render::title(&checked), text, attachment })
+    (export.origin.run, export.origin.bundle) = (Some(id), Some(attachment.clone()));
+    Ok(Ticket { title: export.title(), text: draw(&export), attachment })
 }
 
 async fn stored(

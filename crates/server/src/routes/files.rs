@@ -14,7 +14,7 @@ use tower_http::services::ServeFile;
     responses((status = 200, description = "the file", content_type = "application/octet-stream")))]
 pub(crate) async fn file(
     State(state): State<AppState>,
-    InSharedRun { run, is_withheld }: InSharedRun,
+    InSharedRun { run, filter }: InSharedRun,
     place: At<(String, String, String)>,
     request: Request,
 ) -> Result<Response, ApiError> {
@@ -25,12 +25,15 @@ pub(crate) async fn file(
             "The run's details list its files.",
         ));
     };
-    let mut response = match (is_withheld, path.as_str()) {
+    let mut response = match (filter.withholds_files(), path.as_str()) {
         (false, _) => ServeFile::new(on_disk).oneshot(request).await.into_response(),
-        (true, "history.jsonl") => {
+        (true, "history.jsonl") if !state.histories.is_long(&run)? => {
             let mut text = Vec::new();
-            perjury_history::jsonl::write(&state.histories.withheld(&run).await?, &mut text)
-                .map_err(|error| ApiError::internal(error.to_string()))?;
+            perjury_history::jsonl::write(
+                &*state.histories.filtered(&run, filter).await?,
+                &mut text,
+            )
+            .map_err(|error| ApiError::internal(error.to_string()))?;
             text.into_response()
         }
         (true, _) => return Err(ApiError::withheld()),

@@ -60,10 +60,10 @@ pub(crate) struct RunFindings {
 pub(crate) async fn of_run(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InSharedRun { run, .. }: InSharedRun,
+    InSharedRun { run, filter }: InSharedRun,
 ) -> Result<Json<RunFindings>, ApiError> {
     let report = state.judge.report(&caller, &state.store, &run).await?;
-    Ok(Json(RunFindings { findings: report.findings }))
+    Ok(Json(RunFindings { findings: filter.report(&report).findings.clone() }))
 }
 
 /// The triage status of a finding.

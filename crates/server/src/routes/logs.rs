@@ -2,9 +2,9 @@
 
 use crate::AppState;
 use crate::error::ApiError;
-use crate::routes::params::{InRun, QueryParams, given};
-use axum::Json;
+use crate::routes::params::{InSharedRun, QueryParams, filtered, given};
 use axum::extract::State;
+use axum::response::Response;
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_store::{LogLine, LogQuery, read_logs};
 use schemars::JsonSchema;
@@ -49,9 +49,12 @@ struct Line {
     responses((status = 200, description = "the lines", body = LogsAnswer)))]
 pub(crate) async fn logs(
     State(state): State<AppState>,
-    InRun(run): InRun,
+    InSharedRun { run, filter }: InSharedRun,
     QueryParams(query): QueryParams<LogsQuery>,
-) -> Result<Json<LogsAnswer>, ApiError> {
+) -> Result<Response, ApiError> {
+    if filter.withholds_logs() {
+        return Err(ApiError::withheld());
+    }
     let store = Arc::clone(&state.store);
     let answer = tokio::task::spawn_blocking(move || -> Result<LogsAnswer, ApiError> {
         let started = start(&store.load(run.id())?);
@@ -70,7 +73,7 @@ pub(crate) async fn logs(
         let lines = lines.into_iter().map(|line| Line { t: since(&line), line }).collect();
         Ok(LogsAnswer { lines, more })
     });
-    Ok(Json(answer.await??))
+    Ok(filtered(&filter, answer.await??))
 }
 
 /// The wall-clock time at which the history's clock read 0: what the header says, else the start of the run.

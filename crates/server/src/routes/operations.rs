@@ -3,9 +3,9 @@
 use crate::AppState;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
-use crate::routes::params::{InRun, InSharedRun, QueryParams, commas, given};
-use axum::Json;
+use crate::routes::params::{InSharedRun, QueryParams, commas, filtered, given};
 use axum::extract::State;
+use axum::response::Response;
 use perjury_history::{Kind, Process};
 use perjury_store::RunDir;
 use perjury_view::WINDOW_BYTES_MAX;
@@ -78,26 +78,22 @@ enum Shown {
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn operations(
     State(state): State<AppState>,
-    InSharedRun { run, is_withheld }: InSharedRun,
+    InSharedRun { run, filter }: InSharedRun,
     QueryParams(query): QueryParams<OperationsQuery>,
-) -> Result<Json<OperationsAnswer>, ApiError> {
-    if let Some(indices) = given(query.index.clone()).filter(|_| !is_withheld) {
+) -> Result<Response, ApiError> {
+    if let Some(indices) = given(query.index.clone()) {
         let (dir, wanted) = (run.clone(), indices);
         let kept = tokio::task::spawn_blocking(move || kept(&dir, &wanted)).await??;
         if let Some(answer) = kept {
-            return Ok(Json(answer));
+            return Ok(filtered(&filter, answer));
         }
     }
-    let windows = if is_withheld {
-        Windows::Whole(state.histories.withheld(&run).await?.into())
-    } else {
-        state.histories.windows(&run).await?
-    };
+    let windows = state.histories.windows(&run).await?;
     let answer = tokio::task::spawn_blocking(move || match given(query.index.clone()) {
         Some(indices) => by_index(&windows, &indices),
         None => by_search(&windows, query),
     });
-    Ok(Json(answer.await??))
+    Ok(filtered(&filter, answer.await??))
 }
 
 /// The operations of these indices, if all of them were kept for the first screen of a long history.
@@ -257,9 +253,9 @@ pub(crate) struct LogAnswer(LogView);
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn log(
     State(state): State<AppState>,
-    InRun(run): InRun,
+    InSharedRun { run, filter }: InSharedRun,
     QueryParams(query): QueryParams<LogQuery>,
-) -> Result<Json<LogAnswer>, ApiError> {
+) -> Result<Response, ApiError> {
     let windows = state.histories.windows(&run).await?;
     let from = query.from.unwrap_or(0);
     let most = from.saturating_add(LOG_ROWS_MAX - 1);
@@ -270,7 +266,7 @@ pub(crate) async fn log(
         let message = format!("the values from offset {from} to {to} are too large for one answer");
         return Err(ApiError::unprocessable(message, "Ask for fewer offsets: from=0&to=9."));
     }
-    view.map(|view| Json(LogAnswer(view))).ok_or_else(|| {
+    view.map(|view| filtered(&filter, LogAnswer(view))).ok_or_else(|| {
         ApiError::not_found(
             format!("no send or poll of the history uses the key {:?}", query.key),
             "Keys are topic-partitions such as orders-2; the report lists them.",

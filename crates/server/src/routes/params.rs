@@ -3,12 +3,16 @@
 use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
+use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
-use perjury_effects::Application;
+use axum::response::{IntoResponse, Response};
+use perjury_privacy::Filter;
 use perjury_store::{RunDir, RunId};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 /// The run that the first two parts of the path name; refused before any handler when it could lead elsewhere or is not
 /// there, or when a part of it is withheld from the caller. A handler that can leave that part out takes [`InSharedRun`].
@@ -18,26 +22,36 @@ impl FromRequestParts<AppState> for InRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<InRun, ApiError> {
-        let InSharedRun { run, is_withheld } =
-            InSharedRun::from_request_parts(parts, state).await?;
-        if is_withheld { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
+        let InSharedRun { run, filter } = InSharedRun::from_request_parts(parts, state).await?;
+        if filter.withholds_files() { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
     }
 }
 
 /// The same for any caller who may see the run.
 pub(crate) struct InSharedRun {
     pub(crate) run: RunDir,
-    /// Whether it is an application's, whose command line and output the answer must leave out.
-    pub(crate) is_withheld: bool,
+    /// What the answer must leave out.
+    pub(crate) filter: Filter,
 }
 
-/// Whether a run may have tested an application. An upload has no plan, and a run that has not begun has no history.
-fn is_of_application(run: &RunDir) -> bool {
-    let (Ok(header), Ok(plan)) = (run.header(), run.plan::<serde_json::Value>()) else {
-        return true;
-    };
-    let known = Vec::from_iter(header.into_iter().chain(plan));
-    known.is_empty() || known.iter().any(|fields| !fields[Application::FIELD].is_null())
+/// An upload has no plan, and a run that has not begun has no history. Without either, nothing says what is private.
+fn filter_of(run: &RunDir) -> Result<Filter, ApiError> {
+    match (run.header(), run.plan::<Value>()) {
+        (Ok(header), Ok(plan)) if header.is_some() || plan.is_some() => {
+            Ok(Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default()))
+        }
+        _ => Err(ApiError::withheld()),
+    }
+}
+
+/// An answer that was made of a run's history, report or logs, without what the caller may not see.
+pub(crate) fn filtered(filter: &Filter, answer: impl Serialize) -> Response {
+    if *filter == Filter::including_private() {
+        return Json(answer).into_response();
+    }
+    let mut answer = json!(answer);
+    filter.json(&mut answer);
+    Json(answer).into_response()
 }
 
 impl FromRequestParts<AppState> for InSharedRun {
@@ -59,7 +73,8 @@ impl FromRequestParts<AppState> for InSharedRun {
         let run = state.store.run_dir(&id)?;
         let is_restricted =
             parts.extensions.get::<Caller>().is_none_or(|caller| caller.is_restricted);
-        Ok(InSharedRun { is_withheld: is_restricted && is_of_application(&run), run })
+        let filter = if is_restricted { filter_of(&run)? } else { Filter::including_private() };
+        Ok(InSharedRun { run, filter })
     }
 }
 

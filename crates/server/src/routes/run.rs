@@ -4,12 +4,13 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
-use crate::routes::params::{InRun, InSharedRun, QueryParams};
+use crate::routes::params::{InRun, InSharedRun, QueryParams, filtered};
 use crate::routes::upload::JudgedRun;
 use axum::extract::State;
+use axum::response::Response;
 use axum::{Extension, Json};
 use perjury_checker::Report;
-use perjury_effects::private;
+use perjury_privacy::Filter;
 use perjury_store::{FileEntry, RunDir, RunStatus, RunSummary};
 use perjury_view::timeline::{Timeline, timeline as build};
 use schemars::JsonSchema;
@@ -24,7 +25,8 @@ const POINTS_MAX: usize = 20_000;
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunDetail")]
 pub(crate) struct Detail {
-    summary: RunSummary,
+    #[schemars(with = "RunSummary")]
+    summary: Value,
     /// Absent when there is no report, or it is from another version.
     report: Option<Report>,
     /// `plan.json`, unchanged.
@@ -38,6 +40,9 @@ pub(crate) struct Detail {
     pinned: bool,
     /// The path of the run directory on the server, for use in commands.
     path: String,
+    /// The fields of its plan that exports leave out by default. Absent if the run has no private text, or the caller may not see it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    private: Option<Vec<String>>,
 }
 
 /// Summary, report, plan, header and files of a run.
@@ -45,7 +50,7 @@ pub(crate) struct Detail {
     responses((status = 200, description = "the run", body = Detail)))]
 pub(crate) async fn detail(
     State(state): State<AppState>,
-    InSharedRun { run, is_withheld }: InSharedRun,
+    InSharedRun { run, filter }: InSharedRun,
 ) -> Result<Json<Detail>, ApiError> {
     let store = Arc::clone(&state.store);
     let loaded = tokio::task::spawn_blocking(move || store.load(run.id())).await??;
@@ -57,33 +62,36 @@ pub(crate) async fn detail(
             None
         }
     });
+    let own = Filter::of(&json!(loaded.header), &json!(loaded.plan));
     let detail = Detail {
+        private: own.withholds_files().then(|| own.preview()),
         files: loaded.dir.files(),
         nodes: loaded.dir.nodes(),
         pinned: loaded.dir.is_pinned(),
         path: loaded.dir.path().display().to_string(),
-        summary,
+        summary: json!(summary),
         report,
         plan: loaded.plan.and_then(object),
         header: loaded.header.and_then(object),
     };
-    Ok(Json(if is_withheld { detail.withheld() } else { detail }))
+    Ok(Json(if filter == Filter::including_private() { detail } else { detail.through(&filter) }))
 }
 
 impl Detail {
-    /// Without an application's command line and output.
-    fn withheld(mut self) -> Detail {
-        self.report.iter_mut().for_each(private::report);
-        let mut plan = self.plan.map(Value::Object);
-        plan.iter_mut().for_each(private::plan);
+    /// Without private text.
+    fn through(mut self, filter: &Filter) -> Detail {
+        let mut plan = json!(self.plan);
+        filter.plan(&mut plan);
         let mut header = self.header.and_then(|fields| serde_json::from_value(fields.into()).ok());
-        header.iter_mut().for_each(private::header);
-        self.files.retain(|file| file.path == "history.jsonl");
-        self.summary.problem = None;
+        header.iter_mut().for_each(|header| filter.header(header));
+        self.files.retain(|file| !filter.withholds_files() || file.path == "history.jsonl");
+        self.nodes.retain(|_| !filter.withholds_logs());
+        filter.json(&mut self.summary);
         Detail {
-            plan: plan.and_then(object),
+            report: self.report.map(|report| filter.report(&report).into_owned()),
+            plan: object(plan),
             header: object(json!(header)),
-            nodes: Vec::new(),
+            private: None,
             ..self
         }
     }
@@ -140,16 +148,16 @@ pub(crate) struct TimelineAnswer(#[schemars(with = "Timeline")] Value);
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn timeline(
     State(state): State<AppState>,
-    InRun(run): InRun,
+    InSharedRun { run, filter }: InSharedRun,
     QueryParams(query): QueryParams<TimelineQuery>,
-) -> Result<Json<TimelineAnswer>, ApiError> {
+) -> Result<Response, ApiError> {
     let points = query.points.unwrap_or(POINTS_DEFAULT).min(POINTS_MAX);
     // The whole run at the usual density is what a page asks first.
     if query.from.is_none() && query.to.is_none() && points <= POINTS_DEFAULT {
         let dir = run.clone();
         let kept = tokio::task::spawn_blocking(move || dir.first_screen()).await??;
         if let Some(mut kept) = kept {
-            return Ok(Json(TimelineAnswer(kept["timeline"].take())));
+            return Ok(filtered(&filter, TimelineAnswer(kept["timeline"].take())));
         }
     }
     let windows = state.histories.windows(&run).await?;
@@ -163,5 +171,5 @@ pub(crate) async fn timeline(
         })
     });
     let built = serde_json::to_value(built.await??);
-    Ok(Json(TimelineAnswer(built.map_err(|e| ApiError::internal(e.to_string()))?)))
+    Ok(filtered(&filter, TimelineAnswer(built.map_err(|e| ApiError::internal(e.to_string()))?)))
 }

@@ -178,7 +178,10 @@ fn with_cookie(state: &AppState, mut response: Response, session: &str, seconds:
 pub(crate) struct Share {
     /// Hours, 1 to 2,160.
     hours: u32,
-    /// Whether it also shows an application's command line and output, which may hold secrets.
+    /// Whether it also shows the user's command lines, their programs' output and all properties, which may hold secrets.
+    #[serde(default)]
+    include_private: bool,
+    /// Deprecated: use `include_private`.
     #[serde(default)]
     include_application: bool,
 }
@@ -264,7 +267,7 @@ pub(crate) async fn share(
         &run.id().to_string(),
         caller.token.as_deref(),
         expires,
-        share.include_application,
+        share.include_private || share.include_application,
     )?;
     Ok(Json(SharedLink { url: format!("/share/{}", link.secret), expires: format_time(expires) }))
 }

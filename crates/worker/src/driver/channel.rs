@@ -2,10 +2,11 @@
 
 use super::DriverError;
 use super::messages::{Envelope, Greeting, PROTOCOL, Reply, Request};
+use super::output::Masking;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use perjury_cluster::{ProcessSpec, Program};
-use perjury_history::OpError;
+use perjury_secrets::Private;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -40,7 +41,8 @@ pub(super) struct State {
     requests: Mutex<Requests>,
     failed: CancellationToken,
     /// Its last lines on standard error.
-    output: Mutex<VecDeque<String>>,
+    output: Mutex<VecDeque<Private>>,
+    masking: Masking,
 }
 
 #[derive(Debug, Default)]
@@ -49,20 +51,18 @@ struct Requests {
     /// Nobody waits for the answer to an `open`: a refusal fails the driver.
     waiting: BTreeMap<u64, Option<oneshot::Sender<Reply>>>,
     failure: Option<DriverError>,
-}
-
-fn quoted(text: &str) -> String {
-    let text = perjury_cluster::inherited().mask(text);
-    perjury_secrets::Secrets::new()
-        .text(&text)
-        .chars()
-        .filter(|c| !c.is_control())
-        .take(QUOTED_CHARS)
-        .collect()
+    /// The number of the latest ping.
+    ping: u64,
+    /// Whether any other request was answered, and whether one was waited for in vain.
+    has_answer: bool,
+    has_timeout: bool,
 }
 
 impl Channel {
-    pub(super) async fn open(spec: ProcessSpec) -> Result<(Channel, Greeting), DriverError> {
+    pub(super) async fn open(
+        spec: ProcessSpec,
+        masking: Masking,
+    ) -> Result<(Channel, Greeting), DriverError> {
         let (mut child, group) = Program::converse(spec)
             .map_err(|error| DriverError(format!("cannot be started: {error}")))?;
         let (Some(stdin), Some(stdout), Some(stderr)) =
@@ -76,11 +76,12 @@ impl Channel {
             requests: Mutex::default(),
             failed: CancellationToken::new(),
             output: Mutex::default(),
+            masking,
         });
         let listening = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&state).listen(stderr)));
         let mut replies = FramedRead::new(stdout, LinesCodec::new_with_max_length(LINE_BYTES_MAX));
         let silent = |_| format!("printed no greeting within {} s", GREETING.as_secs());
-        let greeting: Greeting = timeout(GREETING, state.next(&mut replies))
+        let mut greeting: Greeting = timeout(GREETING, state.next(&mut replies))
             .await
             .map_err(silent)
             .flatten()
@@ -91,6 +92,8 @@ impl Channel {
                 greeting.protocol
             )));
         }
+        greeting.name = state.masking.name(&greeting.name);
+        greeting.version = state.masking.name(&greeting.version);
         let own = Arc::clone(&state);
         let running = async move {
             let _killed_at_the_end = (group, child, listening);
@@ -138,16 +141,30 @@ impl State {
     ) -> oneshot::Receiver<Reply> {
         let ((sender, receiver), id) = (oneshot::channel(), self.number());
         let sender = (!matches!(request, Request::Open { .. })).then_some(sender);
+        let is_ping = matches!(request, Request::Ping);
         let timeout_ms = limit.as_millis().try_into().unwrap_or(u64::MAX);
         let mut line =
             serde_json::to_vec(&Envelope { id, client, timeout_ms, request }).unwrap_or_default();
         line.push(b'\n');
         let mut requests = self.requests.lock();
+        if is_ping {
+            requests.ping = id;
+        }
         if requests.failure.is_none() {
             requests.waiting.insert(id, sender);
             let _ = self.lines.send(line);
         }
         receiver
+    }
+
+    /// Notes that a request got no answer in time.
+    pub(super) fn timed_out(&self) {
+        self.requests.lock().has_timeout = true;
+    }
+
+    pub(super) fn answers_only_pings(&self) -> bool {
+        let requests = self.requests.lock();
+        requests.has_timeout && !requests.has_answer
     }
 
     pub(super) fn fail(&self, why: String) {
@@ -164,9 +181,9 @@ impl State {
             for line in String::from_utf8_lossy(&chunk)
                 .lines()
                 .filter(|line| !line.starts_with('\t'))
-                .map(quoted)
+                .map(|line| self.masking.text(line, QUOTED_CHARS))
             {
-                tracing::debug!(target: "driver", "{line}");
+                tracing::debug!(target: "driver", "{}", line.quoted());
                 let mut output = self.output.lock();
                 output.extend(Some(line).filter(|line| !line.is_empty()));
                 let surplus = output.len().saturating_sub(QUOTED_LINES);
@@ -179,7 +196,7 @@ impl State {
         let Some(line) = lines.next().await else {
             // Its last words come through the other pipe.
             tokio::time::sleep(Duration::from_millis(200)).await;
-            let said = self.output.lock().make_contiguous().join(" | ");
+            let said = Vec::from_iter(self.output.lock().iter().map(Private::quoted)).join(" | ");
             return Err(if said.is_empty() {
                 "has ended".into()
             } else {
@@ -188,27 +205,34 @@ impl State {
         };
         let line = line.map_err(|error| format!("printed no line of text: {error}"))?;
         // A line that is no answer may be a log of the client's properties, so only its beginning is shown.
-        let beginning = || quoted(&line).chars().take(40).collect::<String>();
         serde_json::from_str(&line).map_err(|error| {
             format!(
-                "broke the protocol with the line {:?}: {}",
-                beginning(),
-                quoted(&error.to_string())
+                "broke the protocol with the line {}: {}",
+                self.masking.text(&line, 40).quoted(),
+                self.masking.text(&error.to_string(), QUOTED_CHARS).quoted()
             )
         })
     }
 
     async fn read(&self, mut lines: Lines) -> Result<(), String> {
         loop {
-            let reply: Reply = self.next(&mut lines).await?;
-            let waiting = self.requests.lock().waiting.remove(&reply.id);
+            let mut reply: Reply = self.next(&mut lines).await?;
+            let waiting = {
+                let mut requests = self.requests.lock();
+                requests.has_answer |= reply.id != requests.ping;
+                requests.waiting.remove(&reply.id)
+            };
             match waiting
                 .ok_or_else(|| format!("answered request {}, which is not open", reply.id))?
             {
-                // The caller may have given up meanwhile.
-                Some(sender) => drop(sender.send(reply)),
+                Some(sender) => {
+                    self.masking.reply(&mut reply);
+                    // The caller may have given up meanwhile.
+                    drop(sender.send(reply));
+                }
                 None => reply.error.map_or(Ok(()), |error| {
-                    Err(format!("refuses the client settings: {}", OpError::from(error).message))
+                    let why = self.masking.text(&error.message, QUOTED_LINES * QUOTED_CHARS);
+                    Err(format!("refuses the client settings: {}", why.quoted()))
                 })?,
             }
         }

@@ -81,7 +81,10 @@ impl Handle {
                     failed()
                 }),
                 Ok(Err(_)) => Err(failed()),
-                Err(_) => Err(fatal("client-stuck", &AskError::Stuck.to_string())),
+                Err(_) => {
+                    state.timed_out();
+                    Err(fatal("client-stuck", &AskError::Stuck.to_string()))
+                }
             };
             is_unusable
                 .fetch_or(answer.as_ref().is_err_and(|failure| failure.fatal), Ordering::Relaxed);

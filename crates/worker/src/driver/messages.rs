@@ -90,10 +90,7 @@ pub(super) struct Failure {
 
 impl From<Failure> for OpError {
     fn from(failure: Failure) -> Self {
-        OpError {
-            code: failure.code,
-            message: perjury_secrets::Secrets::new().text(&failure.message).into_owned(),
-        }
+        OpError { code: failure.code, message: failure.message }
     }
 }
 

@@ -6,6 +6,9 @@ mod clients;
 mod conformance;
 mod java;
 mod messages;
+mod output;
+#[cfg(test)]
+mod pins;
 mod settings;
 
 use crate::client::Setup;
@@ -14,6 +17,7 @@ use channel::Channel;
 use clients::{Handle, RemoteMember, RemotePair};
 use messages::Greeting;
 use perjury_cluster::ProcessSpec;
+use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -33,8 +37,12 @@ pub struct Library {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<PathBuf>,
     /// Properties that were given one by one, and that librdkafka does not have.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub properties: BTreeMap<String, String>,
+    #[serde(
+        default,
+        skip_serializing_if = "Private::is_empty",
+        serialize_with = "Private::in_plan"
+    )]
+    pub properties: Private<BTreeMap<String, String>>,
 }
 
 /// How a driver is started.
@@ -44,7 +52,7 @@ pub enum Start {
     /// Perjury's own, with this version of Apache Kafka's Java client.
     Java(String),
     /// By this shell command.
-    Command(String),
+    Command(#[serde(serialize_with = "Private::in_plan")] Private),
 }
 
 /// Why a driver cannot be used, or not any more.
@@ -74,10 +82,10 @@ impl ClientDriver {
                 .await
                 .map_err(|why| DriverError(format!("cannot be built: {why}")))?,
             Some(Start::Command(command)) => {
-                process("sh".into(), vec!["-c".into(), command.clone()])
+                process("sh".into(), vec!["-c".into(), command.expose().clone()])
             }
         };
-        let (channel, greeting) = Channel::open(spec).await?;
+        let (channel, greeting) = Channel::open(spec, output::Masking::of(&plan.client)).await?;
         let driver = ClientDriver { channel: Arc::new(channel), greeting };
         let needs = [
             ("transactions", plan.has_transactions()),
@@ -111,6 +119,18 @@ impl ClientDriver {
     /// Why it does not.
     pub fn health(&self) -> Result<(), DriverError> {
         self.channel.health()
+    }
+
+    /// The same at the end of a run, when it is too late for a first answer.
+    ///
+    /// # Errors
+    /// Why it did not work.
+    pub fn health_at_the_end(&self) -> Result<(), DriverError> {
+        self.health()?;
+        match self.channel.state.answers_only_pings() {
+            true => Err(DriverError("has answered its pings, and no other request".into())),
+            false => Ok(()),
+        }
     }
 
     fn handle(

@@ -262,7 +262,8 @@ mod tests {
             producer.send(BaseRecord::<str, str>::to("t").payload(value)).unwrap();
         }
         producer.flush(STUCK).unwrap();
-        let properties = [("enable.auto.commit".to_owned(), "true".to_owned())].into();
+        let properties =
+            BTreeMap::from([("enable.auto.commit".to_owned(), "true".to_owned())]).into();
         let settings = ClientSettings { properties, ..ClientSettings::default() };
         let setup = Setup {
             bootstrap: &bootstrap,

@@ -104,7 +104,7 @@ pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
         // and go with every fault.
         .set("enable.metrics.push", "false");
     // What the properties refer to was readable when the plan was made; a client without them fails by itself.
-    match properties::for_librdkafka(&settings.properties) {
+    match properties::for_librdkafka(settings.properties.expose()) {
         Ok(all) => config.extend(all),
         Err(error) => tracing::error!(%error, "ignoring the client properties"),
     }

@@ -3,6 +3,7 @@
 use super::jaas::JAAS;
 use super::{IDENTITIES, for_librdkafka, names, of_file, read_file, resolve};
 use crate::plan::ClientSettings;
+use perjury_secrets::{Secrets, is_harmless, is_reference};
 use std::collections::BTreeMap;
 
 type Properties = BTreeMap<String, String>;
@@ -12,12 +13,12 @@ const BATCH_BYTES: (u64, u64) = (61, 75);
 
 /// The user's file is taken as it is written, but for what the plan has decided otherwise.
 pub(crate) fn for_java(settings: &ClientSettings) -> Result<Properties, String> {
-    let mut all = translated(for_librdkafka(&settings.properties)?);
+    let mut all = translated(for_librdkafka(settings.properties.expose())?);
     let Some(library) = &settings.library else { return Ok(all) };
     if let Some(path) = &library.file {
         let (mut written, taken) = (read_file(path)?, of_file(path)?.properties);
         let is_kept = |name: &str| {
-            !IDENTITIES.contains(&name) && taken.get(name) == settings.properties.get(name)
+            !IDENTITIES.contains(&name) && taken.get(name) == settings.properties.expose().get(name)
         };
         written.retain(|name, _| is_kept(names::ours(name)));
         for store in ["ssl.truststore.", "ssl.keystore."]
@@ -28,10 +29,31 @@ pub(crate) fn for_java(settings: &ClientSettings) -> Result<Properties, String> 
         }
         all.extend(written);
     }
-    for (name, value) in &library.properties {
+    for (name, value) in library.properties.expose() {
         all.insert(name.clone(), resolve(name, value)?);
     }
     Ok(all)
+}
+
+/// The values that a plan only refers to. They must not be stored when a driver repeats them.
+pub(crate) fn kept_apart(settings: &ClientSettings) -> Secrets {
+    let library = settings.library.as_ref();
+    let planned = settings
+        .properties
+        .expose()
+        .iter()
+        .chain(library.into_iter().flat_map(|one| one.properties.expose()));
+    let referred = planned
+        .filter(|(_, value)| is_reference(value))
+        .filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?)));
+    let written = library.and_then(|one| read_file(one.file.as_ref()?).ok()).unwrap_or_default();
+    let only_for_java = written.into_iter().filter(|(name, _)| names::is_java_only(name));
+    let mut secrets = Secrets::new();
+    referred
+        .chain(only_for_java)
+        .filter(|(name, value)| !is_harmless(name, value))
+        .for_each(|(_, value)| secrets.remember(&value));
+    secrets
 }
 
 /// Java ignores the names that it does not know.
@@ -97,11 +119,11 @@ mod tests {
         let given = [("linger.ms", "2"), ("compression.codec", "lz4"), ("fetch.wait.max.ms", "8")]
             .map(|(name, value)| (name.into(), value.into()));
         let settings = ClientSettings {
-            properties: super::super::gather(&given, Some(file.path())).unwrap().properties,
+            properties: super::super::gather(&given, Some(file.path())).unwrap().properties.into(),
             library: Some(Library {
                 start: Start::Java("4.4.0".into()),
                 file: Some(file.path().into()),
-                properties: Properties::new(),
+                properties: Properties::new().into(),
             }),
             ..ClientSettings::default()
         };

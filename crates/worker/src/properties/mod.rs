@@ -12,7 +12,7 @@ mod security;
 mod stores;
 pub(crate) mod token;
 
-pub(crate) use java::for_java;
+pub(crate) use java::{for_java, kept_apart};
 pub use security::{for_librdkafka, security, uses_tokens};
 
 use jaas::JAAS;
@@ -64,7 +64,12 @@ pub fn gather(given: &[(String, String)], file: Option<&Path>) -> Result<Gathere
 /// As [`gather`].
 pub fn of_file(path: &Path) -> Result<Gathered, String> {
     let mut all = translate(&read_file(path)?)?;
-    let secrets = all.properties.iter_mut().filter(|(name, _)| is_secret_name(name));
+    // A command may have a secret among its arguments.
+    let is_command = |name: &str| name.ends_with(".command") || name.ends_with(".cmd");
+    let secrets = all
+        .properties
+        .iter_mut()
+        .filter(|(name, value)| is_secret_name(name) || (is_command(name) && !is_reference(value)));
     secrets.for_each(|(_, value)| *value = format!("config:{}", path.display()));
     let identities = IDENTITIES.into_iter().filter(|name| all.properties.remove(*name).is_some());
     all.skipped.extend(identities.map(str::to_owned));

@@ -3,6 +3,7 @@
 use super::resolve;
 use openssl::base64::{decode_block, encode_block};
 use parking_lot::Mutex;
+use perjury_secrets::Private;
 use rdkafka::client::OAuthToken;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -73,7 +74,7 @@ impl Source {
         }
         let (text, life) = match self.get(COMMAND)? {
             Some(command) => {
-                (printed_by(&command).map_err(|why| format!("{COMMAND} {why}"))?, None)
+                (printed_by(&command.into()).map_err(|why| format!("{COMMAND} {why}"))?, None)
             }
             None if names_a_file(&self.0) => (self.get(ENDPOINT)?.unwrap_or_default(), None),
             None => self.request()?,
@@ -138,10 +139,14 @@ fn expiry(token: &str) -> Option<Duration> {
 }
 
 /// The one word that a command prints. Its own errors go to stderr.
-fn printed_by(command: &str) -> Result<String, String> {
+fn printed_by(command: &Private) -> Result<String, String> {
     let run = async {
         let mut shell = tokio::process::Command::new("sh");
-        shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
+        shell
+            .args(["-c", command.expose()])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true);
         let child = shell.spawn().map_err(|error| format!("cannot start: {error}"))?;
         let ended = tokio::time::timeout(LIMIT, child.wait_with_output()).await;
         ended

@@ -95,7 +95,8 @@ fn cost(program: &Path, args: &[&str], write: fn(&mut Script, u64), size: u64) -
     Ok(first.min(time(&mut perjury)?).min(time(&mut perjury)?))
 }
 
-fn time(command: &mut Command) -> Result<f64> {
+/// The CPU seconds of a command and its children.
+pub(crate) fn time(command: &mut Command) -> Result<f64> {
     let used = || -> Result<i64> {
         let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
         Ok((usage.user_time() + usage.system_time()).num_microseconds())

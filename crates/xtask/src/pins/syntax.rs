@@ -59,6 +59,7 @@ impl Syntax<'_> {
                 format!("std::sync::atomic::{name}")
             }
             ["core" | "alloc" | "std", module, .., name] => format!("std::{module}::{name}"),
+            ["serde_core", .., "DeserializeOwned"] => "serde::de::DeserializeOwned".into(),
             ["serde_core", .., name] => format!("serde::{name}"),
             [other, .., name] if !self.exported.contains_key(other) => format!("{other}::{name}"),
             _ => bail!("{defined} is part of a public item, but is not exported"),

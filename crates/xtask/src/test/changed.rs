@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 
 /// The beginnings of the names of the program's tests that spend their time on clusters.
 const ON_CLUSTERS: &str = "\
-    applications:: audit:: calibrate:: campaign:: clients:: containers:: drivers:: fault_domains:: kafka:: leftovers:: real:: schedule:: \
+    applications:: audit:: calibrate:: campaign:: clients:: containers:: drivers:: fault_domains:: kafka:: leftovers:: private:: real:: schedule:: \
     secured:: segments:: settings:: transactions:: workloads:: releases::plans_are_replayed manual::readme \
     manual::getting_started manual::test_my_cluster manual::run_a_campaign manual::run_in_ci";
 
 /// The crates that only read, judge or show what was recorded.
-const AFTER_RECORDING: &str = "bucket checker evidence general graph intake isolation linear pages render report server sim spec spill view";
+const AFTER_RECORDING: &str = "bucket checker evidence general graph intake isolation linear pages privacy render report server sim spec spill view";
 
 /// The files among the workloads that all runs share.
 const OF_EVERY_RUN: [&str; 3] = ["mod.rs", "final_reads.rs", "observers.rs"];
@@ -120,7 +120,7 @@ impl Selection {
                 &["real::", "workloads::", "transactions::", "settings::"]
             }
             ("app" | "effects", _) => &["applications::"],
-            ("evidence" | "server", _) => &["applications::private::"],
+            ("evidence" | "privacy" | "server", _) => &["applications::private::", "private::"],
             ("campaign", _) => &["audit::", "calibrate::", "campaign::", "manual::run_a_campaign"],
             _ if AFTER_RECORDING.split(' ').any(|name| name == folder) => &[],
             _ => &[""],

@@ -8,19 +8,28 @@ use anyhow::Result;
 use chrono::Utc;
 use perjury_history::formats::{self, Format, Reading};
 use perjury_history::{History, jsonl};
+use perjury_store::{RunDir, RunId, StoreError};
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-/// Stores a history as a run without a report, and returns its directory. A native history is kept byte for byte, unless
+/// What became of a history.
+pub(super) enum Kept {
+    /// It is in the run of this directory.
+    In(PathBuf),
+    /// It could not be written, and still deserves its verdict.
+    Not(Box<History>, anyhow::Error),
+}
+
+/// Why a run was not kept.
+pub(super) fn not_kept(why: &dyn std::fmt::Display) -> anyhow::Error {
+    usage(format!("--keep: nothing was kept: {why}. Make room, or check without --keep"))
+}
+
+/// Stores a history as a run without a report. A native history is kept byte for byte, unless
 /// options have to go into its header; any other is converted to the native format. An unreadable history creates no run.
-pub(super) fn keep(
-    args: &Args,
-    name: &str,
-    reading: &Reading,
-    options: &[String],
-) -> Result<PathBuf> {
-    let store = stores::made(&args.store)?;
+pub(super) fn keep(args: &Args, name: &str, reading: &Reading, options: &[String]) -> Result<Kept> {
+    RunId::new(name, "time").map_err(|error| usage(error.to_string()))?;
     let sides = args.sides.read(&args.paths, reading)?;
     let (history, same) = match sides.or(from_bucket(&args.paths, reading)?) {
         Some(history) => (history, None),
@@ -31,22 +40,21 @@ pub(super) fn keep(
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;
     let evidence = if let [path] = &args.paths[..] { verify::of_bundle(path)? } else { None };
-    let run = store.create_run(name, Utc::now()).map_err(|e| usage(e.to_string()))?;
-    let path = run.history_path();
-    if let Err(error) = write(&path, &history, same) {
-        // Half a history would be listed as a run that was cut short.
-        let _ = std::fs::remove_dir_all(run.path());
-        return Err(usage(format!(
-            "--keep: cannot write {}: {error}. Make room, or check without --keep",
-            path.display()
-        )));
-    }
-    if let Some(evidence) = evidence {
-        output::to_stderr(evidence.text.trim_end());
-        perjury_store::write_json(&run.evidence_path(), &evidence)?;
-    }
-    run.mark_complete(Utc::now())?;
-    Ok(run.path().to_owned())
+    let fill = |run: &RunDir| {
+        let path = run.history_path();
+        write(&path, &history, same).map_err(StoreError::io("write", &path))?;
+        if let Some(evidence) = evidence {
+            output::to_stderr(evidence.text.trim_end());
+            perjury_store::write_json(&run.evidence_path(), &evidence)?;
+        }
+        run.mark_complete(Utc::now())
+    };
+    let stored = stores::made(&args.store).and_then(|store| {
+        let run = store.create_run(name, Utc::now())?;
+        fill(&run).inspect_err(|_| store.abandon(&run))?;
+        Ok(run.path().to_owned())
+    });
+    Ok(stored.map_or_else(|why| Kept::Not(Box::new(history), not_kept(&why)), Kept::In))
 }
 
 fn write(path: &Path, history: &History, same: Option<File>) -> std::io::Result<()> {

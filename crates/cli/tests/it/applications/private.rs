@@ -1,84 +1,14 @@
 //! What an application's commands are given, and what of them is stored, exported and replayed.
 
-use crate::support::service::Service;
-use crate::support::{binary, ended, latest, stderr, stdout, turn};
+use crate::private::exports::{exported, is_stored, said, seeded, shared, text};
+use crate::support::turn;
 use perjury_evidence::OpenedBundle;
 use rand::distr::{Alphanumeric, SampleString};
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{SeedableRng, rngs::StdRng};
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 const APP: [&str; 5] = ["app", "--input", "a", "--effects", "topic:b"];
-
-/// All that a command prints in this folder, with these variables. It must end with `code`.
-fn said(home: &Path, variables: &[(&str, &str)], args: &[&str], code: i32) -> String {
-    let output = ended(binary().current_dir(home).envs(variables.iter().copied()).args(args));
-    let said = stdout(&output) + &stderr(&output);
-    assert_eq!(output.status.code(), Some(code), "{args:?}: {said}");
-    said
-}
-
-fn is_stored(home: &Path, text: &str) -> bool {
-    ended(Command::new("grep").args(["-rqF", text]).arg(home.join("store"))).status.success()
-}
-
-/// A file as text; of a bundle, every member.
-fn text(file: Vec<u8>) -> String {
-    let members =
-        |all: OpenedBundle| all.names().flat_map(|name| all.content(name).unwrap()).collect();
-    String::from_utf8(OpenedBundle::open(file.clone(), "").map_or(file, members)).unwrap()
-}
-
-/// What every route of the latest run answers to the holder of a new link.
-fn shared(home: &Path, request: &str) -> String {
-    let (service, run) = (Service::start(&home.join("store"), &[]), latest(&home.join("store")));
-    let run = format!("/api/v1/runs/application/{}", run.file_name().unwrap().display());
-    let (_, link) = service.post(&format!("{run}/share"), request.as_bytes());
-    let entered = service.open(&service.at(link["url"].as_str().unwrap()), "");
-    let cookie = entered.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
-    let ((_, api), (_, detail)) = (service.get("/openapi.json"), service.get(&run));
-    let routes = api["paths"].as_object().unwrap().keys();
-    let routes = routes.filter_map(|route| route.strip_prefix("/api/v1/runs/{name}/{time}"));
-    let routes = routes.filter(|route| !route.contains('{'));
-    let more = [
-        "/evidence?include_application=true",
-        "/ticket?include_application=true",
-        "/operations?process=nemesis",
-    ];
-    let files = detail["files"].as_array().unwrap().iter();
-    let files = files.map(|file| format!("/files/{}", file["path"].as_str().unwrap()));
-    let answer = |route: String| {
-        let mut answer = service.open(&service.at(&format!("{run}{route}")), cookie);
-        let is_needed = ["", "/operations", "/evidence", "/ticket"].contains(&route.as_str());
-        assert!(!is_needed || answer.status() == 200, "{route}: {}", answer.status());
-        text(answer.body_mut().read_to_vec().unwrap())
-    };
-    routes.chain(more).map(str::to_owned).chain(files).map(answer).collect()
-}
-
-fn exported(home: &Path) -> String {
-    let mut all = String::new();
-    for form in ["markdown", "jira", "junit", "sarif", "github"] {
-        all += &said(home, &[], &["check", "store/latest", "-o", form], 2);
-    }
-    for (source, file) in [("store/latest", "e.zip"), ("store/latest/history.jsonl", "h.zip")] {
-        said(home, &[], &["evidence", source, "-o", file], 0);
-        all += &said(home, &[], &["verify", file], 0);
-        all += &text(fs::read(home.join(file)).unwrap());
-    }
-    let ticket =
-        "ticket store/latest --dry-run --tracker gitea --url http://127.0.0.1:9 --project a/b";
-    all + &said(home, &[], &Vec::from_iter(ticket.split(' ')), 0)
-}
-
-fn seeded() -> StdRng {
-    let seed =
-        std::env::var("PERJURY_SEED").map_or_else(|_| rand::random(), |n| n.parse().unwrap());
-    eprintln!("PERJURY_SEED={seed}");
-    StdRng::seed_from_u64(seed)
-}
 
 #[test]
 fn a_secret_anywhere_in_a_client_file_is_neither_stored_nor_sent() {
@@ -157,7 +87,7 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
         said(home, &[], &include, 0);
         let bundle = OpenedBundle::open(fs::read(home.join("all.zip")).unwrap(), "").unwrap();
         assert!(text(bundle.content("report.md").unwrap()).contains("perjury app --run"));
-        assert!(said(home, &[], &["replay", "e.zip", "--yes"], 254).contains(include[4]));
+        assert!(said(home, &[], &["replay", "e.zip", "--yes"], 254).contains("--include-private"));
         let link = shared(home, r#"{"hours":1,"include_application":true}"#);
         for whole in [preview, text(fs::read(home.join("all.zip")).unwrap()), link] {
             assert!(

@@ -24,7 +24,7 @@ fn ids_that_may_be_misread_are_asked_about_with_the_option_that_settles_it() {
         ("999\n1000\n", "999\n1.000\n", "another spelling", vouch, "missing-record"),
         ("a\né\n", "a\ne\u{301}\n", "another spelling", vouch, "missing-record"),
         ("1\n123456789012\n", "1\n1.23457E+11\n", "another spelling", vouch, "missing-record"),
-        ("ok\nok\n", "ok\nok\n", "2 of 2 records", vouch, "valid"),
+        ("\u{fffd}\n\u{fffd}\n", "\u{fffd}\n\u{fffd}\n", "2 of 2 records", vouch, "valid"),
         ("1\n2\n3\n", "1\n[…]\n3\n", "left out", vouch, "missing-record"),
         ("no,state\n1,new\n2,new\n", "no,state\n1,new\n2,paid\n", "--id", "--id no", "valid"),
         (
@@ -38,7 +38,10 @@ fn ids_that_may_be_misread_are_asked_about_with_the_option_that_settles_it() {
         let desk = Desk::with(&[("s", sent), ("r", received)]);
         desk.refuses("--sent s r", question);
         assert_eq!(desk.result(&format!("--sent s r {answer}")), result, "{received}");
-        desk.refuses("--sent s r --id typo", "\"typo\"");
+        desk.refuses(
+            "--sent s r --id typo",
+            if sent.contains(',') { "\"typo\"" } else { question },
+        );
     }
 }
 

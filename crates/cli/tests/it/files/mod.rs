@@ -2,6 +2,7 @@
 
 mod doubts;
 mod formats;
+mod grounds;
 mod real;
 mod roles;
 mod sides;

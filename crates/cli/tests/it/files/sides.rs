@@ -130,3 +130,21 @@ fn every_damaged_record_is_in_the_csv_and_none_is_a_formula() {
     assert_eq!(desk.text("out.csv").replace('"', ""), expected);
     desk.refuses(&format!("{BOTH} --csv ./got.csv"), "would overwrite");
 }
+
+#[test]
+fn an_id_that_a_spreadsheet_would_change_is_marked_as_text() {
+    let ids = ["007", "+4930123", "1e5", "1790000000000000004", "3-4", "1.50", "TRUE"];
+    let desk = desk(&format!("{}\n12\n-3\ne5\npassword=abc123\nkept\n", ids.join("\n")), "kept\n");
+    desk.report(&format!("{BOTH} --id line --csv out.csv --keep kept"));
+    let table = desk.text("out.csv").replace('"', "");
+    let values = Vec::from_iter(table.lines().skip(1).map(|row| row.split(',').nth(3).unwrap()));
+    assert_eq!(values[..7], ids.map(|id| format!("'{id}")));
+    assert_eq!(values[7..], ["12", "-3", "e5", "password=abc123"]);
+    let said = crate::support::stderr(&desk.run("evidence latest -o sent-again.csv"));
+    let table = desk.text("sent-again.csv");
+    assert!(
+        said.contains("in 1 of the rows, a secret was removed") && !table.contains("abc123"),
+        "{said}"
+    );
+    assert!(table.lines().last().unwrap().contains("a secret was removed"), "{table}");
+}

@@ -1,8 +1,26 @@
 //! The files in `tests/pins`: sorted lines, each something that a release offered to programs. Lines are added and never removed.
 
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+
+/// The objects whose keys are data: the anomalies that a history happens to show.
+const BY_ANOMALY: [&str; 2] = ["anomalies", "must"];
+
+/// Adds the path of each field of a value.
+pub(crate) fn paths(path: &str, value: &Value, lines: &mut BTreeSet<String>) {
+    for (name, field) in value.as_object().into_iter().flatten() {
+        let path = format!("{path}.{name}");
+        if !BY_ANOMALY.contains(&name.as_str()) {
+            paths(&path, field, lines);
+        }
+        lines.insert(path);
+    }
+    for item in value.as_array().into_iter().flatten() {
+        paths(&format!("{path}[]"), item, lines);
+    }
+}
 
 /// Fails if a line of this file is not `offered` today. With `PERJURY_PIN=1` it first adds the lines that are new.
 pub(crate) fn hold(name: &str, offered: &BTreeSet<String>) {

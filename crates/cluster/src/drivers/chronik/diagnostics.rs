@@ -5,6 +5,7 @@ use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{Finding, Severity};
 use crate::node::NodeId;
 use crate::procfs::port_owners;
+use perjury_secrets::Private;
 use std::collections::BTreeSet;
 
 /// The environment variables that version 2.10.4 reads.
@@ -121,11 +122,15 @@ const START: &str = "write a file for each node with node_id, data_dir, [bind] a
 /// The known cause that matches a node's log and its exit. `cluster` is the expected number of nodes.
 pub(super) fn explain(symptoms: &Symptoms<'_>, cluster: usize) -> Option<LikelyCause> {
     if let Some(line) = symptoms.line("unrecognized subcommand") {
-        let text = format!("this version of the server has no subcommand {:?}", quoted(line));
+        let text = format!(
+            "this version of the server has no subcommand {}",
+            Private::quote(quoted(line))
+        );
         return Some(LikelyCause::known("unknown-subcommand", text, START));
     }
     if let Some(line) = symptoms.line("unexpected argument") {
-        let text = format!("this version of the server has no option {}", quoted(line));
+        let text =
+            format!("this version of the server has no option {}", Private::quote(quoted(line)));
         return Some(LikelyCause::known("unknown-option", text, START));
     }
     if symptoms.line("WAL bind address not configured").is_some() {
@@ -139,12 +144,12 @@ pub(super) fn explain(symptoms: &Symptoms<'_>, cluster: usize) -> Option<LikelyC
         return Some(LikelyCause::known("duplicate-id", text, fix));
     }
     if let Some(line) = symptoms.line("not found in peers list") {
-        let text = format!("the node is not in its own peers list: {}", tail(line));
+        let text = format!("the node is not in its own peers list: {}", Private::quote(tail(line)));
         let fix = "list every node in [[peers]], the node itself included";
         return Some(LikelyCause::known("own-entry-missing", text, fix));
     }
     if let Some(line) = symptoms.line("missing field") {
-        let text = format!("the configuration file lacks a field: {}", tail(line));
+        let text = format!("the configuration file lacks a field: {}", Private::quote(tail(line)));
         return Some(LikelyCause::known("field-missing", text, "add the named field"));
     }
     if cluster > 1 && symptoms.line("Starting in SINGLE-NODE mode").is_some() {

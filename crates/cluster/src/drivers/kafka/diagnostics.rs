@@ -130,7 +130,7 @@ pub(super) fn explain(symptoms: &Symptoms<'_>) -> Option<LikelyCause> {
     let said = line.split_once("ConfigException: ").map_or(line, |(_, said)| said);
     Some(LikelyCause::known(
         "setting-refused",
-        format!("Kafka refuses a setting: {said}"),
+        format!("Kafka refuses a setting: {}", perjury_secrets::Private::quote(said)),
         "change that --cluster-set; the whole file is nodes/N/server.properties",
     ))
 }

@@ -161,7 +161,7 @@ impl<'a> Files<'a> {
     ) -> Result<(Vec<Seen>, Tally), ReadError> {
         self.apply_columns(&table);
         let mut records = Vec::new();
-        let tally = table.read(path, &String::from_utf8_lossy(bytes), &mut |cells, _| {
+        let tally = table.read(path, &String::from_utf8_lossy(bytes), &mut |_, cells, _| {
             let record = self.record(
                 &Cells(cells.0.map(|cell| cell.map(str::trim))),
                 Printer::Table,
@@ -228,7 +228,10 @@ impl<'a> Files<'a> {
     /// Replaces the text of a record by its name.
     fn name(&self, seen: &mut Seen) -> Result<(), Fault> {
         seen.value = match self.id {
-            Some(id) => id.of(seen)?,
+            Some(id) => {
+                seen.is_empty = seen.shows_no_value();
+                id.of(seen)?
+            }
             None => named(&seen.value.to_string()),
         };
         Ok(())

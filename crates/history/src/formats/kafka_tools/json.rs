@@ -1,6 +1,7 @@
 //! JSON whose numbers stay as they are written.
 
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
@@ -18,6 +19,32 @@ pub(super) fn compact(json: &str) -> String {
         is_quoted || !c.is_ascii_whitespace()
     };
     json.chars().filter(stays).collect()
+}
+
+/// Compact JSON with its members in order, and with one way to escape each character.
+pub(super) fn canonical(json: &str) -> String {
+    /// Each level parses its text again, so the depth is bounded.
+    fn within(json: &str, depth: usize) -> Option<String> {
+        let depth = depth.checked_sub(1)?;
+        let inner =
+            |value: &RawValue| within(value.get(), depth).unwrap_or_else(|| compact(value.get()));
+        match json.as_bytes().first()? {
+            b'"' => Some(Value::String(serde_json::from_str(json).ok()?).to_string()),
+            b'[' => {
+                let all: Vec<&RawValue> = serde_json::from_str(json).ok()?;
+                Some(format!("[{}]", Vec::from_iter(all.into_iter().map(inner)).join(",")))
+            }
+            b'{' => {
+                let all: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+                let all = all
+                    .into_iter()
+                    .map(|(name, value)| format!("{}:{}", Value::String(name), inner(value)));
+                Some(format!("{{{}}}", Vec::from_iter(all).join(",")))
+            }
+            _ => None,
+        }
+    }
+    within(json, 16).unwrap_or_else(|| compact(json))
 }
 
 /// The content of a string, and any other value in compact form.

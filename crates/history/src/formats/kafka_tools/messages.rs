@@ -45,6 +45,35 @@ static OF_SHELLS: Known = LazyLock::new(|| {
     any_of(&[r"^\([0-9]+ rows?\)$", r"^Time: [0-9.,]+ ms", r"^[0-9]+ rows? in set"])
 });
 
+static COUNTS: Known = LazyLock::new(|| {
+    any_of(&[
+        r"Processed a total of ([0-9]+) messages$",
+        r"^\(([0-9]+) rows?\)$",
+        r"^([0-9]+) rows? in set",
+        r"^[│ ]*([0-9]+) rows *(?:\([0-9]+ shown\)|[0-9]+ columns|│?$)",
+    ])
+});
+
+static ERRORS_OF_DATABASES: Known = LazyLock::new(|| {
+    any_of(&[
+        // psql.
+        r"^(psql:\S* )?(ERROR|FATAL|PANIC):  \S|^psql: error: |^server closed the connection unexpectedly|^connection to server was lost",
+        // mysql, sqlite3 and ClickHouse.
+        r"^ERROR [0-9]{4} \([0-9A-Z]{5}\)|^(Runtime|Parse) error near line [0-9]|^Error: (stepping|in prepare), |^Code: [0-9]+\. DB::",
+    ])
+});
+
+static LAST_ERRORS: Known = LazyLock::new(|| {
+    any_of(&[
+        r"^([a-z0-9]+: )?(ERROR|FATAL|[Ee]rror)(:| \(at) ",
+        // psql may not have ended its last row.
+        r#"(psql:\S+ |[^\s"])(ERROR|FATAL):  \S"#,
+    ])
+});
+
+static DETAILS_OF_ERRORS: Known =
+    LazyLock::new(|| any_of(&[r"^(DETAIL|HINT|CONTEXT|LINE [0-9]+): |^\t|^ +\^"]));
+
 fn is(known: &Known, line: &str) -> bool {
     known.as_ref().is_some_and(|regex| regex.is_match(line))
 }
@@ -66,6 +95,22 @@ pub(super) fn is_trace(line: &str) -> bool {
 
 pub(super) fn is_footer(line: &str) -> bool {
     is(&OF_SHELLS, line.trim())
+}
+
+/// How many records a tool says in this line that it has printed.
+pub(super) fn count(line: &str) -> Option<u64> {
+    let found = COUNTS.as_ref().filter(|_| is(&COUNTS, line.trim()))?.captures(line.trim())?;
+    found.iter().skip(1).flatten().next()?.as_str().parse().ok()
+}
+
+/// Whether the shell of a database reports an error here. One that could be any program's counts only as the last line.
+pub(super) fn is_error_of_database(line: &str, is_last: bool) -> bool {
+    is(&ERRORS_OF_DATABASES, line) || (is_last && is(&LAST_ERRORS, line))
+}
+
+/// Whether it continues such an error.
+pub(super) fn is_detail_of_error(line: &str) -> bool {
+    is(&DETAILS_OF_ERRORS, line)
 }
 
 /// Whether it marks a place where somebody left lines out.

@@ -184,11 +184,18 @@ pub(super) fn doubt_folders(logs: &mut Logs) {
             && !is_unnamed(&one.key)
             && logs.sources[one.source].role.is_none()
     });
+    // Partitions are numbered from 0. Without that one, batches of the same producer, sequence number and time count whatever they hold.
+    let may_be_brokers = !logs.listings.iter().any(|one| one.key.to_string().ends_with("-0"));
     let copy = listings.find_map(|listing| {
         let mut own = listing.batches.iter().filter(|listed| !listed.batch.control);
         own.find_map(|listed| {
-            let other = batches
-                .insert((listed.batch.first, listed.batch.timestamp, listed.crc?), &listing.key)?;
+            let batch = &listed.batch;
+            let content = if may_be_brokers && batch.timestamp.is_some() {
+                (batch.producer, batch.sequence)
+            } else {
+                (None, Some(listed.crc?))
+            };
+            let other = batches.insert((batch.first, batch.timestamp, content), &listing.key)?;
             (*other != listing.key).then(|| format!("{other} and {}", listing.key))
         })
     });

@@ -10,7 +10,7 @@ use unicode_width::UnicodeWidthStr;
 /// A row with its text.
 pub(super) struct Row<'a> {
     pub(super) text: &'a str,
-    cells: Vec<String>,
+    pub(super) cells: Vec<String>,
     /// Whether quotation marks may have joined its lines.
     is_quoted: bool,
     /// Whether it may as well be the rest of a cell above it, or a remark.
@@ -149,7 +149,7 @@ impl Table {
         mut self,
         path: &str,
         text: &str,
-        each: &mut dyn FnMut(&Cells<'_>, &Row<'_>) -> Result<bool, Fault>,
+        each: &mut dyn FnMut(&Table, &Cells<'_>, &Row<'_>) -> Result<bool, Fault>,
     ) -> Result<Tally, ReadError> {
         let (above, text) =
             text.split_at(text.split_inclusive('\n').take(self.titles).map(str::len).sum());
@@ -176,7 +176,7 @@ impl Table {
         &mut self,
         row: &mut Row<'_>,
         tally: &mut Tally,
-        each: &mut dyn FnMut(&Cells<'_>, &Row<'_>) -> Result<bool, Fault>,
+        each: &mut dyn FnMut(&Table, &Cells<'_>, &Row<'_>) -> Result<bool, Fault>,
     ) -> Result<bool, Fault> {
         let (cells, columns, is_blank) =
             (row.cells.len(), self.names.len(), |cell: &String| cell.trim().is_empty());
@@ -220,8 +220,11 @@ impl Table {
             tally.aside.extend(inner.split(char::from(self.separator)).nth(own).map(str::to_owned));
             is_sure &= !self.may_be_bare();
         }
-        let is_record =
-            each(&Cells(self.columns.map(|column| Some(row.cells.get(column?)?.as_str()))), row)?;
+        let is_record = each(
+            self,
+            &Cells(self.columns.map(|column| Some(row.cells.get(column?)?.as_str()))),
+            row,
+        )?;
         tally.used += if is_record { row.text.lines().count() as u64 } else { 0 };
         Ok(is_record && is_sure)
     }

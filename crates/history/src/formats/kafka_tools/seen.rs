@@ -57,6 +57,8 @@ pub(super) struct Seen {
     pub(super) record_key: Option<Box<str>>,
     /// The length of the stored value in bytes.
     pub(super) size: Option<usize>,
+    /// Whether it is a tombstone or has an empty value. Only known once an id has taken the place of the value.
+    pub(super) is_empty: bool,
     /// Whether it has a delivery count, as only share groups keep one.
     pub(super) is_shared: bool,
     /// Whether a dump lacks the line of its batch, which would say if it belongs to a transaction.
@@ -77,6 +79,7 @@ impl Seen {
             value,
             record_key: None,
             size: None,
+            is_empty: false,
             is_shared: false,
             may_be_aborted: false,
             separators: [None; 2],
@@ -113,6 +116,13 @@ impl Seen {
     /// What may be the value: all of the text, and what follows each separator.
     pub(super) fn values(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.columns().map(|at| self.text().get(at..).unwrap_or_default())
+    }
+
+    /// Whether its value is printed, and is a tombstone or empty.
+    pub(super) fn shows_no_value(&self) -> bool {
+        self.fidelity != Fidelity::Missing
+            && (self.text().trim().is_empty()
+                || self.values().next_back().map(str::trim) == Some(NULL))
     }
 
     /// What may be the key: the column before each separator.

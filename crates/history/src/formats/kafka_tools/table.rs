@@ -5,7 +5,7 @@ use crate::formats::reading::{Column, Field};
 use csv::ReaderBuilder;
 
 /// How many lines may stand above the header.
-const TITLES_MAX: usize = 20;
+pub(super) const TITLES_MAX: usize = 20;
 /// A header is never longer, in bytes.
 const HEADER_BYTES_MAX: usize = 1 << 16;
 const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -60,7 +60,7 @@ fn column(names: &[String], field: Field, given: &[Column]) -> Option<usize> {
     })
 }
 
-fn cells(line: &str, separator: u8) -> Vec<String> {
+pub(super) fn cells(line: &str, separator: u8) -> Vec<String> {
     let row = reader(separator, line.as_bytes()).records().next().and_then(Result::ok);
     row.iter().flatten().map(|cell| cell.trim_start_matches('\u{feff}').trim().to_owned()).collect()
 }

@@ -1,13 +1,14 @@
 //! Files that do not say which column is the id. The ways of reading them that fit the other side must agree on the verdict.
 
 use super::spelling::plain;
-use super::{Item, Side};
+use super::{Basis, Item, Side};
 use crate::event::Kind;
 use crate::printed::Sides;
 use crate::read_error::ReadErrorKind;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::rc::Rc;
 
 /// How many received records show whether a way fits.
 const SAMPLE: usize = 10_000;
@@ -24,7 +25,7 @@ struct Fit {
 
 impl Item {
     fn id_in(&self, way: usize) -> &str {
-        self.others[..way.min(self.others.len())].last().unwrap_or(&self.id)
+        self.others()[..way.min(self.others().len())].last().unwrap_or(&self.id)
     }
 }
 
@@ -35,6 +36,38 @@ impl Side {
             .map(|(_, ways)| &ways[..])
             .max_by_key(|ways| ways.len())
             .unwrap_or_default()
+    }
+
+    /// Commas and semicolons are common within values too.
+    fn may_split_text(&self) -> bool {
+        matches!(self.separator, Some(',' | ';'))
+    }
+
+    fn read_in(&mut self, way: usize) {
+        let names = Vec::from_iter(self.ways().iter().skip(1).map(|name| Rc::from(name.as_str())));
+        let is_column = way > 0 && self.separator.is_some();
+        let is_text = self.may_split_text();
+        if is_column {
+            self.basis = Basis::FittingColumn;
+        }
+        for Item { id, details, .. } in &mut self.items {
+            let Some(details) = details else { continue };
+            if is_column {
+                details.fields.extend(names.iter().cloned().zip(details.others.iter().cloned()));
+            } else if is_text {
+                details.others.clear();
+            }
+            let own = way.min(details.others.len());
+            details.others[..own]
+                .last_mut()
+                .into_iter()
+                .for_each(|other| std::mem::swap(other, id));
+        }
+        for (account, ways) in &mut self.accounts {
+            account
+                .taken_for
+                .extend(ways.get(way).or(ways.last()).map(|way| format!(", compared by {way}")));
+        }
     }
 
     fn ids(&self, way: usize, step: usize) -> impl Iterator<Item = Cow<'_, str>> {
@@ -59,6 +92,12 @@ fn fitting(sent: &Side, received: &Side) -> Vec<Fit> {
         }
     }
     all.retain(|fit| fit.matched > 0);
+    // Text is split only if nothing else fits, and its parts tell the records apart.
+    let splits_text = |fit: &Fit| {
+        [sent, received].iter().zip(fit.ways.0).any(|(side, way)| way > 0 && side.may_split_text())
+    };
+    let fits_whole = !all.iter().all(splits_text);
+    all.retain(|fit| !splits_text(fit) || (!fits_whole && 2 * fit.distinct > sent.items.len()));
     // A state or an amount matches well, and tells few records apart.
     for measure in [|fit: &Fit| fit.distinct, |fit: &Fit| fit.matched] {
         let most = all.iter().map(measure).max().unwrap_or_default();
@@ -94,25 +133,20 @@ pub(super) fn choose(
     {
         let [best, rival] = [best, rival.ways.0]
             .map(|[one, other]| format!("{} with {}", sent.ways()[one], received.ways()[other]));
-        let advice = "Say which is the id, with --id NAME, --id key or --id line, or with a group (?<id>…) in --pattern";
+        let advice = "Say which is the id, with --id NAME, --id key, --id line or the number of a column, or with a group (?<id>…) in --pattern";
         return Err(ReadErrorKind::open(
             format!("comparing {best} gives another verdict than comparing {rival}"),
             advice,
         ));
     }
-    for (side, way) in [sent, received].into_iter().zip(best) {
-        for item in &mut side.items {
-            let own = way.min(item.others.len());
-            item.others[..own]
-                .last_mut()
-                .into_iter()
-                .for_each(|id| std::mem::swap(id, &mut item.id));
-        }
-        for (account, ways) in &mut side.accounts {
-            account
-                .taken_for
-                .extend(ways.get(way).or(ways.last()).map(|way| format!(", compared by {way}")));
-        }
+    sent.read_in(best[0]);
+    received.read_in(best[1]);
+    if sent.basis == Basis::FittingColumn
+        && sent.may_split_text()
+        && let Some(first) = sent.items.first_mut()
+        && !first.fields().iter().any(|(_, text)| text.contains(char::is_numeric))
+    {
+        first.details().doubt = Some("its line may be a header");
     }
     Ok(())
 }

@@ -1,149 +1,135 @@
-//! Asks wherever the verdict on two sides would rest on a line that may have been misread.
+//! Asks wherever the verdict on two sides would rest on a line that may have been misread, and warns of lesser doubts.
 
-use super::spelling::{alike, pair, plain, readings, sharing, words};
-use super::{Item, Side};
+use super::comparison::Comparison;
+use super::grounds::{self, Objection};
+use super::spelling::{Likeness, pair, plain, respelled, words};
+use super::{Basis, Item, Side, question, quoted};
 use crate::event::Kind;
-use crate::formats::kafka_tools::messages::{Unexplained, is_ellipsis};
-use crate::printed::Sides;
+use crate::formats::kafka_tools::messages::{self, Unexplained, is_ellipsis};
 use crate::read_error::{ReadErrorKind, excerpt};
-use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::{Value, json};
+use rustc_hash::FxHashSet;
+use serde_json::Value;
+use std::cell::LazyCell;
 
 const AS_WRITTEN: &str = "If all ids are meant as they are written, say --assume whole-values";
 
-/// How often an id occurs.
-#[derive(Debug, Default, Clone, Copy)]
-struct Count {
-    owed: usize,
-    allowed: usize,
-    received: usize,
-}
-
-struct Comparison<'a> {
-    sent: &'a Side,
-    received: &'a Side,
-    promised: Sides,
-    /// Of the ids that were sent.
-    counts: FxHashMap<&'a str, Count>,
-    missing: Vec<&'a Item>,
-    repeated: Vec<&'a Item>,
-    /// What nobody sent.
-    strangers: Vec<&'a Item>,
-    matched: Vec<&'a Item>,
+/// What the files leave open.
+#[derive(Debug, Default)]
+pub(super) struct Doubts {
+    /// The first doubt that could change the verdict.
+    pub(super) question: Option<Value>,
+    /// Those that could not, or for which too little speaks.
+    pub(super) warnings: Vec<String>,
 }
 
 fn ids<'a>(items: &[&'a Item]) -> Vec<&'a str> {
-    items.iter().map(|item| item.id.as_str()).collect()
-}
-
-/// With the cells beside each id, into which a separator may have moved it.
-fn lines<'a>(items: &[&'a Item]) -> Vec<&'a str> {
-    items
-        .iter()
-        .flat_map(|item| [&item.id].into_iter().chain(&item.others))
-        .map(String::as_str)
-        .collect()
+    items.iter().map(|item| &*item.id).collect()
 }
 
 fn shown(id: &str) -> String {
     format!("{:?}", excerpt(id).to_string())
 }
 
-/// Gives a received id the spelling in which it was sent, if only one fits.
-fn respell(sent: &[Item], received: &mut [Item]) {
-    let exact = FxHashSet::from_iter(sent.iter().map(|item| item.id.as_str()));
-    let spellings = std::cell::LazyCell::new(|| {
-        let mut all = FxHashMap::default();
-        for id in sent.iter().map(|item| item.id.as_str()) {
-            all.entry(plain(id)).or_insert(Some(id)).take_if(|only| *only != id);
+/// With `as_written` the user vouches for the spelling of the ids.
+pub(super) fn settle(both: &Comparison<'_>, as_written: bool) -> Result<Doubts, ReadErrorKind> {
+    let mut doubts = Doubts::default();
+    // A further send changes no violation, and a further arrival only a loss or the absence of copies.
+    let arrivals_matter = both.has_loss() || (both.promised.at_most_once && !both.has_copy());
+    for (side, matters) in [(both.received, arrivals_matter), (both.sent, !both.is_broken())] {
+        match side.completeness.gap() {
+            Some(gap) if matters => {
+                let message = format!(
+                    "{gap} Export that side again. If every line is a record, say --id line."
+                );
+                return Ok(Doubts {
+                    question: Some(question("file-incomplete", &message)),
+                    ..doubts
+                });
+            }
+            gap => doubts.warnings.extend(gap),
         }
-        all
-    });
-    for item in received.iter_mut().filter(|item| !exact.contains(item.id.as_str())) {
-        let id = spellings.get(&*plain(&item.id)).copied().flatten();
-        id.inspect(|id| (*id).clone_into(&mut item.id));
     }
-}
-
-/// Matches spellings, and returns what the files leave open. With `as_written` the user vouches for the ids.
-pub(super) fn settle(
-    sent: &mut Side,
-    received: &mut Side,
-    promised: Sides,
-    as_written: bool,
-) -> Result<Option<Value>, ReadErrorKind> {
-    sent.items
-        .iter_mut()
-        .filter(|item| item.is_empty && !received.is_topic)
-        .for_each(|item| item.kind = Kind::Info);
-    respell(&sent.items, &mut received.items);
-    let both = Comparison::of(sent, received, promised);
     if !as_written {
-        both.check_distinct().and(both.check_spelling()).and(both.check_lines())?;
+        doubts.warnings.extend(both.check_distinct()?.into_iter().chain(both.check_spelling()?));
+        both.check_lines()?;
     }
-    Ok(both.unexplained().or_else(|| both.excerpt()))
+    doubts.warnings.extend(both.missing_message());
+    doubts.question = both.unexplained().or_else(|| both.excerpt());
+    match grounds::objection(both) {
+        Some(Objection::Decisive(what)) if !both.is_broken() => {
+            let message = format!(
+                "{what} Say what identifies a record with --id: key, line, or the name or number of a column."
+            );
+            doubts.question.get_or_insert(question("id-not-confirmed", &message));
+        }
+        Some(Objection::Decisive(what) | Objection::Minor(what)) => doubts.warnings.push(what),
+        None => {}
+    }
+    Ok(doubts)
 }
 
 impl<'a> Comparison<'a> {
-    fn of(sent: &'a Side, received: &'a Side, promised: Sides) -> Self {
-        let mut counts = FxHashMap::<&str, Count>::default();
-        for item in &sent.items {
-            let count = counts.entry(&item.id).or_default();
-            count.owed += usize::from(item.kind == Kind::Ok);
-            count.allowed += usize::from(item.kind != Kind::Fail);
-        }
-        let mut counted = |item: &&Item| {
-            counts.get_mut(item.id.as_str()).map(|count| count.received += 1).is_some()
-        };
-        let (matched, strangers): (Vec<_>, Vec<_>) = received.items.iter().partition(&mut counted);
-        let count = |item: &Item| counts[item.id.as_str()];
-        let missing =
-            sent.items.iter().filter(|item| count(item).received < count(item).owed).collect();
-        let repeated = matched
-            .iter()
-            .copied()
-            .filter(|item| count(item).received > count(item).allowed)
-            .collect();
-        Comparison { sent, received, promised, counts, missing, repeated, strangers, matched }
-    }
-
-    /// Among equal ids, a repeated record hides a missing one.
-    fn check_distinct(&self) -> Result<(), ReadErrorKind> {
-        let is_blurred = |item: &&Item| {
-            self.counts[item.id.as_str()].owed > 1
-                && (self.counts.len() == 1 || item.id.contains(char::REPLACEMENT_CHARACTER))
-        };
-        let Some(item) = self.sent.items.iter().find(is_blurred) else { return Ok(()) };
+    /// Among equal ids, a repeated record hides a missing one. That is only a warning if the counts differ anyway, or the records are equal.
+    fn check_distinct(&self) -> Result<Option<String>, ReadErrorKind> {
+        let all = &self.sent.items;
+        let are_equal = all.iter().all(|item| item.number == all[0].number);
+        let is_garbled = |item: &Item| item.id.contains(char::REPLACEMENT_CHARACTER);
+        let is_blurred =
+            |item: &&Item| self.count(item).owed > 1 && (are_equal || is_garbled(item));
+        let Some(item) = all.iter().find(is_blurred) else { return Ok(None) };
         let what = format!(
             "{} of {} records that were sent have the id {}",
-            self.counts[item.id.as_str()].owed,
-            self.sent.items.len(),
-            shown(&item.id)
+            self.count(item).owed,
+            all.len(),
+            quoted(&item.id)
         );
+        if !is_garbled(item) && (self.is_broken() || self.sent.basis == Basis::Value) {
+            return Ok(Some(format!("{what}, so they were only counted.")));
+        }
         Err(ReadErrorKind::open(
             what,
             format!("Name what tells them apart with --id. {AS_WRITTEN}"),
         ))
     }
 
-    fn check_spelling(&self) -> Result<(), ReadErrorKind> {
-        let [missing, repeated, strangers, matched] =
-            [&self.missing, &self.repeated, &self.strangers, &self.matched].map(|items| ids(items));
-        let found = alike(&missing, &strangers, &matched)
-            .or_else(|| {
-                sharing(&lines(&self.missing), &lines(&self.strangers), &lines(&self.matched))
-            })
-            .or_else(|| pair(&missing, &repeated, |id| [plain(id)]))
-            .or_else(|| {
-                pair(&matched, &strangers, readings).filter(|_| self.promised.at_most_once)
-            });
-        let Some([sent, received]) = found.map(|both| both.map(shown)) else { return Ok(()) };
-        let what = format!(
-            "the id {sent} was sent and {received} received, which may be the same record in another spelling"
-        );
-        Err(ReadErrorKind::open(
-            what,
-            format!("Name the id with --id, or export both sides as text in UTF-8. {AS_WRITTEN}"),
+    /// Refuses ids that are probably one record's, and warns of those that only resemble each other.
+    fn check_spelling(&self) -> Result<Option<String>, ReadErrorKind> {
+        let likeness = Likeness::of(&self.missing, &self.strangers, &self.matched);
+        let what = |[sent, received]: [&str; 2]| {
+            format!(
+                "id {} was sent and {} received, which may be the same record in another spelling",
+                quoted(sent),
+                quoted(received)
+            )
+        };
+        let copy = || respelled(&self.matched, &self.strangers);
+        let found = (likeness.as_ref().and_then(Likeness::strong))
+            .or_else(|| pair(&ids(&self.missing), &ids(&self.repeated), |id| [plain(id)]))
+            .or_else(|| (self.promised.at_most_once && !self.is_broken()).then(copy)?);
+        match found {
+            Some(both) => Err(ReadErrorKind::open(
+                format!("the {}", what(both)),
+                format!(
+                    "Name the id with --id, or export both sides as text in UTF-8. {AS_WRITTEN}"
+                ),
+            )),
+            None => Ok(likeness
+                .as_ref()
+                .and_then(Likeness::weak)
+                .map(|both| format!("The {}.", what(both)))),
+        }
+    }
+
+    /// With `--id line`, what a tool says beside its records counts as sent.
+    fn missing_message(&self) -> Option<String> {
+        let is_message = |item: &&&Item| {
+            item.offset.is_none()
+                && (messages::is_of_tool(&item.id) || messages::is_footer(&item.id))
+        };
+        let item = self.missing.iter().find(is_message)?;
+        Some(format!(
+            "The missing line {} looks like a tool's message. If it is one, remove it.",
+            quoted(&item.id)
         ))
     }
 
@@ -153,7 +139,7 @@ impl<'a> Comparison<'a> {
             [char::is_numeric, char::is_alphabetic, char::is_whitespace]
                 .map(|is| item.id.trim().contains(is))
         };
-        let shapes = FxHashSet::from_iter(self.matched.iter().map(shape));
+        let shapes = LazyCell::new(|| FxHashSet::from_iter(self.matched.iter().map(shape)));
         let is_odd =
             |item: &&Item| item.is_marginal && !shapes.is_empty() && !shapes.contains(&shape(item));
         let odd = self.missing.iter().filter(|item| is_odd(item)).map(|item| {
@@ -165,7 +151,8 @@ impl<'a> Comparison<'a> {
             .clone()
             .filter(|item| item.offset.is_none() && is_ellipsis(&item.id))
             .map(|item| (item, "it may stand for lines that were left out"));
-        let doubtful = unmatched.chain(&self.repeated).filter_map(|item| Some((item, item.doubt?)));
+        let doubtful =
+            unmatched.chain(&self.repeated).filter_map(|item| Some((item, item.doubt()?)));
         if let Some((item, why)) = marks.chain(odd).chain(doubtful).next() {
             let what = format!("{} in {} may be no record: {why}", shown(&item.id), item.key);
             return Err(ReadErrorKind::open(
@@ -199,12 +186,14 @@ impl<'a> Comparison<'a> {
 
     /// A further send changes nothing if a record is missing anyway, and a further arrival nothing unless one is, or it may be a copy.
     fn unexplained(&self) -> Option<Value> {
-        let is_lacking = self.promised.at_least_once && !self.missing.is_empty();
+        let is_lacking = self.has_loss();
+        let sent =
+            LazyCell::new(|| FxHashSet::from_iter(self.sent.items.iter().map(|item| &*item.id)));
         let may_be_copy = |text: &str| {
             is_ellipsis(text)
                 || words(text)
                     .chain(text.split(['\n', '\t', '|', ',', ';']))
-                    .any(|word| self.counts.contains_key(word.trim()))
+                    .any(|word| sent.contains(word.trim()))
         };
         let matters = |text: &str| {
             is_lacking
@@ -216,17 +205,20 @@ impl<'a> Comparison<'a> {
             .unexplained
             .first()
             .filter(|_| !(is_lacking && self.strangers.is_empty())))?;
-        Some(
-            json!({"code": Unexplained::CODE, "message": line.question(file) + " If every line is an id, say --id line."}),
-        )
+        Some(question(
+            Unexplained::CODE,
+            &(line.question(file) + " If every line is an id, say --id line."),
+        ))
     }
 
     /// Whether all that is missing may lie before the first offset of a receiving file.
     fn excerpt(&self) -> Option<Value> {
-        let (file, offset) = self.received.excerpt.as_ref().filter(|_| {
-            self.promised.at_least_once && !self.missing.is_empty() && self.repeated.is_empty()
-        })?;
-        let has_arrived = |item: &Item| self.counts[item.id.as_str()].received > 0;
+        let (file, offset) = self
+            .received
+            .excerpt
+            .as_ref()
+            .filter(|_| self.has_loss() && self.repeated.is_empty())?;
+        let has_arrived = |item: &Item| self.count(item).received > 0;
         let owed = || self.sent.items.iter().filter(|item| item.kind == Kind::Ok);
         let is_later = |(one, next): (&Item, &Item)| {
             one.key == next.key && has_arrived(one) && !has_arrived(next)
@@ -236,6 +228,6 @@ impl<'a> Comparison<'a> {
              --role FILE=topic that the file has all."
         );
         (!self.matched.is_empty() && !owed().zip(owed().skip(1)).any(is_later))
-            .then(|| json!({"code": "not-read-from-the-beginning", "message": message}))
+            .then(|| question("not-read-from-the-beginning", &message))
     }
 }

@@ -1,23 +1,27 @@
 //! Reads the files of one side. Each has one format: JSON values, a table, a program's output, or else a list.
 
-use super::list::List;
-use super::{Item, Side};
+use super::list::{List, Repetition};
+use super::{Basis, Item, Side, boxed};
 use crate::event::{F, Kind, Scalar};
 use crate::formats::Sources;
 use crate::formats::kafka_tools::cells::NO_OFFSET;
 use crate::formats::kafka_tools::files::Files;
 use crate::formats::kafka_tools::ids::Id;
 use crate::formats::kafka_tools::line::{NO_PARTITION, UNNAMED, key};
-use crate::formats::kafka_tools::seen::{Fidelity, NULL, Printer, Seen};
+use crate::formats::kafka_tools::seen::{Fidelity, NULL, Printer, SOME_KEY, Seen};
 use crate::formats::kafka_tools::source::{NOBODY, Source};
-use crate::formats::kafka_tools::table::Table;
+use crate::formats::kafka_tools::table::{Table, normal};
 use crate::formats::kafka_tools::{Act, Logs, dump, messages, stored, whole};
 use crate::formats::reading::{Column, Field, Role};
 use crate::read_error::{ReadError, ReadErrorKind};
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::borrow::Cow;
+use std::rc::Rc;
 
 /// How many lines at either end of a list may be a title or a total.
 const MARGIN: usize = 3;
+/// Without any of these a file is no program's output, and need not be parsed as such. A zero byte is refused there.
+const SIGNS_OF_OUTPUT: [&str; 5] = ["{", "ffset", "Dumping ", "==> ", "\0"];
 
 struct Reader<'a, 'f> {
     files: &'a mut Files<'f>,
@@ -26,6 +30,8 @@ struct Reader<'a, 'f> {
     side: Side,
     /// The records at offsets so far.
     known: FxHashSet<(Scalar, i64, String)>,
+    /// By source, unless an offset that comes again was only read again.
+    repetitions: FxHashMap<usize, Repetition>,
 }
 
 pub(super) fn side(
@@ -41,6 +47,7 @@ pub(super) fn side(
         is_sending: f == F::Send,
         side: Side::default(),
         known: FxHashSet::default(),
+        repetitions: FxHashMap::default(),
     };
     for ((path, source), name) in sources.iter_mut().zip(names) {
         let bytes = whole::read(&mut **source, path, reader.files.options.line_bytes_max)?;
@@ -62,7 +69,13 @@ pub(super) fn side(
         ReadErrorKind::open("records are counted and not shown, so they have no ids", advice)
             .of_file(&paths.join(", "))
     })?;
-    reader.side.items.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
+    let items = &mut reader.side.items;
+    if !items.is_sorted_by_key(|item| (&item.key, item.offset)) {
+        items.sort_by(|one, other| (&one.key, one.offset).cmp(&(&other.key, other.offset)));
+    }
+    for item in items.iter_mut().filter(|item| !item.is_empty && item.id.is_empty()) {
+        item.details().doubt = Some("its id is empty, so nothing shows whether it arrived");
+    }
     Ok(Side { open: logs.open, torn: logs.torn, ..reader.side })
 }
 
@@ -71,13 +84,40 @@ fn separators<'a>(records: impl Iterator<Item = &'a Seen>) -> usize {
     records.map(|seen| seen.keys().count()).min().unwrap_or_default()
 }
 
+/// The columns of a table that belong to its records, with their positions. Where a record is stored differs between sides.
+fn content_columns(table: &Table) -> Vec<(usize, Rc<str>)> {
+    let places =
+        [Field::Topic, Field::Partition, Field::Offset].map(|field| table.columns[field as usize]);
+    let columns = table
+        .names
+        .iter()
+        .enumerate()
+        .filter(|(at, name)| !name.is_empty() && !places.contains(&Some(*at)));
+    columns.map(|(at, name)| (at, normal(name).into())).collect()
+}
+
 impl Reader<'_, '_> {
     fn file(&mut self, (path, name): (&str, &str), bytes: &[u8]) -> Result<(), ReadError> {
-        let (list, reading, begin) =
-            (List::of(bytes, self.id), self.files.reading, self.side.items.len());
         let own = self.files.source(name, &[path]);
         let mut source = self.files.logs.sources.swap_remove(own);
-        source.lines = bytes.split_inclusive(|byte| *byte == b'\n').count() as u64;
+        source.lines = (memchr::memchr_iter(b'\n', bytes).count()
+            + usize::from(bytes.last().is_some_and(|last| *last != b'\n')))
+            as u64;
+        if source.role == Some(Role::Unused) {
+            self.account(&source, None, Vec::new());
+            return Ok(());
+        }
+        let (rewritten, box_header) =
+            if *self.id == Id::Line { (None, None) } else { self.without_frame(name, bytes) };
+        let bytes = rewritten.as_ref().map_or(bytes, String::as_bytes);
+        let (mut list, reading, begin) =
+            (List::of(bytes, self.id), self.files.reading, self.side.items.len());
+        if let Some(header) = box_header {
+            list.values.retain(|line| *line != header);
+        }
+        let has = |sign: &&str| memchr::memmem::find(bytes, sign.as_bytes()).is_some();
+        let may_be_output = !reading.patterns.is_empty()
+            || (SIGNS_OF_OUTPUT.iter().any(has) && !list.is_certain(self.id));
         let named = self
             .id
             .column()
@@ -90,18 +130,20 @@ impl Reader<'_, '_> {
                 &[Field::Id, Field::Value, Field::Offset],
             )
         });
-        let (kind, ways) = if source.role == Some(Role::Unused) {
-            (None, Vec::new())
-        } else if let Some(table) = table {
+        let (kind, ways) = if let Some(table) = table {
             (Some("a table"), self.table(table, (path, &whole::decoded(bytes)), &mut source)?)
-        } else if !(reading.patterns.is_empty() && list.is_certain(self.id))
-            && self.output((path, name), bytes)?
-        {
+        } else if may_be_output && self.output((path, name), bytes)? {
+            if *self.id == Id::Line {
+                self.side.completeness.read(name, &whole::decoded(bytes));
+            }
+            self.repetitions.extend((!self.is_sending).then(|| (own, list.repetition())));
             return Ok(());
         } else {
-            source.lines_used = list.lines_used;
-            let kind = if list.is_json { "JSON" } else { "a list of ids" };
-            (Some(kind), list.add(name, self.id, &mut self.side).map_err(|why| why.of_file(path))?)
+            let (is_json, lines) = (list.is_json, list.lines_used);
+            let ways = list.add(name, self.id, &mut self.side).map_err(|why| why.of_file(path))?;
+            source.lines_used =
+                if is_json { lines } else { (self.side.items.len() - begin) as u64 };
+            (Some(if is_json { "JSON" } else { "a list of ids" }), ways)
         };
         let (items, is_list) = (&mut self.side.items[begin..], source.printers.is_empty());
         if kind != Some("JSON") && *self.id != Id::Line {
@@ -114,6 +156,23 @@ impl Reader<'_, '_> {
         }
         self.account(&source, kind, ways);
         Ok(())
+    }
+
+    /// Notes a file's counts and errors. Returns its text without errors and box characters if it has any, and the header of a box.
+    fn without_frame(&mut self, name: &str, bytes: &[u8]) -> (Option<String>, Option<String>) {
+        let text = whole::decoded(bytes);
+        let text = self.side.completeness.read(name, &text);
+        match (boxed::unboxed(&text), text) {
+            (Some((table, header)), _) => (Some(table), Some(header)),
+            (None, Cow::Owned(text)) => (Some(text), None),
+            (None, Cow::Borrowed(_)) => (None, None),
+        }
+    }
+
+    /// Notes that the ids of a file are what the user named, or else this.
+    fn rests_on(&mut self, unnamed: Basis) {
+        let is_named = matches!(self.id, Id::Key | Id::Field(_));
+        self.side.basis = self.side.basis.max(if is_named { Basis::Named } else { unnamed });
     }
 
     fn account(&mut self, source: &Source, kind: Option<&str>, ways: Vec<String>) {
@@ -156,24 +215,39 @@ impl Reader<'_, '_> {
             None => vec![self.way()],
         };
         let has_id = table.has(Field::Id);
-        let tally = table.read(path, text, &mut |cells, row| {
+        self.rests_on(if is_open && has_id { Basis::IdColumn } else { Basis::Value });
+        let (mut header, mut columns) = (Vec::new(), Vec::new());
+        // Each row of a sink counts.
+        let repetition =
+            if self.is_sending { Repetition::ReadAgain } else { Repetition::StoredAgain };
+        let tally = table.read(path, text, &mut |table, cells, row| {
             let mut seen = cells.record(Printer::Table, Fidelity::Unsure)?;
+            seen.is_empty =
+                *self.id == Id::Key && table.has(Field::Value) && cells.get(Field::Value).is_none();
             seen.value = match cells.get(Field::Id) {
                 Some(id) => id.into(),
                 None if has_id => return Ok(false),
                 None => self.id.of(&seen)?,
             };
-            // Each row of a sink counts.
-            if let Some(item) = self.add(&seen, &source.name, !self.is_sending) {
-                item.others.extend(
+            self.side.completeness.shown += 1;
+            if is_open && header != table.names {
+                (header, columns) = (table.names.clone(), content_columns(table));
+            }
+            if let Some(details) = self.add(&seen, &source.name, repetition).map(Item::details) {
+                details.others.extend(
                     (ways.len() > 1).then(|| cells.get(Field::Value).unwrap_or_default().into()),
                 );
-                item.doubt =
-                    item.doubt.or(row.is_doubtful.then_some("its line does not fit the table"));
+                let field = |(at, name): &(usize, Rc<str>)| {
+                    Some((Rc::clone(name), row.cells.get(*at)?.as_str().into()))
+                };
+                details.fields = columns.iter().filter_map(field).collect();
+                details.doubt =
+                    details.doubt.or(row.is_doubtful.then_some("its line does not fit the table"));
             }
             Ok(true)
         })?;
         source.printers.insert(Printer::Table);
+        self.side.completeness.shown += tally.unexplained.len() as u64;
         (source.lines_used, source.unexplained, self.side.has_named_id) =
             (tally.used, tally.unexplained, true);
         self.side.aside.extend(tally.aside);
@@ -196,6 +270,7 @@ impl Reader<'_, '_> {
                 .collect(),
         };
         let has_offsets = records().any(|seen| seen.offset > NO_OFFSET);
+        self.side.completeness.shown += records().count() as u64;
         let is_output = logs.sources[own..].iter().any(|source| !source.printers.is_empty());
         for source in logs.sources[own..]
             .iter_mut()
@@ -208,6 +283,7 @@ impl Reader<'_, '_> {
             if !is_tool {
                 // The user's pattern says which lines count. Without one, a line of a list may have looked like a record.
                 let has_pattern = !self.files.reading.patterns.is_empty();
+                self.side.completeness.shown += source.unexplained.len() as u64;
                 source.unexplained.retain(|line| {
                     messages::is_ellipsis(&line.text)
                         || (!has_pattern && (self.is_sending || line.text.starts_with('{')))
@@ -218,6 +294,7 @@ impl Reader<'_, '_> {
                     .extend(source.unexplained.drain(..source.titles).map(|line| line.text));
             }
             self.side.is_topic |= is_tool;
+            self.rests_on(Basis::Value);
             self.account(
                 source,
                 None,
@@ -229,13 +306,13 @@ impl Reader<'_, '_> {
         Ok(is_output)
     }
 
-    /// Adds a record whose value is its id. One that was read twice is in its topic once, unless it counts `anyway`.
-    fn add(&mut self, seen: &Seen, file: &str, anyway: bool) -> Option<&mut Item> {
+    /// Adds a record whose value is its id. One that was read twice is in its topic once.
+    fn add(&mut self, seen: &Seen, file: &str, repetition: Repetition) -> Option<&mut Item> {
         let (id, is_placed) = (seen.value.to_string(), seen.key != key(UNNAMED, NO_PARTITION));
-        let is_again = !anyway
+        let is_again = repetition != Repetition::StoredAgain
             && seen.offset > NO_OFFSET
             && !self.known.insert((seen.key.clone(), seen.offset, id.clone()));
-        if is_again && is_placed {
+        if is_again && is_placed && repetition == Repetition::ReadAgain {
             return None;
         }
         let key = if is_placed {
@@ -243,12 +320,32 @@ impl Reader<'_, '_> {
         } else {
             file.into()
         };
-        self.side.items.push(Item {
+        let mut item = Item {
             offset: (is_placed && seen.offset > NO_OFFSET).then_some(seen.offset),
-            doubt: is_again.then_some("its offset comes twice in a file that names no partitions"),
-            is_empty: ["", NULL].contains(&id.trim()) || seen.values().next_back() == Some(NULL),
-            ..Item::new(key, id)
-        });
+            is_empty: seen.is_empty,
+            ..Item::new(&key, id)
+        };
+        if is_again {
+            item.details().doubt = Some(match is_placed {
+                true => {
+                    "its offset comes twice, and the file may be a sink's rows or a consumer's output"
+                }
+                false => "its offset comes twice in a file that names no partitions",
+            });
+        }
+        let printed_key = seen.keys().last().filter(|_| !matches!(self.id, Id::Field(_)));
+        if let Some(record_key) = seen
+            .record_key
+            .as_deref()
+            .or(printed_key)
+            .filter(|key| !["", NULL, SOME_KEY].contains(key))
+        {
+            item.details().record_key = Some(record_key.into());
+            item.details()
+                .fields
+                .extend((*self.id == Id::Usual).then(|| ("key".into(), record_key.into())));
+        }
+        self.side.items.push(item);
         self.side.items.last_mut()
     }
 
@@ -262,13 +359,15 @@ impl Reader<'_, '_> {
         }
         for row in &logs.rows {
             let (at, source) = (logs.source_of[row.process as usize], logs.source(row.process));
+            let repetition = self.repetitions.get(&at).copied().unwrap_or(Repetition::ReadAgain);
             match &row.act {
                 Act::Send { key, value, offset, error } if error.is_none() || self.is_sending => {
                     let seen = Seen {
                         value: value.clone(),
+                        is_empty: *value == NULL.into(),
                         ..Seen::at(key.clone(), offset.unwrap_or(NO_OFFSET), Printer::Producer)
                     };
-                    self.add(&seen, &source.name, false)
+                    self.add(&seen, &source.name, Repetition::ReadAgain)
                         .into_iter()
                         .filter(|_| error.is_some())
                         .for_each(|item| item.kind = Kind::Info);
@@ -283,11 +382,11 @@ impl Reader<'_, '_> {
                 let first = firsts.entry(&seen.key).or_insert((seen.offset, &source.name));
                 *first = (seen.offset, &source.name).min(*first);
                 let Some(item) =
-                    self.add(seen, if at == NOBODY { "topic" } else { &source.name }, false)
+                    self.add(seen, if at == NOBODY { "topic" } else { &source.name }, repetition)
                 else {
                     continue;
                 };
-                item.others = match (id, widths[&at]) {
+                item.details().others = match (id, widths[&at]) {
                     (Id::Field(_), _) | (_, 0) => continue,
                     (Id::Key, n) => seen.keys().take(n).map(Into::into).collect(),
                     (_, n) => Vec::from_iter(seen.values().take(n + 1))
@@ -296,10 +395,10 @@ impl Reader<'_, '_> {
                         .map(Into::into)
                         .collect(),
                 };
-                item.id = item.others.remove(0);
+                item.id = item.details().others.remove(0);
             }
             if row.records().last().is_some_and(|seen| seen.may_be_aborted) && self.is_sending {
-                self.side.items.last_mut()?.doubt =
+                self.side.items.last_mut()?.details().doubt =
                     Some("the dump lacks the lines that say whether it was committed");
             }
         }
@@ -312,7 +411,7 @@ impl Reader<'_, '_> {
             .find(|(offset, _)| *offset > 0 && !is_vouched)
             .map(|(offset, file)| (file.clone(), offset));
         for (seen, kind) in if self.is_sending { &logs.uncommitted[..] } else { &[] } {
-            self.add(seen, "topic", true)?.kind = *kind;
+            self.add(seen, "topic", Repetition::StoredAgain)?.kind = *kind;
         }
         Some(())
     }

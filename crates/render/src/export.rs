@@ -1,0 +1,64 @@
+//! The forms of a report that are made to be passed on. None can be had without saying what to leave out.
+
+use crate::Origin;
+use perjury_history::Header;
+use perjury_privacy::Filter;
+use perjury_report::report::Report;
+use std::borrow::Cow;
+
+/// A report and the details of its run, as others may see them.
+#[derive(Debug, Clone)]
+pub struct Export<'r> {
+    pub(crate) report: Cow<'r, Report>,
+    /// What the header says, to which the caller adds the names of the run and its evidence.
+    pub origin: Origin,
+}
+
+impl<'r> Export<'r> {
+    /// The report on a history with this header, without private text.
+    pub fn of(report: &'r Report, header: &Header) -> Self {
+        Export::through(&Filter::of_header(header), report, header)
+    }
+
+    /// The same without what this filter leaves out.
+    pub fn through(filter: &Filter, report: &'r Report, header: &Header) -> Self {
+        let mut header = header.clone();
+        filter.header(&mut header);
+        Export { report: filter.report(report), origin: Origin::in_header(&header) }
+    }
+
+    /// The same with its own copy of the report.
+    pub fn into_owned(self) -> Export<'static> {
+        Export { report: Cow::Owned(self.report.into_owned()), origin: self.origin }
+    }
+
+    /// One line of less than 80 characters: what broke, and after which fault and why, as far as there is room.
+    pub fn title(&self) -> String {
+        crate::subject::title(&self.report)
+    }
+
+    /// A ticket in Markdown.
+    pub fn markdown(&self) -> String {
+        crate::markdown::markdown(&self.report, &self.origin)
+    }
+
+    /// A ticket in Jira's wiki markup.
+    pub fn jira(&self) -> String {
+        crate::jira::jira(&self.report, &self.origin)
+    }
+
+    /// JUnit XML.
+    pub fn junit(&self) -> String {
+        crate::junit::junit(&self.report, &self.origin)
+    }
+
+    /// SARIF.
+    pub fn sarif(&self) -> String {
+        crate::sarif::sarif(&self.report, &self.origin)
+    }
+
+    /// Annotations for GitHub Actions.
+    pub fn annotations(&self) -> String {
+        crate::github::annotations(&self.report)
+    }
+}
